@@ -156,9 +156,13 @@ def require_space(folder: Path) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
 
-def append(path: Path, data: bytes) -> None:
-    """Append bytes to a file. Raises `OSError`, also if the disk is almost full."""
-    require_space(path.parent)
+def append(path: Path, data: bytes, *, had_space: bool = False) -> None:
+    """Append bytes to a file. Raises `OSError`, also if the disk is almost full.
+
+    `had_space`: the disk was checked a moment ago.
+    """
+    if not had_space:
+        require_space(path.parent)
     flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | getattr(os, "O_BINARY", 0)
     descriptor = os.open(path, flags, 0o644)
     try:

@@ -121,14 +121,23 @@ class TaskLogs:
         loop.run_in_executor(self._thread, self._write_all, buffered).add_done_callback(written)
 
     def _write_all(self, buffered: dict[TaskKey, bytearray]) -> None:
+        had_space = False
         for task, data in buffered.items():
-            self._write(task, b"", bytes(data), skip_duplicate=False)
+            had_space = self._write(task, b"", bytes(data), had_space=had_space)
 
     def _notify_listener(self, tasks: Collection[TaskKey]) -> None:
         for task in tasks:
             self._listener(log_part(task, self._period))
 
-    def _write(self, task: TaskKey, buffered: bytes, data: bytes, *, skip_duplicate: bool) -> bool:
+    def _write(
+        self,
+        task: TaskKey,
+        buffered: bytes,
+        data: bytes,
+        *,
+        skip_duplicate: bool = False,
+        had_space: bool = False,
+    ) -> bool:
         period = self._period
         path = self._files.part(log_part(task, period))
         try:
@@ -139,7 +148,7 @@ class TaskLogs:
                 task, DUPLICATE_SEARCH_BYTES + len(data)
             ):
                 data = b""
-            append(path, buffered + data)
+            append(path, buffered + data, had_space=had_space)
         except OSError as error:
             self._warn_lines_lost(error)
             self._prepared_folders.pop(task.job, None)

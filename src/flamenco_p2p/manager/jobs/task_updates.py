@@ -243,7 +243,7 @@ class TaskUpdates:
     async def _learn_memory(self, key: TaskKey, peak_bytes: int) -> None:
         """Keep a job from machines with less memory than one of its tasks has used."""
         job, peak_mib = self._live_state.jobs.get(key.job), peak_bytes >> 20
-        if job is None:
+        if job is None or peak_mib <= job.spec.device.memory_over_mib:
             return
         sizes = (
             one.devices.memory_mib

@@ -19,7 +19,7 @@ from flamenco_p2p.rules.jobs.job_status import SCHEDULABLE, too_many_failed
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.store.apply.files import record_new_results
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
-from flamenco_p2p.store.database import last_write_wins, queries
+from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.rows import JobRow, TaskRow
 
 JOBS = queries("jobs")
@@ -77,6 +77,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
 
 def newest_assignment(work: UnitOfWork, worker: WorkerId) -> Assignment | None:
     """Return a worker's newest assignment as it was first given to it; None if it has no task."""
+    work.read_level()  # no decision has begun
     held = work.db.execute(TASKS["held_by_worker"], (worker,)).fetchall()
     tasks = [work.task(TaskKey(*key)) for key in held]
     newest = max(tasks, key=lambda task: (task.touched_ms, task.attempt), default=None)
@@ -109,7 +110,7 @@ def _assignment(work: UnitOfWork, task: TaskRow) -> Assignment:
         task=task.key, attempt=task.attempt, epoch=task.epoch, name=task.name, type=task.type,
         priority=task.priority, steps_total=task.steps, commands=commands,
         job_priority=job.priority, job_type=job.spec.type, blender=blender,
-        device=job.spec.device_of_frames if last_write_wins(work.db) else CPU_ALLOWED,
+        device=job.spec.device_of_frames if work.last_write_wins else CPU_ALLOWED,
         overrides=job.overrides,
         outputs_stale=stale,
         from_scratch=task.no >= FIRST_ADDED_TASK and job.spec.checkout is None,

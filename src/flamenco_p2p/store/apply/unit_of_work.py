@@ -59,16 +59,22 @@ class UnitOfWork:
         self._events: list[Event] = []
         self.has_effect = True  # whether the decision changes something
         self.level = 0  # of the tables
+        self._knows_level = False
         self.last_write_wins = False  # see `LAST_WRITE_WINS` in database
         self.fair_failures = False  # see `FAIR_FAILURES` there
         self.hash_requested = False  # the hash of the rows after this entry
 
+    def read_level(self) -> None:
+        """Bring the level and its features up to date."""
+        if not self._knows_level:
+            self.level, self._knows_level = level_of(self.db), True
+            self.last_write_wins = self.level >= LAST_WRITE_WINS
+            self.fair_failures = self.level >= FAIR_FAILURES
+
     def begin_decision(self, index: int, node: NodeId, envelope: Envelope) -> None:
         """Start a decision: its log index, the node that proposed it, and its envelope."""
         self.has_effect = True
-        self.level = level_of(self.db)
-        self.last_write_wins = self.level >= LAST_WRITE_WINS
-        self.fair_failures = self.level >= FAIR_FAILURES
+        self.read_level()
         ahead_ms = envelope.ahead_ms if self.fair_failures else 0  # older members ignore it
         self.mod, self.hlc = index, envelope.hlc
         self.place_ms = envelope.hlc >> 16
@@ -354,11 +360,13 @@ class UnitOfWork:
         for job in self._unannounced.values():
             self.emit(JobChanged(job=job.record()))
         self._unannounced.clear()
+        self._knows_level = False
         if len(self._jobs) + len(self._workers) > MAX_CACHED:
             self.forget_rows()
 
     def forget_rows(self) -> None:
-        """Load all rows again when they are next needed."""
+        """Load all rows and the level again when they are next needed."""
+        self._knows_level = False
         self._jobs.clear()
         self._workers.clear()
 

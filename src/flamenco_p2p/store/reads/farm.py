@@ -37,6 +37,7 @@ from flamenco_p2p.store.database import (
     is_invalid_row,
     last_write_wins,
     level_of,
+    newest_level,
     open_reader,
     queries,
 )
@@ -84,6 +85,7 @@ class FarmReads:
         self._repair = repair
         self._on_invalid_data = on_invalid_data
         self._connections: list[sqlite3.Connection] = []
+        self._final_level = 0  # it cannot rise, and is needed for each task
         self._lock = threading.Lock()
         self._threads = ThreadPoolExecutor(READING_THREADS, "farm-reader")
 
@@ -137,6 +139,7 @@ class FarmReads:
             for db in self._connections:
                 db.close()
             self._connections.clear()
+            self._final_level = 0  # the file may be replaced
 
     async def close(self) -> None:
         """Stop the threads and close the connections."""
@@ -257,7 +260,14 @@ class FarmReads:
 
     async def level(self) -> int:
         """Return the level of the farm's tables."""
-        return await self.ask(level_of)
+        if self._final_level:
+            return self._final_level
+        return await self.ask(self._read_level)
+
+    def _read_level(self, db: sqlite3.Connection) -> int:
+        if (level := level_of(db)) == newest_level():
+            self._final_level = level
+        return level
 
     async def knows_request(self, request: RequestId) -> bool:
         """Return whether the farm has answered a request."""
