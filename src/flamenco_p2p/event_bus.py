@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, TypeVar, get_args, get_type_hints
 
 from flamenco_p2p.farm.events import Event
 
@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 STREAM_LIMIT = 10_000
+
+SomeEvents = TypeVar("SomeEvents", bound=Event)
 
 
 class EventStream:
@@ -63,12 +65,19 @@ class EventBus:
     """Publishes each event once, on the event loop."""
 
     def __init__(self) -> None:
-        self._listeners: list[Callable[[Event], None]] = []
+        self._listeners: dict[type, list[Callable[[Any], None]]] = {
+            kind: [] for kind in get_args(Event)
+        }
         self._streams: set[EventStream] = set()
 
-    def subscribe(self, listener: Callable[[Event], None]) -> None:
-        """Call `listener` for each event. It must be quick and must not fail."""
-        self._listeners.append(listener)
+    def subscribe(self, listener: Callable[[SomeEvents], None]) -> None:
+        """Call `listener` for each event that its parameter `event` accepts; else for all.
+
+        It must be quick and must not fail.
+        """
+        accepted = get_type_hints(listener).get("event", Event)
+        for kind in get_args(accepted) or (accepted,):
+            self._listeners[kind].append(listener)
 
     @contextmanager
     def stream(self, limit: int = STREAM_LIMIT) -> Iterator[EventStream]:
@@ -83,7 +92,7 @@ class EventBus:
     def publish(self, events: Iterable[Event]) -> None:
         """Pass events to all listeners."""
         for event in events:
-            for listener in self._listeners:
+            for listener in self._listeners[type(event)]:
                 listener(event)
             for stream in self._streams:
                 stream.put(event)

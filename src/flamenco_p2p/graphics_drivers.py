@@ -108,7 +108,7 @@ def _windows_drivers() -> Iterator[tuple[str, str, str, int]]:
     """Yield name, driver version, PCI id and memory in bytes of the display adapters."""
     if sys.platform != "win32":
         return
-    import winreg
+    import winreg  # type: ignore[unreachable]  # on other systems
 
     def value(key: Any, name: str) -> object:
         try:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.events import Event, LifeCycle, TaskLogged
+from flamenco_p2p.farm.events import Event, JobRemoved, LifeCycle, TaskLogged
 from flamenco_p2p.farm.ids import JobId, TaskKey
 
 TASK = TaskKey(JobId(bytes(16)), 1)
@@ -33,6 +33,21 @@ async def test_listeners_are_called_in_the_order_of_their_subscription() -> None
         bus.subscribe(lambda _, number=number: calls.append(number))  # type: ignore[misc]
     bus.publish([STARTS])
     assert calls == [0, 1, 2]
+
+
+async def test_a_listener_gets_only_the_events_that_it_accepts() -> None:
+    bus, got = EventBus(), []
+
+    def on_line(event: TaskLogged) -> None:
+        got.append(event.text)
+
+    def on_either(event: TaskLogged | LifeCycle) -> None:
+        got.append(event)
+
+    bus.subscribe(on_line)
+    bus.subscribe(on_either)
+    bus.publish([STARTS, line(1), JobRemoved(job=TASK.job)])
+    assert got == [STARTS, "1", line(1)]
 
 
 async def test_a_stream_has_no_earlier_events() -> None:

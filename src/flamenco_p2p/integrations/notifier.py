@@ -22,7 +22,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.decisions import ChangeSettings
 from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.farm.events import Event, JobChanged
+from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import TEST_FRAMES_READY
 from flamenco_p2p.farm.journal import JournalEntry
@@ -170,9 +170,9 @@ class Notifier:
         """Stop sending notifications."""
         self._is_managing, self._state = False, DeliveryState()
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: JobChanged) -> None:
         """Wake up when a job has ended, or waits for approval of its test frames."""
-        if not isinstance(event, JobChanged) or not event.previous:
+        if not event.previous:
             return
         if event.job.status in JOB_END_ACTIONS or event.job.activity == TEST_FRAMES_READY:
             self._wake.set()

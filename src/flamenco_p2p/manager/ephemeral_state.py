@@ -89,7 +89,7 @@ class EphemeralState:
 
     # --- on the manager
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: TaskLogged | LastRendered | ThumbnailStored) -> None:
         """Collect events that are not replicated."""
         if not self.is_managing:
             return

@@ -287,7 +287,16 @@ class LiveState:
 
     # --- events
 
-    def on_event(self, event: Event) -> None:
+    def on_event(
+        self,
+        event: WorkerChanged
+        | TagChanged
+        | TaskLeaseChanged
+        | JobChanged
+        | JobRemoved
+        | TasksReady
+        | SettingsChanged,
+    ) -> None:
         """Update from an event."""
         match event:
             case WorkerChanged(worker=worker):
@@ -316,8 +325,6 @@ class LiveState:
                 self._remove_job(job_id)
             case TasksReady() | SettingsChanged():  # the farm may have been paused before
                 self._wake_ups.wake(WORK_AVAILABLE)
-            case _:
-                pass
 
     def _update_worker(self, worker: Worker) -> None:
         if worker.deleted_ms is not None:

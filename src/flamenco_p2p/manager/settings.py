@@ -14,7 +14,7 @@ import msgspec
 
 from flamenco_p2p.farm.access import ACCESS_PREFIX
 from flamenco_p2p.farm.decisions import ChangeSettings
-from flamenco_p2p.farm.events import Event, SettingsChanged
+from flamenco_p2p.farm.events import SettingsChanged
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER
 from flamenco_p2p.farm.ids import RequestId
 from flamenco_p2p.farm.proposer import Proposer
@@ -105,15 +105,14 @@ class Settings:
         self._rebuild()
         self._notify_listeners()
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: SettingsChanged) -> None:
         """Update from an event."""
-        if isinstance(event, SettingsChanged):
-            self._stored.update(event.values)
-            for key, text in event.values.items():
-                if text is None and key.startswith(ACCESS_PREFIX):
-                    del self._stored[key]
-            self._rebuild()
-            self._notify_listeners()
+        self._stored.update(event.values)
+        for key, text in event.values.items():
+            if text is None and key.startswith(ACCESS_PREFIX):
+                del self._stored[key]
+        self._rebuild()
+        self._notify_listeners()
 
     def listen(self, listener: Callable[[], None]) -> None:
         """Call `listener` after each change of settings; it must be quick and must not fail."""

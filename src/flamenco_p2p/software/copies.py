@@ -17,7 +17,7 @@ from flamenco_p2p.client.peer_software import ask_for_listing, ask_for_programs
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError
-from flamenco_p2p.farm.events import Event, JobChanged, SettingsChanged, WorkerChanged
+from flamenco_p2p.farm.events import JobChanged, SettingsChanged, WorkerChanged
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.software import MorePrograms, PortableProgram
@@ -111,10 +111,9 @@ class Copies:
         self._wake.set()
         return f"This machine copies {path} first."
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: JobChanged | SettingsChanged | WorkerChanged) -> None:
         """Look soon if another program may be needed or available."""
-        if isinstance(event, (JobChanged, SettingsChanged, WorkerChanged)):
-            self._wake.set()
+        self._wake.set()
 
     async def run(self) -> None:
         """Copy what is needed, one program after the other, until cancelled."""

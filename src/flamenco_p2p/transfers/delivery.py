@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.farm.events import Event, ResultsUndelivered
+from flamenco_p2p.farm.events import ResultsUndelivered
 from flamenco_p2p.farm.files import Blob, Checkout, FileLocation, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id
 from flamenco_p2p.files.blobs.store import BlobStore
@@ -149,9 +149,9 @@ class Delivery:
         await asyncio.to_thread(self._output_folders.forget_lost_folder, job)
         self._lost_folders = {one: at for one, at in self._lost_folders.items() if one != job}
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: ResultsUndelivered) -> None:
         """Wake up when results for this machine are ready."""
-        if isinstance(event, ResultsUndelivered) and event.checkout.home == self._node:
+        if event.checkout.home == self._node:
             self._wake_up.set()
 
     async def run(self) -> None:

@@ -16,7 +16,7 @@ from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.events import Event, FileLocationChanged, ResultsUndelivered
+from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, Checkout, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Job
@@ -108,15 +108,13 @@ class Replicator:
         self._results = _ReplicaQueue(node, up, temporary, outside)
         self._new_inputs, self._new_results = asyncio.Event(), asyncio.Event()
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: ResultsUndelivered | FileLocationChanged) -> None:
         """Wake up when results or locations change."""
         match event:
             case ResultsUndelivered():
                 self._new_results.set()
             case FileLocationChanged():
                 self._new_inputs.set()
-            case _:
-                pass
 
     async def run(self) -> None:
         """Make replicas until cancelled."""

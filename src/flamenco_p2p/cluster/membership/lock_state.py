@@ -18,7 +18,7 @@ from flamenco_p2p.client.lines import Lines
 from flamenco_p2p.cluster.discovery.problem_log import ProblemLog
 from flamenco_p2p.disk import write_atomically
 from flamenco_p2p.farm.access import ACCESS_PREFIX, Access
-from flamenco_p2p.farm.events import Event, SettingsChanged
+from flamenco_p2p.farm.events import SettingsChanged
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.rules.access.rows import KnownLock, admitted_keys, is_ahead_of, parse_access
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -85,13 +85,12 @@ class LockState:
         self._rows = {key: text for key, text in stored.items() if key.startswith(ACCESS_PREFIX)}
         self._update()
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: SettingsChanged) -> None:
         """Follow the tables."""
-        if isinstance(event, SettingsChanged):
-            rows = {k: text for k, text in event.values.items() if k.startswith(ACCESS_PREFIX)}
-            if rows:
-                self._rows = {k: text for k, text in (self._rows | rows).items() if text}
-                self._update()
+        rows = {k: text for k, text in event.values.items() if k.startswith(ACCESS_PREFIX)}
+        if rows:
+            self._rows = {k: text for k, text in (self._rows | rows).items() if text}
+            self._update()
 
     async def accept(self, invitation: KnownLock) -> None:
         """Belong to the locked farm that has admitted this node, from now on."""

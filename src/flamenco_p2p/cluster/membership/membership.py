@@ -22,7 +22,6 @@ from flamenco_p2p.config import DEFAULT_FARM_NAME
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.decisions import is_removed
 from flamenco_p2p.farm.events import (
-    Event,
     FarmIdAdded,
     LevelRaised,
     NodeChanged,
@@ -186,7 +185,9 @@ class Membership:
             )
         )
 
-    def on_event(self, event: Event) -> None:
+    def on_event(
+        self, event: FarmIdAdded | NodeChanged | TrustedNetworkAdded | LevelRaised
+    ) -> None:
         """Update the farm's identity."""
         match event:
             case FarmIdAdded(farm=farm, name=name):
@@ -202,8 +203,6 @@ class Membership:
                 self.farm_info.trusted_networks.add(fingerprint)
             case LevelRaised(level=level):
                 self.farm_info.level = level
-            case _:
-                pass
 
     def _report_farm_identity(self) -> None:
         self._replica.step(e.FarmIdentity(tuple(sorted(self._farms())), self.farm_name))

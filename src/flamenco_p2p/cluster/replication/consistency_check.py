@@ -18,7 +18,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.farm.decisions import CheckConsistency
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.events import Event, StateHashAgreed
+from flamenco_p2p.farm.events import StateHashAgreed
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft.effects import MemberRole
 from flamenco_p2p.raft.types import node_id_of
@@ -84,11 +84,10 @@ class ConsistencyCheck:
         self._peer_hashes[node] = state_hash
         self._hash_received.set()
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: StateHashAgreed) -> None:
         """Record the hash that the farm has agreed on."""
-        if isinstance(event, StateHashAgreed):
-            self._agreed_hash = event
-            self._compare()
+        self._agreed_hash = event
+        self._compare()
 
     def reset(self) -> None:
         """Forget the hashes, because this node's rows were replaced."""

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.events import Event, JobChanged
+from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, Hook
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.manager.settings import Settings
@@ -64,10 +64,9 @@ class HookService:
         self._is_managing = False
         self._changed.set()
 
-    def _on_event(self, event: Event) -> None:
-        if isinstance(event, JobChanged):
-            for runner, _ in self._runners.values():
-                runner.wake()
+    def _on_event(self, event: JobChanged) -> None:
+        for runner, _ in self._runners.values():
+            runner.wake()
 
     async def run(self) -> None:
         """Run the hooks, until cancelled."""

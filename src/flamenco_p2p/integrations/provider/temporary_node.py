@@ -16,7 +16,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.config import Config
 from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.farm.events import Event, TaskLeaseChanged
+from flamenco_p2p.farm.events import TaskLeaseChanged
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
@@ -55,11 +55,10 @@ class TemporaryNode:
         self.has_worker = False
         self.reason: asyncio.Future[str | FarmError] = asyncio.get_running_loop().create_future()
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: TaskLeaseChanged) -> None:
         """Note tasks that begin and end between two rounds."""
-        if isinstance(event, TaskLeaseChanged):
-            worker = self._live_state.workers.get(event.worker)
-            self._had_task |= worker is not None and worker.node == self._node
+        worker = self._live_state.workers.get(event.worker)
+        self._had_task |= worker is not None and worker.node == self._node
 
     async def run(self, port: int, run_worker: Callable[[], Awaitable[None]]) -> None:
         """Run the worker once the farm can use it, and set `reason` in time."""

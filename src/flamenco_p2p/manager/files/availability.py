@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.events import Event, FileLocationChanged, JobRemoved
+from flamenco_p2p.farm.events import FileLocationChanged, JobRemoved
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, WorkerId
 from flamenco_p2p.farm.jobs import Job
@@ -60,7 +60,7 @@ class FileAvailability:
         for job, node, how in await self._reads.input_locations():
             self._locations.setdefault(job, set()).update({node} if how else ())
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: FileLocationChanged | JobRemoved) -> None:
         """Update from an event."""
         match event:
             case FileLocationChanged(job=job, node=node, how=ReplicaState.GONE):
@@ -71,8 +71,6 @@ class FileAvailability:
             case JobRemoved(job=job):
                 self._locations.pop(job, None)
                 self.forget_declines(job)
-            case _:
-                pass
 
     async def run(self) -> None:
         """Check the nodes until cancelled; wake waiting workers when one has come up."""

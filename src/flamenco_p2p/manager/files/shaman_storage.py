@@ -16,7 +16,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Conflict, FarmError
-from flamenco_p2p.farm.events import Event, JobRemoved
+from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id
 from flamenco_p2p.farm.jobs import Job
@@ -221,10 +221,9 @@ class ShamanStorage:
         self._release_requested.set()
         return False
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: JobRemoved) -> None:
         """Update from an event."""
-        if isinstance(event, JobRemoved):
-            self._released.discard(event.job)
+        self._released.discard(event.job)
 
     async def _release_checkouts(self) -> None:
         """Remove the checkouts of deleted jobs."""

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import Event, JobRemoved, TaskChanged, TaskLeaseChanged
+from flamenco_p2p.farm.events import JobRemoved, TaskChanged, TaskLeaseChanged
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, BatchTask
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
@@ -141,7 +141,7 @@ class Batches:
         if tasks:
             self._wake_ups.wake(WORK_AVAILABLE)
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: TaskLeaseChanged | TaskChanged | JobRemoved) -> None:
         """Update from an event."""
         match event:
             case TaskLeaseChanged(task=key, attempt=None) if key in self._batches:

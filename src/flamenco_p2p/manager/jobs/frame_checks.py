@@ -15,7 +15,7 @@ from typing import Final
 
 from msgspec import Struct, field
 
-from flamenco_p2p.farm.events import Event, JobRemoved
+from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.files.artifacts.frame_looks import read_look
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnail, Thumbnails
@@ -141,10 +141,9 @@ class FrameChecks:
 
         return Neighbours(*map(neighbours, _sides(job, frame)))
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: JobRemoved) -> None:
         """Update from an event."""
-        if isinstance(event, JobRemoved):
-            self._jobs.pop(event.job, None)
+        self._jobs.pop(event.job, None)
 
     async def _load(self, job_id: JobId) -> _JobFrames:
         if job_id not in self._jobs:

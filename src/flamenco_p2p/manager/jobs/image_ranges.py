@@ -9,7 +9,7 @@ import asyncio
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import Event, JobChanged, JobRemoved, TaskChanged
+from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
@@ -105,7 +105,7 @@ class ImageRanges:
         worker = self._live_state.workers.get(worker_id)
         return is_recent and worker is not None and worker.status is WorkerStatus.AWAKE
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: TaskChanged | JobChanged | JobRemoved) -> None:
         """Update from an event."""
         match event:
             case TaskChanged(key=key, status=TaskStatus.COMPLETED) if key.job in self._images:

@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.farm.events import Event, JobChanged, TasksReady
+from flamenco_p2p.farm.events import JobChanged, TasksReady
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_decisions import SetDesiredState, SetPriority, SetTaskOutcome
 from flamenco_p2p.farm.job_reports import TEST_FRAMES_READY
@@ -40,7 +40,7 @@ class PauseTasks:
         """Start with all present jobs."""
         self._due = set(self._live_state.jobs)
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: TasksReady | JobChanged) -> None:
         """Update from an event."""
         match event:
             case TasksReady(job=job, tasks=tasks) if any(task[0] == PAUSE for task in tasks):

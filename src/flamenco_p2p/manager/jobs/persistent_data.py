@@ -13,7 +13,7 @@ from msgspec import Struct, field, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.events import Event, JobChanged, JobRemoved
+from flamenco_p2p.farm.events import JobChanged, JobRemoved
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, Preparation
 from flamenco_p2p.farm.jobs import Assignment, Job
@@ -200,7 +200,7 @@ class Comparisons:
             if is_gone or now_ms > running.until_ms:
                 self.end(worker)
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: JobChanged | JobRemoved) -> None:
         """Update from an event."""
         match event:
             case JobChanged(job=job) if self._measured:

@@ -364,7 +364,9 @@ class ReadyTasks:
 
     # --- events
 
-    def on_event(self, event: Event) -> None:
+    def on_event(
+        self, event: JobChanged | JobRemoved | TaskChanged | TasksReady | SettingsChanged
+    ) -> None:
         """Update from an event."""
         self._open_gates(event)
         match event:

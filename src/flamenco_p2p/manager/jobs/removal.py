@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import Event, JobRemoved
+from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_decisions import AbandonJob, RemoveJob, RequestDeletion
 from flamenco_p2p.farm.proposer import Proposer
@@ -39,10 +39,9 @@ class JobRemoval:
         self._shaman = shaman
         self._removed: list[JobId] = []
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: JobRemoved) -> None:
         """Update from an event."""
-        if isinstance(event, JobRemoved):
-            self._removed.append(event.job)
+        self._removed.append(event.job)
 
     async def check(self) -> None:
         """Remove permanently deleted jobs for half a second; the next round continues.

@@ -16,7 +16,7 @@ from msgspec import Struct, field
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.events import Event, JobChanged, JobRemoved, TaskChanged
+from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import UseSecondAttempt
@@ -391,7 +391,7 @@ class SecondAttempts:
                 slow.append(lease)
         return slow
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: TaskChanged | JobChanged | JobRemoved) -> None:
         """Update from an event: end attempts of canceled jobs, and at tasks that have ended."""
         for worker, second in list(self._running.items()):
             match event:
@@ -399,10 +399,8 @@ class SecondAttempts:
                     is_over = key == second.task and not second.frames and status in _ENDED
                 case JobChanged(job=job):
                     is_over = job.id == second.task.job and _is_given_up(job)
-                case JobRemoved(job=id_):
-                    is_over = id_ == second.task.job
                 case _:
-                    is_over = False
+                    is_over = event.job == second.task.job
             if is_over:
                 self._end(worker)
                 self._wake_ups.wake(worker)

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import Event, TaskChanged, TaskLeaseChanged
+from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged
 from flamenco_p2p.farm.ids import AttemptId, JobId
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.artifacts.attempt_logs import attempt_marker
@@ -35,7 +35,7 @@ class TaskLogNotes:
         finally:
             self._left_out.remove(job)
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: TaskLeaseChanged | TaskChanged) -> None:
         """Write a line if the event belongs into a task's log."""
         if not self.is_managing:
             return  # only the manager writes logs

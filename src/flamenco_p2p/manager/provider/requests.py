@@ -21,7 +21,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import ChangeSettings, RemoveWorker, SaveHookProgress
 from flamenco_p2p.farm.errors import Conflict, Refused
-from flamenco_p2p.farm.events import Event, TaskChanged, WorkerChanged
+from flamenco_p2p.farm.events import TaskChanged, WorkerChanged
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER, Hook
 from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
 from flamenco_p2p.farm.proposer import Proposer
@@ -85,7 +85,7 @@ class ProviderRequests:
         """Return the ledger, as this node's tables have it."""
         return rules.parse_ledger(await self._ledger_text())
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: TaskChanged | WorkerChanged) -> None:
         """Note which temporary workers have completed a task."""
         if isinstance(event, TaskChanged) and event.status is TaskStatus.COMPLETED:
             worker = None if event.worker is None else self._live_state.workers.get(event.worker)

@@ -11,7 +11,6 @@ from collections.abc import Hashable, Iterable, Iterator
 from flamenco_p2p import clock
 from flamenco_p2p.farm.events import (
     AttemptsMerged,
-    Event,
     JobChanged,
     JobRemoved,
     SettingsChanged,
@@ -197,7 +196,15 @@ class FairQueue:
 
     # --- events
 
-    def on_event(self, event: Event) -> None:
+    def on_event(
+        self,
+        event: JobChanged
+        | JobRemoved
+        | TaskLeaseChanged
+        | WorkerChanged
+        | SettingsChanged
+        | AttemptsMerged,
+    ) -> None:
         """Update from an event."""
         match event:
             case JobChanged(job=job):

@@ -6,7 +6,7 @@ from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.events import AvailabilityChanged, Event, JobChanged, WorkerChanged
+from flamenco_p2p.farm.events import AvailabilityChanged, JobChanged, WorkerChanged
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
@@ -32,11 +32,11 @@ class WorkerAvailability:
         """Load who has submitted jobs. No events may arrive meanwhile."""
         self._submitters = set(map(submitter_name, await self._reads.submitters()))
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: JobChanged | WorkerChanged) -> None:
         """Update from an event."""
         if isinstance(event, JobChanged):
             self._submitters.add(submitter_name(event.job.spec.submitter))
-        elif isinstance(event, WorkerChanged):
+        else:
             self._forget_old_trouble(event.worker)
 
     def _forget_old_trouble(self, worker: Worker) -> None:

@@ -10,7 +10,6 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.events import (
-    Event,
     JobRemoved,
     TaskLeaseChanged,
     ThumbnailStored,
@@ -50,7 +49,9 @@ class WorkerHistory:
         for lease in self._live_state.leases.values():
             self._last_tasks[lease.worker] = lease.task
 
-    def on_event(self, event: Event) -> None:
+    def on_event(
+        self, event: WorkerChanged | TaskLeaseChanged | ThumbnailStored | JobRemoved
+    ) -> None:
         """Update from an event."""
         match event:
             case WorkerChanged(worker=worker) if worker.deleted_ms is not None:

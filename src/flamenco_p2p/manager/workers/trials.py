@@ -6,7 +6,7 @@ The facts are in the farm's tables, so a new manager knows the same.
 from __future__ import annotations
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import Event, JobChanged, WorkerChanged
+from flamenco_p2p.farm.events import JobChanged, WorkerChanged
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.live_state import LiveState
@@ -41,7 +41,7 @@ class Trials:
         self._streaks.clear()
         self._checked_ms = 0
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: JobChanged | WorkerChanged) -> None:
         """Update from an event."""
         match event:
             case JobChanged(refresh_tasks=True):

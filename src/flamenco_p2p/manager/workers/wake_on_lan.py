@@ -13,7 +13,7 @@ from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NetworkCard, NodeView
-from flamenco_p2p.farm.events import Event, WorkerChanged
+from flamenco_p2p.farm.events import WorkerChanged
 from flamenco_p2p.farm.ids import NodeId, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import WorkerStatus
@@ -87,10 +87,8 @@ class MachineWaker:
                 except Exception:  # the next round tries again
                     log.exception("no machine was woken")
 
-    def on_event(self, event: Event) -> None:
+    def on_event(self, event: WorkerChanged) -> None:
         """Note which workers were asleep before they fell silent. Call this before `live_state`."""
-        if not isinstance(event, WorkerChanged):
-            return
         worker, before = event.worker, self._live_state.workers.get(event.worker.id)
         if worker.status is not WorkerStatus.ERROR:
             self._were_asleep.discard(worker.id)

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from flamenco_p2p import clock
+from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Refused
@@ -54,6 +55,9 @@ class Part:
             self, self.live_state, SleepScheduler(self, self.live_state)
         )
         self.settings = Settings(self, reads, platform="linux", own_storage="/jobs")
+        self._bus = EventBus()
+        self._bus.subscribe(self.live_state.on_event)
+        self._bus.subscribe(self.settings.on_event)
 
     async def accept_requests(self, requests: Sequence[tuple[Request, Any]]) -> list[bool]:
         """Make all these requests; return which of them were accepted."""
@@ -77,9 +81,7 @@ class Part:
         outcome = await asyncio.to_thread(
             self.farm.try_decision, decision, request=request, asker=Requester("ana", "anna")
         )
-        for event in self.farm.events:
-            self.live_state.on_event(event)
-            self.settings.on_event(event)
+        self._bus.publish(self.farm.events)
         if outcome.refusal is not None:
             raise outcome.refusal
         return Applied(outcome.index, outcome.assignment)

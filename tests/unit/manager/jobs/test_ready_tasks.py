@@ -12,6 +12,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.statuses import DesiredState, TaskStatus, WorkerStatus
@@ -181,7 +182,7 @@ async def test_a_job_that_is_being_deleted_gets_no_workers(farm: SmallFarm) -> N
 async def test_a_job_that_was_deleted_at_the_last_moment_is_skipped(farm: SmallFarm) -> None:
     gone, there = await farm.job(Task(), priority=90), await farm.job(Task())
     worker = await farm.worker()
-    listeners = farm.manager._bus._listeners  # the index must miss the event
+    listeners = farm.manager._bus._listeners[JobRemoved]  # the index must miss the event
     listeners.remove(
         next(x for x in listeners if getattr(x, "__self__", 0) is farm.manager.ready_tasks)
     )
