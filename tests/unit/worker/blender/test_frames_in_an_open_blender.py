@@ -38,6 +38,8 @@ NEEDS_EARLIER = (
     *("remembering", "turning", "sparkling", "played", "outdated"),
     *("drawn", "resting", "kept"),
 )
+HAIRY = ("furry", "furry_and_kept")
+INDEPENDENT = [one for one in tricky_scenes.NAMES if one not in (*NEEDS_EARLIER, *HAIRY)]
 ARGS = ("--scene", "Scene", "--render-format", "PNG")
 
 
@@ -101,7 +103,7 @@ def pixels(path: Path) -> bytes:
         return image.convert("RGBA").tobytes()
 
 
-@pytest.mark.parametrize("name", [one for one in tricky_scenes.NAMES if one not in NEEDS_EARLIER])
+@pytest.mark.parametrize("name", INDEPENDENT)
 async def test_an_open_blender_renders_what_a_new_one_does(
     context: RecordingContext,
     scenes: Path,
@@ -131,6 +133,18 @@ async def test_frames_that_need_earlier_ones_are_those_of_the_whole_animation(
         assert pixels(tmp_path / picture) == pixels(tmp_path / f"all-{picture}")
     assert sum("The file is opened again" in line for line in context.lines) == 1
     assert len(context.files) == 4  # no pictures of the other frames
+
+
+@pytest.mark.parametrize("name", HAIRY)
+async def test_hair_grows_as_in_the_whole_animation(
+    program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path, name: str
+) -> None:
+    file = scenes / name / "scene.blend"
+    run(program, file, *ARGS, "--render-output", f"{tmp_path}/all-####", "-e", 6, "-a")
+    for frames in ("5..6", 3):
+        await run_command("blender-render", render(file, tmp_path, frames), context)
+    for picture in ("0003.png", "0005.png", "0006.png"):
+        assert pixels(tmp_path / picture) == pixels(tmp_path / f"all-{picture}")
 
 
 async def test_smoke_that_was_not_baked_moves_as_in_an_animation(
@@ -420,7 +434,7 @@ async def test_an_idle_blender_is_closed(
         await context.first_end.wait()
 
 
-@pytest.mark.parametrize("name", [one for one in tricky_scenes.NAMES if one not in NEEDS_EARLIER])
+@pytest.mark.parametrize("name", INDEPENDENT)
 async def test_a_blender_that_started_before_its_file_was_known_renders_what_a_new_one_does(
     program: BlenderProgram,
     context: RecordingContext,

@@ -224,6 +224,23 @@ def changing(folder):
     animate(shader.inputs["Base Color"], "default_value", (1, 0, 0, 1), (0, 0, 1, 1))
 
 
+def furry(folder):
+    """Hair that nobody has combed, on a mesh that is stretched. Workbench grows it only once."""
+    scene, cube = start()
+    scene.render.engine, scene.display.render_aa = "BLENDER_WORKBENCH", "OFF"
+    animate(cube, "scale", (1, 1, 1), (3, 1, 2))
+    cube.modifiers.new("Hair", "PARTICLE_SYSTEM")
+    settings = cube.particle_systems[0].settings
+    settings.type, settings.count, settings.hair_length = "HAIR", 30, 1
+
+
+def furry_and_kept(folder):
+    """The same in Cycles, with Persistent Data."""
+    furry(folder)
+    render = bpy.context.scene.render
+    render.engine, render.use_persistent_data = "CYCLES", True
+
+
 def remembering(folder):
     """A handler that counts frames, and a driver with a function that remembers its calls."""
     _, cube = start()
@@ -405,7 +422,7 @@ def misspelt(folder):
 
 WORKING = (
     animated, changing, growing, labelled, placed, remembering, turning, sparkling, played,
-    outdated, drawn, resting, kept, settling, smooth,
+    outdated, drawn, resting, kept, settling, smooth, furry, furry_and_kept,
 )  # fmt: skip
 WARNINGS = {
     broken_rig: ("A driver in the file failed: NameError", (1, 2, 7)),

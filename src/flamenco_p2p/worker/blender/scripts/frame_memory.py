@@ -57,18 +57,18 @@ _METHODS = frozenset(
 )
 
 
-def remembers_frames(expressions: Iterable[str]) -> bool:
-    """Return whether a frame may look different if other ones were rendered before it.
-
-    `expressions`: those of the file's drivers.
-    """
+def handlers_remember() -> bool:
+    """Return whether handlers may change a frame if other ones were rendered before it."""
     for function in _handlers(_OTHER_HANDLERS):  # what it sets may be seen in the next frame
         is_of_addon = Path(getattr(function, "__code__", _NO_CODE).co_filename).is_file()
         if not is_of_addon and not getattr(function, "forgets_frames", False):
             return True
-    return not all(
-        map(_forgets_frames, [*_handlers(_BEFORE_EACH_FRAME), *_functions_in(expressions)])
-    )
+    return not all(map(_forgets_frames, _handlers(_BEFORE_EACH_FRAME)))
+
+
+def drivers_remember(expressions: Iterable[str]) -> bool:
+    """Return the same for the drivers with these expressions."""
+    return not all(map(_forgets_frames, _functions_in(expressions)))
 
 
 def names_a_path() -> bool:

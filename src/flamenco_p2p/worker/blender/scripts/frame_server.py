@@ -25,7 +25,7 @@ import time
 import traceback
 import types
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Any
 
@@ -35,7 +35,7 @@ NO_REQUESTS_STATUS = 75
 _USUAL_SCRIPTS = (
     *("command_line", "feedback_drivers", "file_output_nodes", "frame_batches", "frame_memory"),
     *("frame_preparation", "render_calls", "render_devices", "scene_settings", "simulations"),
-    "sequence_gaps",
+    *("hair_growth", "sequence_gaps"),
 )
 
 
@@ -147,6 +147,7 @@ class _Session:
         self._files: dict[str, tuple[int, int] | None] = {}
         self._is_used = False
         self._remembers = False  # scripts do, or may do so
+        self._drivers_remember = False  # so they would notice another evaluation
         self._simulates = False
         self._last: int | None = None  # the last frame that was rendered or simulated
         self._played_to = 0  # the last frame that was simulated with all before it, in one go
@@ -193,7 +194,8 @@ class _Session:
         drivers = list(_script("feedback_drivers")["find_drivers"]())
         _script("feedback_drivers")["keep_values"](drivers)
         expressions = [curve.driver.expression for _, curve in drivers]
-        self._remembers = _script("frame_memory")["remembers_frames"](expressions)
+        self._drivers_remember = _script("frame_memory")["drivers_remember"](expressions)
+        self._remembers = self._drivers_remember or _script("frame_memory")["handlers_remember"]()
         self._simulates = _script("simulations")["simulates"]()
         self._last, self._played_to = None, scene.frame_start
         if self._simulates:  # what the file has of it may be out of date in a later frame
@@ -253,7 +255,8 @@ class _Session:
                 _end_answer("The frame itself begins.")
             is_alone = needs_earlier or previews["wants_preview"](scene)
             run = left[:1] if is_alone else batches["first_run"](scene, left)
-            saved = batches["render_run"](scene, run, render_frames, batch)
+            with self._hair_as_in_an_animation(scene) if not subframe else nullcontext():
+                saved = batches["render_run"](scene, run, render_frames, batch)
             # After a frame that has failed, the others of a task are still rendered.
             done = saved if batch and saved else min(len(run), saved + 1)
             self._last, left = left[done - 1], left[done:]
@@ -262,6 +265,16 @@ class _Session:
             if batch is not None:
                 batch.end_run(is_whole=saved == len(run))
         return count - len(left)
+
+    def _hair_as_in_an_animation(self, scene: Any) -> AbstractContextManager[None]:
+        """Return the context for a call that renders frames."""
+        # Cycles keeps its evaluated scene for all calls, or for none.
+        is_drawn = scene.render.engine.startswith("BLENDER_")
+        evaluates_once = is_drawn or (scene.render.use_persistent_data and self._last is None)
+        hair = _script("hair_growth")
+        if evaluates_once and not self._drivers_remember and hair["depends_on_first_frame"](scene):
+            return hair["grown_in_first_frame"](scene)  # type: ignore[no-any-return]
+        return nullcontext()
 
     def _play_before(self, scene: Any, frame: int) -> None:
         """Evaluate the frames that an animation would have rendered since the last one."""

@@ -66,7 +66,7 @@ for text in json.loads(texts):
     one = bpy.data.texts.new("handler.py")
     one.write(text)
     exec(compile(text, "/scene.blend/handler.py", "exec"), {})  # as Blender runs it
-    answers.append([memory["remembers_frames"]([]), memory["names_a_path"]()])
+    answers.append([memory["handlers_remember"](), memory["names_a_path"]()])
     bpy.app.handlers.frame_change_pre.clear()
     bpy.data.texts.remove(one)
 print("ANSWERS", json.dumps(answers))

@@ -1,0 +1,64 @@
+"""Runs inside Blender: grow particle hair in the pose in which `blender -a` grows it.
+
+Hair that nobody has combed grows when its mesh is first evaluated, and then only follows it. EEVEE,
+Workbench and Persistent Data evaluate a scene once for a whole animation, so in its first frame.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import bpy
+
+
+def depends_on_first_frame(scene: Any) -> bool:
+    """Return whether hair would grow differently in another frame."""
+    growing = [obj for obj in bpy.data.objects if _grows_hair(obj) and _may_move(obj)]
+    layers = [layer for layer in scene.view_layers if layer.use]
+    # Blender forgets an object while it renders a layer without it.
+    return any(len(layers) == 1 or all(_is_in(obj, one) for one in layers) for obj in growing)
+
+
+def _grows_hair(obj: Any) -> bool:
+    systems = obj.particle_systems
+    return any(one.settings.type == "HAIR" and not one.is_edited for one in systems)
+
+
+def _may_move(obj: Any) -> bool:
+    has_modifiers = any(one.type != "PARTICLE_SYSTEM" for one in obj.modifiers)
+    is_placed_by_others = obj.parent or obj.constraints or obj.rigid_body
+    shapes = getattr(obj.data, "shape_keys", None)
+    return bool(has_modifiers or is_placed_by_others or shapes or obj.animation_data)
+
+
+def _is_in(obj: Any, layer: Any) -> bool:
+    return any(one == obj for one in layer.objects)
+
+
+@contextmanager
+def grown_in_first_frame(scene: Any) -> Iterator[None]:
+    """Let the next picture evaluate the scene's first frame before its own, unseen by scripts."""
+    handlers, wanted, is_done = bpy.app.handlers, None, False
+
+    def go_to_first(changed: Any, *_: Any) -> None:
+        nonlocal wanted, is_done
+        if not is_done and changed == scene and scene.frame_current > first:
+            wanted, scene.frame_current = scene.frame_current, first
+        is_done |= changed == scene
+
+    def go_back(_: Any, depsgraph: Any) -> None:
+        nonlocal wanted
+        if wanted is not None:
+            scene.frame_current, wanted = wanted, None
+            depsgraph.update()
+
+    first = scene.frame_start
+    handlers.frame_change_pre.append(go_to_first)
+    handlers.frame_change_post.insert(0, go_back)
+    try:
+        yield
+    finally:
+        handlers.frame_change_pre.remove(go_to_first)
+        handlers.frame_change_post.remove(go_back)
