@@ -31,6 +31,15 @@ def wander(frame):
 bpy.app.driver_namespace["wander"] = wander
 """
 
+OVERRULES_THE_ANIMATION = """
+import bpy
+
+def place(scene, *_):
+    scene.objects["Cube"].location.x = -scene.frame_current / 4
+
+bpy.app.handlers.frame_change_post.append(place)
+"""
+
 CHANGES_AFTER_EACH_FRAME = """
 import bpy
 
@@ -232,6 +241,8 @@ def furry(folder):
     cube.modifiers.new("Hair", "PARTICLE_SYSTEM")
     settings = cube.particle_systems[0].settings
     settings.type, settings.count, settings.hair_length = "HAIR", 30, 1
+    animate(cube, "location", (0, 0, 0), (1, 0, 0))
+    add_text(OVERRULES_THE_ANIMATION)
 
 
 def furry_and_kept(folder):

@@ -45,13 +45,14 @@ def grown_in_first_frame(scene: Any) -> Iterator[None]:
     def go_to_first(changed: Any, *_: Any) -> None:
         nonlocal wanted, is_done
         if not is_done and changed == scene and scene.frame_current > first:
-            wanted, scene.frame_current = scene.frame_current, first
+            wanted = _change_frame(scene, first)
         is_done |= changed == scene
 
     def go_back(_: Any, depsgraph: Any) -> None:
         nonlocal wanted
         if wanted is not None:
-            scene.frame_current, wanted = wanted, None
+            _change_frame(scene, wanted)
+            wanted = None
             depsgraph.update()
 
     first = scene.frame_start
@@ -62,3 +63,13 @@ def grown_in_first_frame(scene: Any) -> Iterator[None]:
     finally:
         handlers.frame_change_pre.remove(go_to_first)
         handlers.frame_change_post.remove(go_back)
+
+
+def _change_frame(scene: Any, frame: int) -> int:
+    """Set the present frame, and return the one before.
+
+    An assignment would mark the scene, and its animation would then overrule what scripts set.
+    """
+    before, scenes = scene.frame_current, bpy.data.scenes
+    scenes.foreach_set("frame_current", [frame if s == scene else s.frame_current for s in scenes])
+    return int(before)
