@@ -15,7 +15,6 @@ from typing import Any
 import click
 
 from flamenco_p2p import __version__
-from flamenco_p2p.cli.aiohttp_import import import_aiohttp
 from flamenco_p2p.cli.command_list import COMMANDS
 from flamenco_p2p.cli.errors import ErrorReportingGroup
 from flamenco_p2p.cli.hand_over import run_current_version
@@ -60,8 +59,6 @@ class LazyCommandGroup(ErrorReportingGroup):
 
 def import_command(name: str) -> click.Command:
     """Import and return a command."""
-    if name != "submit":  # it starts Blender before
-        import_aiohttp()
     module = import_module(f"{__name__}.{COMMANDS[name].module}")
     command: click.Command = getattr(module, name.replace("-", "_") + "_" * iskeyword(name))
     return command
@@ -143,7 +140,6 @@ def main(
     variables, or in the file flamenco-p2p.toml in the data folder.
     """
     if context.invoked_subcommand is None:
-        import_aiohttp()
         from flamenco_p2p.cli.node.run import as_settings, end_with_input, run
 
         if until_input_ends:

@@ -18,7 +18,6 @@ from typing import Any
 from PIL import Image
 
 from flamenco_p2p import api, cli
-from flamenco_p2p.cli.aiohttp_import import import_aiohttp
 from tests.network.lab.enter import enter
 from tests.network.lab.lapsed_clock import LapsedClock
 
@@ -41,7 +40,6 @@ def serve() -> dict[str, Any]:
 
 def main() -> None:
     """Import the program and serve; in a new process, run the node."""
-    import_aiohttp()
     handlers = (one.name for one in walk_packages(api.__path__, f"{api.__name__}."))
     for name in (*(f"flamenco_p2p.{part}" for part in PARTS), *handlers, *LIBRARIES):
         import_module(name)

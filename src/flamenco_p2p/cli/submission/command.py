@@ -14,7 +14,6 @@ import click
 import msgspec
 from msgspec import Raw
 
-from flamenco_p2p.cli.aiohttp_import import import_aiohttp
 from flamenco_p2p.cli.jobs.condition_options import TypedConditions, condition_options
 from flamenco_p2p.cli.output import can_ask, escape_controls, print_json, print_note
 from flamenco_p2p.cli.target import TargetNode, node_options, target_node
@@ -259,7 +258,6 @@ def submit(
 def _with_conditions(conditions: TypedConditions) -> dict[str, Any]:
     if not conditions:
         return {}
-    import_aiohttp()
     from flamenco_p2p.cli.farm_requests import call_farm  # slow to import
 
     return {"conditions": call_farm(conditions.for_api)}
@@ -290,7 +288,6 @@ def _with_consent(
 
 def _import_node_requests() -> None:
     """Import the parts of this command that need a node; this takes half as long as Blender."""
-    import_aiohttp()
     import_module("flamenco_p2p.cli.submission.node_requests")
 
 
