@@ -9,12 +9,13 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
 from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.cli.output import ago, confirm, print_json, print_line, print_note, short_id
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.text import normalize_name
 
@@ -22,11 +23,9 @@ _JOIN_WAIT_S: Final = 60.0
 _POLL_S: Final = 0.25
 _PLAIN_LINK: Final = "Whoever has it, or records the traffic of this network, can use it."
 
-_yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-
 
 @click.command()
-@_yes_option
+@yes_option
 @node_options
 def lock(*, yes: bool) -> None:
     """Lock the farm: only its machines, and people with a link, can use it.
@@ -43,14 +42,14 @@ def lock(*, yes: bool) -> None:
     if not yes and not any(one["outdated"] for one in state["machines"]):
         confirm("Lock the farm?")
     seen = None if yes else [one["id"] for one in state["machines"]]
-    link = call_farm(lambda farm: farm.lock(seen))["link"]
+    link = call_farm(FarmClient.lock, seen)["link"]
     print_line("The farm is locked.")
     if link is not None:
         print_line(f"This computer is not one of its machines. Its link: --manager {link['url']}")
 
 
 @click.command()
-@_yes_option
+@yes_option
 @node_options
 def unlock(*, yes: bool) -> None:
     """Unlock the farm: everybody on its network can use it again."""
@@ -59,16 +58,15 @@ def unlock(*, yes: bool) -> None:
         return
     if not yes:
         confirm("Let everybody on the network run programs on all machines? All links end.")
-    call_farm(lambda farm: farm.unlock())
+    call_farm(FarmClient.unlock)
     print_line("The farm is unlocked.")
 
 
 @click.command()
-@as_json_option
-@node_options
+@farm_options
 def access(*, as_json: bool) -> None:
     """Show whether the farm is locked, who is let in, and who asks to be."""
-    state = call_farm(lambda farm: farm.access())
+    state = call_farm(FarmClient.access)
     if as_json:
         print_json(state)
     elif not state["locked"]:
@@ -86,7 +84,7 @@ def access(*, as_json: bool) -> None:
 @click.command()
 @click.argument("machine", metavar="[MACHINE]", required=False)
 @click.option("--decline", is_flag=True, help="Decline its request instead.")
-@_yes_option
+@yes_option
 @node_options
 def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
     """Let in MACHINE, which asks to join the locked farm.
@@ -102,7 +100,7 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
         )
     one = _find(machine, requests, "machine that asks to join", _applicant)
     if decline:
-        call_farm(lambda farm: farm.decline(one["id"]))
+        call_farm(FarmClient.decline, one["id"])
         print_line(f"“{one['name']}” stays out.")
         return
     for old in state["machines"]:
@@ -113,7 +111,7 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
             )
     if not yes:
         confirm(f"Admit {_applicant(one)}?")
-    call_farm(lambda farm: farm.admit(one["id"]))
+    call_farm(FarmClient.admit, one["id"])
     print_line(f"“{one['name']}” is admitted.")
 
 
@@ -121,11 +119,10 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
 @click.option(
     "--outside", is_flag=True, help="The machine is far away, as in a VPN: it never votes."
 )
-@as_json_option
-@node_options
+@farm_options
 def invite(*, outside: bool, as_json: bool) -> None:
     """Make a code with which one machine can join the locked farm."""
-    code = call_farm(lambda farm: farm.create_code(outside=outside))
+    code = call_farm(FarmClient.create_code, outside=outside)
     if as_json:
         print_json(code)
         return
@@ -169,15 +166,14 @@ def _send_code(code: str, address: str) -> str:
     until_s: float | None = None
     while True:
         try:
-            return call_farm(lambda farm: farm.join(code, address))
+            return call_farm(FarmClient.join, code, address)
         except FarmError as error:
-            is_said = isinstance(error, FarmSaid)
-            if isinstance(error, FarmSaid) and error.answered == TemporarilyUnavailable.status:
+            if isinstance(error, FarmSaid):
+                if error.answered != TemporarilyUnavailable.status:
+                    raise
                 if until_s is None:
                     print_note("This machine was removed from the farm, and gets a new key.")
-                until_s = until_s or clock.steady_s() + _JOIN_WAIT_S
-            elif is_said:
-                raise
+                    until_s = clock.steady_s() + _JOIN_WAIT_S
             if until_s is None or clock.steady_s() > until_s:
                 raise
         time.sleep(4 * _POLL_S)
@@ -185,8 +181,8 @@ def _send_code(code: str, address: str) -> str:
 
 def _has_joined() -> bool:
     try:
-        cluster = call_farm(lambda farm: farm.cluster())
-        admitted = call_farm(lambda farm: farm.access())["machines"]
+        cluster = call_farm(FarmClient.cluster)
+        admitted = call_farm(FarmClient.access)["machines"]
     except FarmError:
         return False
     roles = [node["role"] for node in cluster["nodes"] if node["online"]]
@@ -196,7 +192,7 @@ def _has_joined() -> bool:
 
 @click.command()
 @click.argument("machine", metavar="MACHINE")
-@_yes_option
+@yes_option
 @node_options
 def remove(*, machine: str, yes: bool) -> None:
     """Remove MACHINE from the locked farm, at once and for good.
@@ -208,17 +204,16 @@ def remove(*, machine: str, yes: bool) -> None:
     if not yes:
         confirm(f"Remove {_machine(one)} for good?")
     if "node" not in one:
-        call_farm(lambda farm: farm.delete_worker(one["id"]))
+        call_farm(FarmClient.delete_worker, one["id"])
         print_line(f"“{one['name']}” is removed. If it has a link, revoke that, too.")
         return
-    call_farm(lambda farm: farm.remove_machine(one["id"]))
+    call_farm(FarmClient.remove_machine, one["id"])
     print_line(f"“{one['name']}” is removed.")
     print_line("It keeps what it has seen. Change the passwords for mail, chat and MQTT, if any.")
 
 
 @click.group(invoke_without_command=True)
-@as_json_option
-@node_options
+@farm_options
 @click.pass_context
 def links(context: click.Context, *, as_json: bool) -> None:
     """List, add or revoke the links of the locked farm."""
@@ -236,15 +231,14 @@ def links(context: click.Context, *, as_json: bool) -> None:
     "--role", type=click.Choice(["look", "submit", "everything"]), default="look",
     help="What it allows. Default: look.",
 )  # fmt: skip
-@as_json_option
-@node_options
+@farm_options
 def add(*, name: str, role: str, as_json: bool) -> None:
     """Make a link for the person or program NAME.
 
     It is the farm's address for a browser, for --manager, for scripts and for Blender's add-ons.
     """
-    before = call_farm(lambda farm: farm.access())["links"]
-    link = call_farm(lambda farm: farm.add_link(name, role))
+    before = call_farm(FarmClient.access)["links"]
+    link = call_farm(FarmClient.add_link, name, role)
     if as_json:
         print_json(link)
         return
@@ -264,13 +258,13 @@ def add(*, name: str, role: str, as_json: bool) -> None:
 def revoke(*, name: str) -> None:
     """Revoke the link with this NAME or id, at once."""
     link = _find(name, _locked_access()["links"], "link", lambda one: f"“{one['name']}”")
-    call_farm(lambda farm: farm.revoke_link(link["id"]))
+    call_farm(FarmClient.revoke_link, link["id"])
     print_line(f"The link “{link['name']}” is revoked.")
 
 
 def _access() -> AnyJson:
     """Return who is let in. Raises `Refused` unless the caller may change that."""
-    state = call_farm(lambda farm: farm.access())
+    state = call_farm(FarmClient.access)
     if state["role"] != "everything":
         raise Refused(
             f"That needs the role “everything”, not “{state['role']}”.",

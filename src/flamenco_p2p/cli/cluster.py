@@ -7,7 +7,7 @@ from typing import Final
 import click
 from rich.text import Text
 
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
 from flamenco_p2p.cli.lookup import AnyJson, find_node, label
 from flamenco_p2p.cli.output import age_text, confirm, print_json, print_line
 from flamenco_p2p.cli.tables import coloured, print_table
@@ -26,11 +26,10 @@ ROLE_LABELS: Final = {
 
 
 @click.command()
-@as_json_option
-@node_options
+@farm_options
 def nodes(*, as_json: bool) -> None:
     """List the farm's nodes, and why one is offline."""
-    cluster = call_farm(lambda farm: farm.cluster())
+    cluster = call_farm(FarmClient.cluster)
     if as_json:
         print_json(cluster)
         return
@@ -71,7 +70,7 @@ def _presence(node: AnyJson) -> Text:
 
 @click.command()
 @click.argument("node", metavar="NODE")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option("--lose-results", is_flag=True, help="Even if it has undelivered results.")
 @node_options
 def forget(*, node: str, yes: bool, lose_results: bool) -> None:
@@ -80,11 +79,11 @@ def forget(*, node: str, yes: bool, lose_results: bool) -> None:
     It no longer renders, either. If it comes back after all, it joins again; a locked farm wants a
     code for that. A machine that leaves the farm or is set up anew is removed by itself.
     """
-    gone = call_farm(lambda farm: find_node(farm, node))
+    gone = call_farm(find_node, node)
     if not yes:
         confirm(f"Remove {label(gone)} from the farm?")
     try:
-        call_farm(lambda farm: farm.forget_machine(gone["id"], lose_results=lose_results))
+        call_farm(FarmClient.forget_machine, gone["id"], lose_results=lose_results)
     except FarmSaid as error:
         if error.answered != 409 or gone["online"] or lose_results:
             raise
@@ -101,15 +100,10 @@ def accept(*, farm: str) -> None:
     FARM is its name, its id or the beginning of the id, as `status` shows them. Accepting on one
     side is enough. All jobs of both farms stay.
     """
-
-    async def request(client: FarmClient) -> tuple[AnyJson, str]:
-        cluster = await client.cluster()
-        other = find_other_farm(farm, cluster["strangers"])
-        await client.accept_farm(other["farm"], other["name"])
-        return other, cluster["farm"]
-
-    accepted, own = call_farm(request)
-    print_line(f"“{accepted['name']}” and “{own}” become one farm as soon as their nodes connect.")
+    cluster = call_farm(FarmClient.cluster)
+    other, own = find_other_farm(farm, cluster["strangers"]), cluster["farm"]
+    call_farm(FarmClient.accept_farm, other["farm"], other["name"])
+    print_line(f"“{other['name']}” and “{own}” become one farm as soon as their nodes connect.")
 
 
 def find_other_farm(text: str, strangers: list[AnyJson]) -> AnyJson:
@@ -132,23 +126,17 @@ def find_other_farm(text: str, strangers: list[AnyJson]) -> AnyJson:
 
 
 @click.command()
-@as_json_option
-@node_options
+@farm_options
 def home(*, as_json: bool) -> None:
     """Trust this node's networks: new machines there join the farm.
 
     Machines join by themselves only on trusted networks: the one on which the farm was created, and
     those added with this command.
     """
-
-    async def request(farm: FarmClient) -> list[AnyJson]:
-        networks = await farm.networks()
-        if not networks:
-            raise Refused("This node has no network.", remedy="Connect it to one, then try again.")
-        await farm.add_homes(sorted({network["fingerprint"] for network in networks}))
-        return networks
-
-    added = call_farm(request)
+    added = call_farm(FarmClient.networks)
+    if not added:
+        raise Refused("This node has no network.", remedy="Connect it to one, then try again.")
+    call_farm(FarmClient.add_homes, sorted({network["fingerprint"] for network in added}))
     if as_json:
         print_json({"networks": added})
         return

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 import click
 
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.cli.farm_requests import call_farm
+from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.cli.target import target_node_in
 from flamenco_p2p.client.farm_client import FarmClient
@@ -16,7 +16,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 
 def complete_job(context: click.Context, _parameter: click.Parameter, incomplete: str) -> list[str]:
     """Complete the name or id of a job."""
-    jobs = _request(context, lambda farm: farm.jobs())
+    jobs = _request(context, FarmClient.jobs)
     if jobs is None:
         return []
     names = Counter(job["name"] for job in jobs)
@@ -29,7 +29,7 @@ def complete_job_type(
     context: click.Context, _parameter: click.Parameter, incomplete: str
 ) -> list[str]:
     """Complete the name of a job type: one of the farm's, or without a farm a bundled one."""
-    job_types = _request(context, lambda farm: farm.job_types())
+    job_types = _request(context, FarmClient.job_types)
     if job_types is None:
         scripts = bundled_folder("jobtypes").glob("*.js")
         names = [script.stem.replace("_", "-") for script in scripts]
@@ -42,7 +42,7 @@ def complete_worker(
     context: click.Context, _parameter: click.Parameter, incomplete: str
 ) -> list[str]:
     """Complete the name of a worker."""
-    workers = _request(context, lambda farm: farm.workers()) or ()
+    workers = _request(context, FarmClient.workers) or ()
     return sorted(_matches({worker["name"] for worker in workers}, incomplete))
 
 
@@ -50,7 +50,7 @@ def complete_setting(
     context: click.Context, _parameter: click.Parameter, incomplete: str
 ) -> list[str]:
     """Complete the key of a setting."""
-    settings = _request(context, lambda farm: farm.settings()) or ()
+    settings = _request(context, FarmClient.settings) or ()
     return _matches((setting["key"] for setting in settings), incomplete)
 
 
@@ -58,7 +58,7 @@ def complete_variable(
     context: click.Context, _parameter: click.Parameter, incomplete: str
 ) -> list[str]:
     """Complete the name of a variable."""
-    variables = _request(context, lambda farm: farm.variables()) or ()
+    variables = _request(context, FarmClient.variables) or ()
     return _matches((variable["name"] for variable in variables), incomplete)
 
 
@@ -67,7 +67,7 @@ def _request(
 ) -> list[AnyJson] | None:
     """Return the node's answer; None after an error, because completion must not print any."""
     try:
-        return call_farm(request, target_node_in(context))
+        return call_node(target_node_in(context), request)
     except Exception:
         return None
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import click
 import msgspec
 
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
-from flamenco_p2p.cli.lookup import AnyJson, find_node
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.lookup import find_node
 from flamenco_p2p.cli.output import print_json, print_line
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode, local_node_token, node_options, target_node
@@ -28,10 +28,13 @@ from flamenco_p2p.files.hook_commands import (
 from flamenco_p2p.rules.durations import parse_duration
 from flamenco_p2p.rules.hooks import check_hook, check_name
 
+header_option = click.option(
+    "--header", "headers", multiple=True, metavar="'NAME: VALUE'", help="Send this header, too."
+)
+
 
 @click.group(invoke_without_command=True)
-@as_json_option
-@node_options
+@farm_options
 @click.pass_context
 def hooks(context: click.Context, /, *, as_json: bool) -> None:
     """List, add or delete hooks: commands or addresses for events.
@@ -69,16 +72,13 @@ def hooks(context: click.Context, /, *, as_json: bool) -> None:
 @click.option(
     "--on", "machine", metavar="MACHINE", help="Send from this machine. Default: the manager."
 )
-@click.option(
-    "--header", "headers", multiple=True, metavar="'NAME: VALUE'", help="Send this header, too."
-)
+@header_option
 @click.option(
     "--timeout",
     metavar="TIME",
     help="A try fails after this time. Default: 30s for an address, 10m for a command.",
 )
-@as_json_option
-@node_options
+@farm_options
 def add(
     *,
     name: str,
@@ -97,12 +97,8 @@ def add(
     hook = hook_for(check_name(name), receiver, machine=machine, headers=headers, timeout=timeout)
     chosen = tuple(dict.fromkeys(map(HookEvent, events))) or DEFAULT_EVENTS
     hook = msgspec.structs.replace(hook, events=chosen)
-
-    async def request(farm: FarmClient) -> AnyJson:
-        await farm.save_hook(name, msgspec.to_builtins(hook))
-        return next((one for one in await farm.hooks() if one["name"] == name), {})
-
-    saved = call_farm(request)
+    call_farm(FarmClient.save_hook, name, msgspec.to_builtins(hook))
+    saved = next((one for one in call_farm(FarmClient.hooks) if one["name"] == name), {})
     if as_json:
         print_json(saved)
         return
@@ -119,7 +115,7 @@ def hook_for(
     timeout: str | None,
 ) -> Hook:
     """Return the hook for an address, or for a command, which this stores. Raises `Refused`."""
-    node = "" if machine is None else call_farm(lambda farm: find_node(farm, machine))["id"]
+    node = "" if machine is None else call_farm(find_node, machine)["id"]
     hook = Hook(node=node, headers=dict(map(_header, headers)), timeout_s=_seconds(timeout))
     if len(receiver) == 1 and "://" in receiver[0] and " " not in receiver[0]:
         return check_hook(msgspec.structs.replace(hook, address=receiver[0]))
@@ -168,7 +164,7 @@ def _seconds(text: str | None) -> int:
 @node_options
 def delete(*, name: str) -> None:
     """Delete the hook NAME; its waiting events are not sent."""
-    call_farm(lambda farm: farm.delete_hook(name))
+    call_farm(FarmClient.delete_hook, name)
     print_line(f"The hook “{name}” is deleted.")
 
 
@@ -177,5 +173,5 @@ def delete(*, name: str) -> None:
 @node_options
 def skip(*, name: str) -> None:
     """Leave out the events at which the hook NAME fails, so that later ones follow."""
-    call_farm(lambda farm: farm.skip_hook_events(name))
+    call_farm(FarmClient.skip_hook_events, name)
     print_line(f"The hook “{name}” goes on with the next events.")

@@ -5,11 +5,10 @@ from __future__ import annotations
 import click
 
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
-from flamenco_p2p.cli.lookup import AnyJson, find_job
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.lookup import find_job
 from flamenco_p2p.cli.output import ago, print_json
 from flamenco_p2p.cli.tables import print_table
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient
 
 
@@ -27,18 +26,13 @@ from flamenco_p2p.client.farm_client import FarmClient
 )
 @click.option("--until", metavar="TIME", help="Show only entries until TIME.")
 @click.option("--limit", type=click.IntRange(1, 10_000), default=50, show_default=True)
-@as_json_option
-@node_options
+@farm_options
 def journal(*, job: str | None, as_json: bool, **filters: str | int | None) -> None:
     """Show who did what in the farm, newest first; or only in JOB."""
     query = {name: value for name, value in filters.items() if value is not None}
-
-    async def request(farm: FarmClient) -> list[AnyJson]:
-        if job is not None:
-            query["about"] = (await find_job(farm, job))["id"]
-        return await farm.journal(query)
-
-    entries = call_farm(request)
+    if job is not None:
+        query["about"] = call_farm(find_job, job)["id"]
+    entries = call_farm(FarmClient.journal, query)
     if as_json:
         print_json({"lines": entries})
         return

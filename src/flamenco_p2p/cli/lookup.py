@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from flamenco_p2p.cli.output import short_id
@@ -84,6 +84,13 @@ async def find_worker(farm: FarmClient, text: str) -> AnyJson:
     """Return the details of the worker with this name, id or beginning of an id."""
     summary = match_one(text, "machine", await farm.workers())
     return await farm.worker(summary["id"])
+
+
+async def worker_details(
+    farm: FarmClient, query: Mapping[str, str | int] | None = None
+) -> list[AnyJson]:
+    """Return the details of all workers, or of those that match a query."""
+    return [await farm.worker(worker["id"]) for worker in await farm.workers(query)]
 
 
 async def find_node(farm: FarmClient, text: str) -> AnyJson:

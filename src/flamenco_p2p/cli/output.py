@@ -28,6 +28,7 @@ _COLOUR: Final = lazy_pattern(r"(\x1b\[[0-9;]*m)")
 _INCOMPLETE_ENDING: Final = lazy_pattern(r"(\x1b(\[[0-9;]{0,20})?|\r)\Z")
 _RESET_COLOUR: Final = "\x1b[0m"
 
+_PROGRESS_INTERVAL_S: Final = 5.0
 _SHORT_ID_LENGTH: Final = 13  # characters: the millisecond of its creation
 
 
@@ -49,6 +50,19 @@ def print_line(text: str) -> None:
 def print_note(text: str) -> None:
     """Print a line to stderr."""
     click.echo(escape_controls(with_command(text)), err=True)
+
+
+class ProgressNotes:
+    """Prints how far a long command is, every few seconds."""
+
+    def __init__(self) -> None:
+        self._printed_s = clock.steady_s()
+
+    def show(self, text: str) -> None:
+        """Print a note, unless the last one is recent."""
+        if clock.steady_s() - self._printed_s > _PROGRESS_INTERVAL_S:
+            self._printed_s = clock.steady_s()
+            print_note(text)
 
 
 class LogOutput:

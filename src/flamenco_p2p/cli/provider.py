@@ -9,8 +9,8 @@ import click
 import msgspec
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
-from flamenco_p2p.cli.hooks import hook_for
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.hooks import header_option, hook_for
 from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.cli.output import age_text, print_json, print_line, print_note
 from flamenco_p2p.cli.tables import print_table
@@ -24,8 +24,7 @@ from flamenco_p2p.rules.settings.validation import MAX_COUNT
 
 
 @click.group(invoke_without_command=True)
-@as_json_option
-@node_options
+@farm_options
 @click.pass_context
 def provider(context: click.Context, /, *, as_json: bool) -> None:
     """Show or set who starts more machines when tasks wait.
@@ -34,10 +33,11 @@ def provider(context: click.Context, /, *, as_json: bool) -> None:
     with “provider.” limit the requests.
     """
     if context.invoked_subcommand is None:
-        _show(call_farm(FarmClient.provider), as_json=as_json)
+        _show(as_json=as_json)
 
 
-def _show(status: AnyJson, *, as_json: bool) -> None:
+def _show(*, as_json: bool) -> None:
+    status = call_farm(FarmClient.provider)
     if as_json:
         print_json(status)
         return
@@ -81,16 +81,13 @@ def _own_command(status: AnyJson) -> HookCommand | None:
 @click.option(
     "--on", "machine", metavar="MACHINE", help="Call ADDRESS from this machine. Default: this one."
 )
-@click.option(
-    "--header", "headers", multiple=True, metavar="'NAME: VALUE'", help="Send this header, too."
-)
+@header_option
 @click.option(
     "--timeout",
     metavar="TIME",
     help="A request fails after this time. Default: 30s for an address, 10m for a command.",
 )
-@as_json_option
-@node_options
+@farm_options
 def set_(
     *,
     receiver: tuple[str, ...],
@@ -106,15 +103,11 @@ def set_(
     FLAMENCO_MACHINES. No request is sent twice.
     """
     hook = hook_for(PROVIDER, receiver, machine=machine, headers=headers, timeout=timeout)
-
-    async def request(farm: FarmClient) -> AnyJson:
-        node = hook.node or (await farm.needed_files([])).node
-        if most is not None:  # first, so that no request exceeds it
-            await farm.change_settings({"provider.max_machines": most})
-        await farm.set_provider(msgspec.to_builtins(msgspec.structs.replace(hook, node=node)))
-        return await farm.provider()
-
-    _show(call_farm(request), as_json=as_json)
+    node = hook.node or call_farm(FarmClient.needed_files, []).node
+    if most is not None:  # first, so that no request exceeds it
+        call_farm(FarmClient.change_settings, {"provider.max_machines": most})
+    call_farm(FarmClient.set_provider, msgspec.to_builtins(hook) | {"node": node})
+    _show(as_json=as_json)
     if most is None and any(word.partition("=")[0] == "--max" for word in receiver):
         print_note(
             "Note: --max goes to your command, and leaves the limit as it is. To set the limit, "
@@ -131,16 +124,11 @@ def off() -> None:
 
 
 @provider.command()
-@as_json_option
-@node_options
+@farm_options
 def resume(*, as_json: bool) -> None:
     """Go on after failed requests, and count silent machines no longer.
 
     First make sure that none of these machines runs.
     """
-
-    async def request(farm: FarmClient) -> AnyJson:
-        await farm.resume_provider()
-        return await farm.provider()
-
-    _show(call_farm(request), as_json=as_json)
+    call_farm(FarmClient.resume_provider)
+    _show(as_json=as_json)

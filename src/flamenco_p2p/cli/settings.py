@@ -9,7 +9,7 @@ import click
 from rich.text import Text
 
 from flamenco_p2p.cli.completion import complete_setting, complete_variable
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.cli.output import print_json, print_line
 from flamenco_p2p.cli.tables import print_table
@@ -35,8 +35,7 @@ PLATFORMS: Final = ("linux", "windows", "darwin", "all")
     shell_complete=complete_setting,
     help="Reset this setting to its default; may be repeated.",
 )
-@as_json_option
-@node_options
+@farm_options
 def settings(
     *, key: str | None, values: tuple[str, ...], reset: tuple[str, ...], as_json: bool
 ) -> None:
@@ -48,7 +47,9 @@ def settings(
     if reset and key:
         raise click.UsageError("Either KEY or --reset KEY.")
     if key and values:
-        _set(key, values, as_json=as_json)
+        kind = _find_setting(call_farm(FarmClient.settings), key)["kind"]
+        value = _parse_value(key, kind, tuple(_read_value(key, each) for each in values))
+        _change({key: value}, as_json=as_json)
     elif reset:
         _change(dict.fromkeys(reset), as_json=as_json)
     else:
@@ -56,7 +57,7 @@ def settings(
 
 
 def _show(key: str | None, *, as_json: bool) -> None:
-    all_settings = call_farm(lambda farm: farm.settings())
+    all_settings = call_farm(FarmClient.settings)
     if key is not None:
         setting = _find_setting(all_settings, key)
         if as_json:
@@ -81,23 +82,12 @@ def _show(key: str | None, *, as_json: bool) -> None:
     print_table(("setting", "value", "default", "description"), rows, "There are no settings.")
 
 
-def _set(key: str, values: tuple[str, ...], *, as_json: bool) -> None:
-    kind = _find_setting(call_farm(lambda farm: farm.settings()), key)["kind"]
-    _change(
-        {key: _parse_value(key, kind, tuple(_read_value(key, each) for each in values))},
-        as_json=as_json,
-    )
-
-
 def _change(changes: AnyJson, *, as_json: bool) -> None:
-    async def request(farm: FarmClient) -> tuple[list[AnyJson], list[AnyJson]]:
-        before = await farm.settings()
-        for key in changes:
-            _find_setting(before, key)
-        await farm.change_settings(changes)
-        return before, await farm.settings()
-
-    before, after = call_farm(request)
+    before = call_farm(FarmClient.settings)
+    for key in changes:
+        _find_setting(before, key)
+    call_farm(FarmClient.change_settings, changes)
+    after = call_farm(FarmClient.settings)
     if as_json:
         print_json({"settings": [_find_setting(after, key) for key in changes]})
         return
@@ -166,8 +156,7 @@ def _format_value(value: Any) -> str:
 
 
 @click.group(invoke_without_command=True)
-@as_json_option
-@node_options
+@farm_options
 @click.pass_context
 def variables(context: click.Context, *, as_json: bool) -> None:
     """List, set or remove variables such as {blender}.
@@ -177,7 +166,7 @@ def variables(context: click.Context, *, as_json: bool) -> None:
     """
     if context.invoked_subcommand is not None:
         return
-    all_variables = call_farm(lambda farm: farm.variables())
+    all_variables = call_farm(FarmClient.variables)
     if as_json:
         print_json({"variables": all_variables})
         return
@@ -214,24 +203,19 @@ def variables(context: click.Context, *, as_json: bool) -> None:
     default=None,
     help="Whether the farm recognises these values in submitted paths. New variables: one-way.",
 )
-@as_json_option
-@node_options
+@farm_options
 def set_variable(
     *, name: str, audience: str, two_way: bool | None, as_json: bool, **given: str | None
 ) -> None:
     """Set the values of the variable NAME; others of its values stay."""
     name = normalize_name(name)
     values = {platform: given[platform.replace("all", "all_")] for platform in PLATFORMS}
-
-    async def request(farm: FarmClient) -> AnyJson:
-        known = next((one for one in await farm.variables() if one["name"] == name), None)
-        variable = changed_variable(known or {"values": [], "is_twoway": False}, values, audience)
-        if two_way is not None:
-            variable["is_twoway"] = two_way
-        await farm.change_settings({f"variables.{name}": variable})
-        return next(one for one in await farm.variables() if one["name"] == name)
-
-    changed = call_farm(request)
+    known = _variable(name) or {"values": [], "is_twoway": False}
+    variable = changed_variable(known, values, audience)
+    if two_way is not None:
+        variable["is_twoway"] = two_way
+    call_farm(FarmClient.change_settings, {f"variables.{name}": variable})
+    changed = _variable(name)
     if as_json:
         print_json(changed)
         return
@@ -269,18 +253,18 @@ def changed_variable(known: AnyJson, values: dict[str, str | None], audience: st
 @node_options
 def remove_variable(*, name: str) -> None:
     """Remove the variable NAME; reset it if it is built in."""
+    if not _variable(name).get("is_set"):
+        raise Refused(
+            f"The variable “{name}” is not set.",
+            remedy="List all variables with `flamenco-p2p variables`.",
+        )
+    call_farm(FarmClient.change_settings, {f"variables.{name}": None})
+    print_line(f"{{{name}}} is {'reset to its default' if _variable(name) else 'removed'}.")
 
-    async def request(farm: FarmClient) -> AnyJson | None:
-        if not any(one["name"] == name and one["is_set"] for one in await farm.variables()):
-            raise Refused(
-                f"The variable “{name}” is not set.",
-                remedy="List all variables with `flamenco-p2p variables`.",
-            )
-        await farm.change_settings({f"variables.{name}": None})
-        return next((one for one in await farm.variables() if one["name"] == name), None)
 
-    built_in = call_farm(request)
-    print_line(f"{{{name}}} is {'removed' if built_in is None else 'reset to its default'}.")
+def _variable(name: str) -> AnyJson:
+    """Return a variable of the farm; empty if there is none with this name."""
+    return next((one for one in call_farm(FarmClient.variables) if one["name"] == name), {})
 
 
 def _platforms(value: AnyJson) -> list[str]:

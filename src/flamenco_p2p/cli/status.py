@@ -10,7 +10,7 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.conditions import waiting_lines
 from flamenco_p2p.cli.jobs.summary import (
     failure_lines,
@@ -20,7 +20,6 @@ from flamenco_p2p.cli.jobs.summary import (
 )
 from flamenco_p2p.cli.lookup import AnyJson, label
 from flamenco_p2p.cli.output import age_text, print_json, print_line
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.cli.workers.trouble import trouble_line
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState
@@ -45,8 +44,7 @@ _SEALED: Final = (
 
 
 @click.command()
-@as_json_option
-@node_options
+@farm_options
 def status(*, as_json: bool) -> None:
     """Show the farm's manager, nodes, jobs, machines and problems."""
 

@@ -9,11 +9,10 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.cli.output import print_json, print_line, print_note
 from flamenco_p2p.cli.tables import print_table
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
 
@@ -23,23 +22,18 @@ CALM_LOOKS: Final = 3  # a node that has just started knows only some machines
 
 
 @click.command()
-@as_json_option
-@node_options
+@farm_options
 def versions(*, as_json: bool) -> None:
     """List each machine's version of this program, and what it has copied from others."""
     report = call_farm(FarmClient.farm_update)
-    if as_json:
-        print_json(report)
-    else:
-        _print_report(report)
+    _print_report(report, as_json=as_json)
 
 
 @click.command()
 @click.option("--from", "source", metavar="MACHINE", help="Take the version of this machine.")
 @click.option("--wait", is_flag=True, help="Show the progress until all machines are done.")
 @click.option("--cancel", is_flag=True, help="Let no further machine begin the update.")
-@as_json_option
-@node_options
+@farm_options
 def update(*, source: str | None, wait: bool, cancel: bool, as_json: bool) -> None:
     """Update all machines to the newest version that one of them has.
 
@@ -49,21 +43,14 @@ def update(*, source: str | None, wait: bool, cancel: bool, as_json: bool) -> No
     """
     if cancel and (source or wait):
         raise click.UsageError("Use --cancel without --from and --wait.")
-
-    async def request(farm: FarmClient) -> AnyJson:
-        if cancel:
-            await farm.cancel_update()
-            return await farm.farm_update()
-        report = await farm.farm_update()
-        if source or report["offer"]:
-            report = await farm.start_update(source or "")
-        return await _follow(farm, report) if wait and report["is_running"] else report
-
-    report = call_farm(request)
-    if as_json:
-        print_json(report)
-    else:
-        _print_report(report)
+    if cancel:
+        call_farm(FarmClient.cancel_update)
+    report = call_farm(FarmClient.farm_update)
+    if not cancel and (source or report["offer"]):
+        report = call_farm(FarmClient.start_update, source or "")
+    if wait and report["is_running"]:
+        report = call_farm(_follow, report)
+    _print_report(report, as_json=as_json)
     if any(one["state"] == "failed" for one in report["machines"]) and not cancel:
         click.get_current_context().exit(1)
 
@@ -93,7 +80,10 @@ async def _follow(farm: FarmClient, report: AnyJson) -> AnyJson:
     return report
 
 
-def _print_report(report: AnyJson) -> None:
+def _print_report(report: AnyJson, *, as_json: bool) -> None:
+    if as_json:
+        print_json(report)
+        return
     machines = report["machines"]
     rows = [
         (one["name"], one["version"], one["state"], ", ".join(one["copies"])) for one in machines

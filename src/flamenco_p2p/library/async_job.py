@@ -24,7 +24,7 @@ from flamenco_p2p.library.job_builder import output_folder
 from flamenco_p2p.library.lookup import find_tag
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.records import Task
-from flamenco_p2p.library.results import fetch_job, wait_for_results
+from flamenco_p2p.library.results import fetch_job, read_log, wait_for_results
 from flamenco_p2p.library.script_submission import Frames, frames_text
 from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.rules.files.transfer_mode import local_path
@@ -230,13 +230,7 @@ class AsyncJob(JobFields):
     async def log(self, task: Task) -> str:
         """Return the whole log of one of its tasks."""
         require("task", task, Task, "one of those that tasks() returns")
-
-        async def request(farm: FarmClient) -> bytes:
-            if (found := await farm.task_log(task.id)) is None:
-                return b""
-            return b"".join([chunk async for chunk in farm.download(found.url)])
-
-        return (await self._members.call(request)).decode("utf-8", "replace")
+        return await self._members.call(lambda farm: read_log(farm, task.id))
 
     async def why(self) -> list[str]:
         """Return why it waits, in sentences."""

@@ -1,4 +1,4 @@
-"""Waits until a job's results are delivered, or downloads them.
+"""Waits until a job's results are delivered, or downloads them and its logs.
 
 The node of the artist's machine delivers results by itself (transfers/delivery). On a machine
 without a node, they are downloaded here: existing results are skipped, and only files that were
@@ -182,3 +182,10 @@ async def _fetch_file(
     if saved.is_renamed:
         say(f"Another file “{path}” exists, so the result is saved as {saved.path.name}")
     return saved.path, True
+
+
+async def read_log(farm: FarmClient, task: str) -> str:
+    """Return the whole log of a task; empty if there is none."""
+    if (found := await farm.task_log(task)) is None:
+        return ""
+    return b"".join([chunk async for chunk in farm.download(found.url)]).decode("utf-8", "replace")

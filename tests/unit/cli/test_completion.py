@@ -17,12 +17,12 @@ PARAMETER = click.Argument(["name"])
 
 
 def answer_with(monkeypatch: pytest.MonkeyPatch, answer: list[dict[str, Any]] | Exception) -> None:
-    def call_farm(*_: object) -> list[dict[str, Any]]:
+    def call_node(*_: object) -> list[dict[str, Any]]:
         if isinstance(answer, Exception):
             raise answer
         return answer
 
-    monkeypatch.setattr(completion, "call_farm", call_farm)
+    monkeypatch.setattr(completion, "call_node", call_node)
 
 
 def test_jobs_are_completed_by_unique_name_or_id(monkeypatch: pytest.MonkeyPatch) -> None:

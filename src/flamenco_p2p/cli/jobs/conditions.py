@@ -10,19 +10,16 @@ import click
 
 from flamenco_p2p import clock
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.condition_options import TypedConditions, condition_options
 from flamenco_p2p.cli.lookup import AnyJson, find_job, label
 from flamenco_p2p.cli.output import print_json, print_line, short_id
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.text import list_some
 from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.waiting import time_text
 
 _NONE: Final = {"after": [], "not_before": "", "max_machines": 0, "limits": []}
-
-Names = dict[str, str]  # by id
 
 
 @click.command()
@@ -31,68 +28,52 @@ Names = dict[str, str]  # by id
 @click.option(
     "--none", "remove_all", is_flag=True, help="Remove all conditions that are not given."
 )
-@as_json_option
-@node_options
+@farm_options
 def conditions(*, job: str, conditions: TypedConditions, remove_all: bool, as_json: bool) -> None:
     """Show or change what JOB waits for, and how many machines it may use.
 
     An option replaces the earlier values of that option. Frames that are being rendered finish.
     """
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, Names]:
-        job_id = (await find_job(farm, job))["id"]
-        if change := (_NONE if remove_all else {}) | await conditions.for_api(farm):
-            await farm.set_job_conditions(job_id, change)
-        details = await farm.job_details(job_id)
-        return details, await awaited_names(farm, details)
-
-    _print(*call_farm(request), as_json=as_json)
+    job_id = call_farm(find_job, job)["id"]
+    if change := (_NONE if remove_all else {}) | call_farm(conditions.for_api):
+        call_farm(FarmClient.set_job_conditions, job_id, change)
+    _print(job_id, as_json=as_json)
 
 
 @click.command()
 @click.argument("job", shell_complete=complete_job)
-@as_json_option
-@node_options
+@farm_options
 def continue_anyway(*, job: str, as_json: bool) -> None:
     """Let JOB start without what it waits for.
 
     If it waits for jobs that have failed, were canceled or deleted, it goes on without these, and
     still waits for the others.
     """
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, Names]:
-        job_id = (await find_job(farm, job))["id"]
-        await farm.continue_job(job_id)
-        details = await farm.job_details(job_id)
-        return details, await awaited_names(farm, details)
-
-    _print(*call_farm(request), as_json=as_json)
+    job_id = call_farm(find_job, job)["id"]
+    call_farm(FarmClient.continue_job, job_id)
+    _print(job_id, as_json=as_json)
 
 
-def _print(job: AnyJson, names: Names, *, as_json: bool) -> None:
+def _print(job_id: str, *, as_json: bool) -> None:
+    job = call_farm(FarmClient.job_details, job_id)
     if as_json:
         print_json(job.get("conditions", {}))
         return
     print_line(f"{label(job)} is {job['status']}.")
-    for line in [*condition_lines(job, names)] or ["It has no conditions."]:
+    for line in [*condition_lines(job)] or ["It has no conditions."]:
         print_line(line)
 
 
-async def awaited_names(farm: FarmClient, job: AnyJson) -> Names:
-    """Return what to call the jobs that one is linked to; deleted ones by their ids."""
-    names = {
-        one["job_id"]: short_id(one["job_id"]) for one in job.get("conditions", {}).get("after", ())
-    }
-    listed = await farm.jobs() if names else []
-    return names | {one["id"]: f"“{one['name']}”" for one in listed if one["id"] in names}
-
-
-def condition_lines(job: AnyJson, names: Names) -> Iterator[str]:
+def condition_lines(job: AnyJson) -> Iterator[str]:
     """Yield a job's conditions, what it still waits for, and what it holds up."""
     conditions = job.get("conditions", {})
+    awaited = conditions.get("after", ())
+    listed = call_farm(FarmClient.jobs) if awaited else []
+    names = {one["id"]: f"“{one['name']}”" for one in listed}  # deleted jobs have only their ids
     parts = [
-        f"after {names[link['job_id']]}{' frame by frame' if link['by_frame'] else ''}"
-        for link in conditions.get("after", ())
+        f"after {names.get(link['job_id']) or short_id(link['job_id'])}"
+        + (" frame by frame" if link["by_frame"] else "")
+        for link in awaited
     ]
     if start := conditions.get("not_before"):
         times = datetime.fromisoformat(start), clock.utc_datetime(clock.now_ms())

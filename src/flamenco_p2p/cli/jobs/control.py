@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Final
 
 import click
 
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
 from flamenco_p2p.cli.jobs.conditions import waiting_note
 from flamenco_p2p.cli.lookup import AnyJson, find_job, find_task, label
 from flamenco_p2p.cli.output import confirm, print_json, print_line, print_note, short_id
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
@@ -30,15 +30,14 @@ tasks_option = click.option(
     metavar="TASK",
     help="Only this task: JOB/NUMBER, JOB/NAME or an id; may be repeated.",
 )
-ChangeJob = Callable[[FarmClient, AnyJson], Awaitable[None]]
+Change = Callable[[FarmClient, str], Awaitable[None]]  # of the job or task with this id
 ListJobs = Callable[[FarmClient], Awaitable[list[AnyJson]]]
 
 
 @click.command()
 @jobs_argument
 @click.option("--farm", "whole_farm", is_flag=True, help="Pause the whole farm.")
-@as_json_option
-@node_options
+@farm_options
 def pause(*, jobs: tuple[str, ...], whole_farm: bool, as_json: bool) -> None:
     """Pause JOB: running frames finish, no others start."""
     if whole_farm:
@@ -50,8 +49,7 @@ def pause(*, jobs: tuple[str, ...], whole_farm: bool, as_json: bool) -> None:
 @click.command()
 @jobs_argument
 @click.option("--farm", "whole_farm", is_flag=True, help="Resume the whole farm.")
-@as_json_option
-@node_options
+@farm_options
 def resume(*, jobs: tuple[str, ...], whole_farm: bool, as_json: bool) -> None:
     """Resume a paused JOB."""
     if whole_farm:
@@ -61,11 +59,8 @@ def resume(*, jobs: tuple[str, ...], whole_farm: bool, as_json: bool) -> None:
 
 
 def _pause_farm(*, pause: bool, as_json: bool) -> None:
-    async def request(farm: FarmClient) -> AnyJson:
-        await farm.change_settings({FARM_PAUSED: pause})
-        return await farm.farm_overview()
-
-    overview = call_farm(request)
+    call_farm(FarmClient.change_settings, {FARM_PAUSED: pause})
+    overview = call_farm(FarmClient.farm_overview)
     if as_json:
         print_json(overview)
     else:
@@ -75,8 +70,7 @@ def _pause_farm(*, pause: bool, as_json: bool) -> None:
 @click.command()
 @jobs_argument
 @tasks_option
-@as_json_option
-@node_options
+@farm_options
 def cancel(*, jobs: tuple[str, ...], tasks: tuple[str, ...], as_json: bool) -> None:
     """Cancel JOB at once; rendered frames stay."""
     if tasks:
@@ -89,8 +83,7 @@ def cancel(*, jobs: tuple[str, ...], tasks: tuple[str, ...], as_json: bool) -> N
 @jobs_argument
 @tasks_option
 @click.option("--elsewhere", is_flag=True, help="Give a running TASK to another machine.")
-@as_json_option
-@node_options
+@farm_options
 def requeue(
     *, jobs: tuple[str, ...], tasks: tuple[str, ...], elsewhere: bool, as_json: bool
 ) -> None:
@@ -116,9 +109,8 @@ def requeue(
 @click.option(
     _LOSE_RESULTS_FLAG, is_flag=True, help="With --for-good: also delete undelivered results."
 )
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@as_json_option
-@node_options
+@yes_option
+@farm_options
 def delete(
     *, jobs: tuple[str, ...], for_good: bool, lose_results: bool, yes: bool, as_json: bool
 ) -> None:
@@ -131,21 +123,17 @@ def delete(
             f"{_LOSE_RESULTS_FLAG} deletes results permanently.", remedy="Add --for-good."
         )
     if not for_good:
-        if not yes and (note := call_farm(lambda farm: _waiting_note(farm, jobs))):
+        if not yes and (note := call_farm(_waiting_note, jobs)):
             confirm(f"{note}Delete anyway?")
-
-        async def move_to_bin(farm: FarmClient, job: AnyJson) -> None:
-            await farm.bin_job(job["id"])
-
-        _change_jobs(jobs, move_to_bin, as_json=as_json)
+        _change_jobs(jobs, FarmClient.bin_job, as_json=as_json)
         return
     if not yes:
-        confirm(call_farm(lambda farm: _deletion_question(farm, jobs, lose_results=lose_results)))
+        confirm(call_farm(_deletion_question, jobs, lose_results=lose_results))
     undelivered: dict[str, list[str]] = {}
 
-    async def delete_permanently(farm: FarmClient, job: AnyJson) -> None:
-        undelivered[job["id"]] = await farm.undelivered_results(job["id"])
-        await farm.delete_job(job["id"], lose_results=lose_results)
+    async def delete_permanently(farm: FarmClient, job: str) -> None:
+        undelivered[job] = await farm.undelivered_results(job)
+        await farm.delete_job(job, lose_results=lose_results)
 
     _change_jobs(jobs, delete_permanently, as_json=as_json, list_candidates=_all_jobs)
     for job, results in undelivered.items():
@@ -167,28 +155,23 @@ async def _deletion_question(farm: FarmClient, jobs: tuple[str, ...], *, lose_re
         for path in await farm.undelivered_results(job["id"])
     ]
     with_lost = f" with undelivered results: {list_some(lost)}" if lost else ""
-    note = waiting_note(selected, await _listed_jobs(farm))
+    note = waiting_note(selected, await farm.jobs())
     return f"{note}Delete {', '.join(map(label, selected))} permanently{with_lost}?"
 
 
 async def _waiting_note(farm: FarmClient, jobs: tuple[str, ...]) -> str:
-    return waiting_note(await _find_jobs(farm, jobs, _listed_jobs), await _listed_jobs(farm))
+    return waiting_note(await _find_jobs(farm, jobs, FarmClient.jobs), await farm.jobs())
 
 
 @click.command()
 @jobs_argument
-@as_json_option
-@node_options
+@farm_options
 def restore(*, jobs: tuple[str, ...], as_json: bool) -> None:
     """Restore a deleted JOB.
 
     `flamenco-p2p jobs --bin` lists the deleted jobs.
     """
-
-    async def change(farm: FarmClient, job: AnyJson) -> None:
-        await farm.restore_job(job["id"])
-
-    _change_jobs(jobs, change, as_json=as_json, list_candidates=_binned_jobs)
+    _change_jobs(jobs, FarmClient.restore_job, as_json=as_json, list_candidates=_binned_jobs)
 
 
 @click.command()
@@ -197,40 +180,24 @@ def restore(*, jobs: tuple[str, ...], as_json: bool) -> None:
 @click.option(
     "--dry-run", is_flag=True, help="Only say when it would be done, and whose job later."
 )
-@as_json_option
-@node_options
+@farm_options
 def priority(*, job: str, number: int, dry_run: bool, as_json: bool) -> None:
     """Set the priority of JOB to N, 0 to 100.
 
     Jobs with a higher priority go first. Their time counts against their person's share.
     """
-
-    async def outlook(farm: FarmClient) -> AnyJson:
-        return await farm.job_outlook((await find_job(farm, job))["id"], number)
-
-    if dry_run:
-        answer = call_farm(outlook)
-        if as_json:
-            print_json(answer)
-        else:
-            print_line(answer["sentence"])
+    if not dry_run:
+        _change_jobs((job,), partial(FarmClient.set_job_priority, priority=number), as_json=as_json)
         return
-
-    async def change(farm: FarmClient, selected: AnyJson) -> None:
-        await farm.set_job_priority(selected["id"], number)
-
-    _change_jobs((job,), change, as_json=as_json)
+    outlook = call_farm(FarmClient.job_outlook, call_farm(find_job, job)["id"], number)
+    if as_json:
+        print_json(outlook)
+    else:
+        print_line(outlook["sentence"])
 
 
 def _set_job_statuses(jobs: tuple[str, ...], status: str, *, as_json: bool) -> None:
-    async def change(farm: FarmClient, job: AnyJson) -> None:
-        await farm.set_job_status(job["id"], status, _REASON)
-
-    _change_jobs(jobs, change, as_json=as_json)
-
-
-async def _listed_jobs(farm: FarmClient) -> list[AnyJson]:
-    return await farm.jobs()
+    _change_jobs(jobs, lambda farm, job: farm.set_job_status(job, status, _REASON), as_json=as_json)
 
 
 async def _binned_jobs(farm: FarmClient) -> list[AnyJson]:
@@ -238,15 +205,15 @@ async def _binned_jobs(farm: FarmClient) -> list[AnyJson]:
 
 
 async def _all_jobs(farm: FarmClient) -> list[AnyJson]:
-    return await _listed_jobs(farm) + await _binned_jobs(farm)
+    return await farm.jobs() + await _binned_jobs(farm)
 
 
 def _change_jobs(
     jobs: tuple[str, ...],
-    change: ChangeJob,
+    change: Change,
     *,
     as_json: bool,
-    list_candidates: ListJobs = _listed_jobs,
+    list_candidates: ListJobs = FarmClient.jobs,
 ) -> None:
     """Change jobs; one that the farm refuses does not keep the others from being changed."""
     refusals: list[str] = []
@@ -255,7 +222,7 @@ def _change_jobs(
         before = []
         for job in await _find_jobs(farm, jobs, list_candidates):
             try:
-                await change(farm, job)
+                await change(farm, job["id"])
             except FarmSaid as error:
                 if len(jobs) == 1:
                     raise
@@ -294,15 +261,11 @@ def _outcome_text(old: AnyJson, new: AnyJson | None) -> str:
 
 
 def _set_task_statuses(tasks: tuple[str, ...], status: str, *, as_json: bool) -> None:
-    async def change(farm: FarmClient, task: str) -> None:
-        await farm.set_task_status(task, status, _REASON)
-
+    change = partial(FarmClient.set_task_status, status=status, reason=_REASON)
     _change_tasks(tasks, change, as_json=as_json)
 
 
-def _change_tasks(
-    tasks: tuple[str, ...], change: Callable[[FarmClient, str], Awaitable[None]], *, as_json: bool
-) -> None:
+def _change_tasks(tasks: tuple[str, ...], change: Change, *, as_json: bool) -> None:
     async def request(farm: FarmClient) -> list[AnyJson]:
         selected = [(await find_task(farm, text))[0] for text in tasks]
         for task in selected:

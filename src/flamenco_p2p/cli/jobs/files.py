@@ -5,59 +5,42 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import aclosing
 from pathlib import Path
-from typing import Final
 
 import click
 
-from flamenco_p2p import clock
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson, find_job_or_deleted, label
-from flamenco_p2p.cli.output import print_json, print_line, print_note, short_id
+from flamenco_p2p.cli.output import ProgressNotes, print_json, print_line, print_note, short_id
 from flamenco_p2p.cli.submission.progress_display import file_count_text
 from flamenco_p2p.cli.tables import print_table, rows_for_reader
-from flamenco_p2p.cli.target import local_node_token, node_options, target_node
+from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.results import FetchCount, fetch_job
 from flamenco_p2p.rules.file_sizes import size_text
 from flamenco_p2p.rules.files.checkout_paths import safe_checkout_path
 
-_PROGRESS_INTERVAL_S: Final = 5.0
-
 
 @click.command()
 @click.argument("job", required=False, shell_complete=complete_job)
-@as_json_option
-@node_options
+@farm_options
 def files(*, job: str | None, as_json: bool) -> None:
     """Show where JOB's files are, or which files this machine keeps.
 
     JOB is a name, an id or its beginning, or "last" for the newest job.
     """
     if job is None:
-        usage = call_farm(lambda farm: farm.node_files())
+        usage = call_farm(FarmClient.node_files)
         if as_json:
             print_json(usage)
         else:
             _print_disk_usage(usage)
         return
-    job_name, token = job, local_node_token(target_node()) or ""
-    limit = None if as_json else rows_for_reader()
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, AnyJson, list[AnyJson], dict[str, str]]:
-        job_data = await find_job_or_deleted(farm, job_name)
-        job_files = await farm.job_files(job_data["id"], token)
-        outputs: list[AnyJson] = []
-        async with aclosing(farm.job_outputs(job_data["id"])) as all_outputs:
-            async for output in all_outputs:
-                outputs.append(output)
-                if len(outputs) == limit:
-                    break
-        nodes = {node["id"]: node["name"] for node in (await farm.cluster())["nodes"]}
-        return job_data, job_files, outputs, nodes
-
-    job_data, job_files, outputs, nodes = call_farm(request)
+    token, limit = local_node_token(target_node()) or "", None if as_json else rows_for_reader()
+    job_data = call_farm(find_job_or_deleted, job)
+    job_files = call_farm(FarmClient.job_files, job_data["id"], token)
+    outputs = call_farm(_first_outputs, job_data["id"], limit)
     if as_json:
         print_json({**job_files, "results": outputs})
         return
@@ -65,6 +48,7 @@ def files(*, job: str | None, as_json: bool) -> None:
     for line in _location_lines(job_files):
         print_line(line)
     if job_files["way"] == "peer":
+        nodes = {node["id"]: node["name"] for node in call_farm(FarmClient.cluster)["nodes"]}
         rows = [
             (one.get("saved_as") or one["path"], size_text(one["size"]), _status_text(one),
              ", ".join(nodes[node] for node in one["holders"] if node in nodes))
@@ -73,6 +57,14 @@ def files(*, job: str | None, as_json: bool) -> None:
         print_table(("result", "size", "status", "copies"), rows, "There are no results yet.")
         if len(outputs) == limit and (total := job_files["outputs"]["files"]) > limit:
             print_note(f"These are the first {limit} of {total:,} results. A pipe gets all.")
+
+
+async def _first_outputs(farm: FarmClient, job: str, limit: int | None) -> list[AnyJson]:
+    outputs: list[AnyJson] = []
+    async with aclosing(farm.job_outputs(job)) as all_outputs:
+        while len(outputs) != limit and (output := await anext(all_outputs, None)):
+            outputs.append(output)
+    return outputs
 
 
 def _status_text(output: AnyJson) -> str:
@@ -94,11 +86,10 @@ def _location_lines(job_files: AnyJson) -> Iterator[str]:
         folder = f", into {job_files['folder']}" if "folder" in job_files else ""
         count = f"; {outputs['delivered']} of {outputs['files']} so far" * bool(outputs["files"])
         yield f"Its results are delivered to {job_files['home']['name']}{folder}{count}."
+    elif outputs["files"] and outputs["delivered"] == outputs["files"]:
+        yield "Its results were fetched. The farm keeps them as long as it has space."
     else:
-        if outputs["files"] and outputs["delivered"] == outputs["files"]:
-            yield "Its results were fetched. The farm keeps them as long as it has space."
-        else:
-            yield "The farm keeps its results until you fetch them: `flamenco-p2p fetch JOB`."
+        yield "The farm keeps its results until you fetch them: `flamenco-p2p fetch JOB`."
     if trouble := delivery_trouble(job_files):
         yield trouble
 
@@ -145,30 +136,26 @@ def _print_disk_usage(usage: AnyJson) -> None:
 @click.command()
 @click.argument("job", shell_complete=complete_job)
 @click.argument("folder", required=False, type=click.Path(file_okay=False, path_type=Path))
-@as_json_option
-@node_options
+@farm_options
 def fetch(*, job: str, folder: Path | None, as_json: bool) -> None:
     """Download the results of JOB to FOLDER.
 
     The default is a folder with the job's name. Results that are there already are skipped; other
     files are never replaced.
     """
+    job_data = call_farm(find_job_or_deleted, job)
+    if call_farm(FarmClient.job_files, job_data["id"])["way"] == "shared":
+        path = job_data["settings"].get("render_output_path", "see its settings")
+        raise Refused(
+            f"The results of {label(job_data)} are in a folder that all machines see: {path}"
+        )
+    target = (folder or Path(_default_folder_name(job_data))).absolute()
+    token, notes = local_node_token(target_node()), ProgressNotes()
 
-    token = local_node_token(target_node())
+    def show(count: FetchCount, _path: Path) -> None:
+        notes.show(f"{count.files} results downloaded.")
 
-    async def request(farm: FarmClient) -> tuple[AnyJson, Path, FetchCount]:
-        job_data = await find_job_or_deleted(farm, job)
-        job_files = await farm.job_files(job_data["id"])
-        if job_files["way"] == "shared":
-            path = job_data["settings"].get("render_output_path", "see its settings")
-            raise Refused(
-                f"The results of {label(job_data)} are in a folder that all machines see: {path}"
-            )
-        target = (folder or Path(_default_folder_name(job_data))).absolute()
-        fetched = await fetch_job(farm, job_data, target, token, _FetchProgress(), print_note)
-        return job_data, target, fetched
-
-    job_data, target, fetched = call_farm(request)
+    fetched = call_farm(fetch_job, job_data, target, token, show, print_note)
     if as_json:
         print_json({"folder": str(target), "files": fetched.files, "fetched": fetched.new})
         return
@@ -182,15 +169,3 @@ def fetch(*, job: str, folder: Path | None, as_json: bool) -> None:
 
 def _default_folder_name(job: AnyJson) -> str:
     return safe_checkout_path(job["name"].replace("/", "_").strip(". ") or job["id"])
-
-
-class _FetchProgress:
-    """Prints the number of downloaded results every few seconds."""
-
-    def __init__(self) -> None:
-        self._printed_at_s = clock.steady_s()
-
-    def __call__(self, fetched: FetchCount, _path: Path) -> None:
-        if clock.steady_s() - self._printed_at_s > _PROGRESS_INTERVAL_S:
-            self._printed_at_s = clock.steady_s()
-            print_note(f"{fetched.files} results downloaded.")

@@ -7,30 +7,28 @@ from typing import Any
 import click
 
 from flamenco_p2p.cli.completion import complete_job_type
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.cli.output import print_json, print_line
 from flamenco_p2p.cli.tables import print_table
-from flamenco_p2p.cli.target import node_options
+from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.library.job_builder import find_job_type
 
 
 @click.command("job-types")
 @click.argument("name", required=False, shell_complete=complete_job_type)
-@as_json_option
-@node_options
+@farm_options
 def job_types(*, name: str | None, as_json: bool) -> None:
     """List the job types, or the settings of the job type NAME."""
     if name is None:
-        all_types = call_farm(lambda farm: farm.job_types())
+        all_types = call_farm(FarmClient.job_types)
         if as_json:
             print_json({"job_types": all_types})
             return
         rows = [(one["name"], one["label"], one.get("description", "")) for one in all_types]
         print_table(("name", "label", "description"), rows, "The farm has no job types.")
         return
-    type_name = name
-    job_type = call_farm(lambda farm: find_job_type(farm, type_name))
+    job_type = call_farm(find_job_type, name)
     if as_json:
         print_json(job_type)
         return

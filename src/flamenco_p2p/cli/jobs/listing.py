@@ -8,8 +8,8 @@ from typing import Final
 import click
 
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
-from flamenco_p2p.cli.jobs.conditions import Names, awaited_names, condition_lines
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.jobs.conditions import condition_lines
 from flamenco_p2p.cli.jobs.summary import (
     StateFilter,
     failure_lines,
@@ -20,7 +20,7 @@ from flamenco_p2p.cli.jobs.summary import (
 from flamenco_p2p.cli.lookup import AnyJson, find_job, find_tag, label
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, print_note, short_id
 from flamenco_p2p.cli.tables import coloured, print_table
-from flamenco_p2p.cli.target import local_node_token, node_options, target_node
+from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
@@ -49,8 +49,7 @@ _ORDERS: Final = ("oldest", "newest", "priority")
 )
 @click.option("--order", type=click.Choice(_ORDERS), help="Jobs to show first. Default: oldest.")
 @click.option("--limit", type=click.IntRange(1, 10_000), metavar="N", help="Show at most N jobs.")
-@as_json_option
-@node_options
+@farm_options
 def jobs(
     *, job: str | None, tag: str | None, binned: bool, as_json: bool, **filters: str | int | None
 ) -> None:
@@ -68,14 +67,10 @@ def jobs(
     limit = None if wanted is None or wanted.is_exact else int(query.pop("limit", 0)) or None
     if binned:
         query["bin"] = "true"
-
-    async def request(farm: FarmClient) -> list[AnyJson]:
-        if tag is not None:
-            query["tag"] = (await find_tag(farm, tag))["id"]
-        found = await farm.jobs(query)
-        return found if wanted is None else [job for job in found if wanted.fits(job)]
-
-    matches = call_farm(request)[:limit]
+    if tag is not None:
+        query["tag"] = call_farm(find_tag, tag)["id"]
+    found = call_farm(FarmClient.jobs, query)
+    matches = [job for job in found if wanted is None or wanted.fits(job)][:limit]
     if as_json:
         print_json({"jobs": matches})
         return
@@ -99,7 +94,7 @@ def jobs(
 def _print_details(text: str, *, as_json: bool) -> None:
     token = local_node_token(target_node()) or ""
 
-    async def request(farm: FarmClient) -> tuple[AnyJson, Names]:
+    async def request(farm: FarmClient) -> AnyJson:
         job = await farm.job_details((await find_job(farm, text))["id"])
         folder = (await farm.job_files(job["id"], token)).get("folder", "")
         has_errors = job.get("summary", {}).get("failures") or _is_failing(job)
@@ -109,9 +104,9 @@ def _print_details(text: str, *, as_json: bool) -> None:
             "errors": errors.get("errors", []),
             "machine_time": await farm.machine_time(job["id"]),
             "doubtful_frames": await farm.doubtful_frames(job["id"]),
-        }, await awaited_names(farm, job)
+        }
 
-    job, names = call_farm(request)
+    job = call_farm(request)
     if as_json:
         print_json(job)
         return
@@ -119,7 +114,7 @@ def _print_details(text: str, *, as_json: bool) -> None:
         *detail_lines(job),
         *failure_lines(job, job["errors"]),
         *_retry_lines(job),
-        *condition_lines(job, names),
+        *condition_lines(job),
         *doubtful_frame_lines(job["doubtful_frames"]),
         *machine_time_lines(job["machine_time"]),
         *speed_up_lines(job),

@@ -5,10 +5,9 @@ from __future__ import annotations
 import click
 
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
-from flamenco_p2p.cli.lookup import AnyJson, find_job, label
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.lookup import find_job, label
 from flamenco_p2p.cli.output import print_json, print_line
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.rules.frames.overrides import describe_overrides, parse_overrides
 
@@ -17,8 +16,7 @@ from flamenco_p2p.rules.frames.overrides import describe_overrides, parse_overri
 @click.argument("job", shell_complete=complete_job)
 @click.argument("assignments", metavar="[NAME=VALUE]...", nargs=-1)
 @click.option("--none", "remove_all", is_flag=True, help="Render what the file says again.")
-@as_json_option
-@node_options
+@farm_options
 def override(*, job: str, assignments: tuple[str, ...], remove_all: bool, as_json: bool) -> None:
     """Render what is left of JOB with other values than its file has.
 
@@ -28,17 +26,11 @@ def override(*, job: str, assignments: tuple[str, ...], remove_all: bool, as_jso
     """
     removed = {text.removesuffix("=").strip() for text in assignments if text.endswith("=")}
     changes = parse_overrides([text for text in assignments if not text.endswith("=")])
-
-    async def request(farm: FarmClient) -> AnyJson:
-        job_data = await find_job(farm, job)
-        before = {} if remove_all else job_data.get("overrides", {})
-        overrides = {name: value for name, value in before.items() if name not in removed} | changes
-        if assignments or remove_all:
-            await farm.set_job_overrides(job_data["id"], overrides)
-        return job_data | {"overrides": overrides}
-
-    job_data = call_farm(request)
-    overrides = job_data["overrides"]
+    job_data = call_farm(find_job, job)
+    before = {} if remove_all else job_data.get("overrides", {})
+    overrides = {name: value for name, value in before.items() if name not in removed} | changes
+    if assignments or remove_all:
+        call_farm(FarmClient.set_job_overrides, job_data["id"], overrides)
     if as_json:
         print_json(overrides)
     elif job_data["status"] == "completed" and (assignments or remove_all):

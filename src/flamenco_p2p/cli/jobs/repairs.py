@@ -21,18 +21,14 @@ def repair(*, job: str) -> None:
 
     `flamenco-p2p status` and `flamenco-p2p jobs JOB` say what that changes.
     """
-
-    async def request(farm: FarmClient) -> str:
-        job_data = await find_job(farm, job)
-        if (offered := job_data.get("summary", {}).get("repair")) is None:
-            raise Conflict(
-                f"The farm cannot repair {label(job_data)} by itself.",
-                remedy=f"See what went wrong: flamenco-p2p errors {short_id(job_data['id'])}",
-            )
-        await farm.repair_job(job_data["id"], offered["kind"])
-        return f"{label(job_data)}: {offered['label']}."
-
-    print_line(call_farm(request))
+    job_data = call_farm(find_job, job)
+    if (offered := job_data.get("summary", {}).get("repair")) is None:
+        raise Conflict(
+            f"The farm cannot repair {label(job_data)} by itself.",
+            remedy=f"See what went wrong: flamenco-p2p errors {short_id(job_data['id'])}",
+        )
+    call_farm(FarmClient.repair_job, job_data["id"], offered["kind"])
+    print_line(f"{label(job_data)}: {offered['label']}.")
 
 
 @click.command()
@@ -43,10 +39,6 @@ def dismiss(*, job: str) -> None:
 
     This happens by itself when a later job of the same file is done.
     """
-
-    async def request(farm: FarmClient) -> str:
-        job_data = await find_job(farm, job)
-        await farm.dismiss_failure(job_data["id"])
-        return label(job_data)
-
-    print_line(f"The failure of {call_farm(request)} is dismissed.")
+    job_data = call_farm(find_job, job)
+    call_farm(FarmClient.dismiss_failure, job_data["id"])
+    print_line(f"The failure of {label(job_data)} is dismissed.")

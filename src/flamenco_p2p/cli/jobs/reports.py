@@ -8,12 +8,11 @@ from typing import Final
 import click
 
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.files import delivery_trouble
 from flamenco_p2p.cli.lookup import AnyJson, NoMatch, find_job, find_task, label
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, short_id
 from flamenco_p2p.cli.tables import coloured, print_table
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 
@@ -22,8 +21,7 @@ _LACKS_PROGRAM: Final = ("no-type", "no-blender", "no-device")
 
 @click.command()
 @click.argument("what", metavar="JOB|TASK", shell_complete=complete_job)
-@as_json_option
-@node_options
+@farm_options
 def why(*, what: str, as_json: bool) -> None:
     """Explain why a job waits, with a reason for each machine.
 
@@ -59,14 +57,13 @@ def why(*, what: str, as_json: bool) -> None:
 
 
 @click.command()
-@as_json_option
-@node_options
+@farm_options
 def running(*, as_json: bool) -> None:
     """List what each machine works on, what seems stuck first.
 
     `flamenco-p2p requeue --elsewhere --task TASK` gives a task to another machine.
     """
-    tasks = call_farm(lambda farm: farm.running())
+    tasks = call_farm(FarmClient.running)
     if as_json:
         print_json({"tasks": tasks})
         return
@@ -87,19 +84,14 @@ def running(*, as_json: bool) -> None:
 
 @click.command()
 @click.argument("task", shell_complete=complete_job)
-@as_json_option
-@node_options
+@farm_options
 def attempts(*, task: str, as_json: bool) -> None:
     """List all attempts at TASK, with machine, time and outcome.
 
     `flamenco-p2p log TASK --attempt N` shows the log of one attempt.
     """
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, list[AnyJson]]:
-        task_data, _ = await find_task(farm, task)
-        return task_data, await farm.task_attempts(task_data["id"])
-
-    task_data, tries = call_farm(request)
+    task_data, _ = call_farm(find_task, task)
+    tries = call_farm(FarmClient.task_attempts, task_data["id"])
     if as_json:
         print_json({"task_id": task_data["id"], "attempts": tries})
         return
@@ -121,16 +113,11 @@ def attempts(*, task: str, as_json: bool) -> None:
 
 @click.command()
 @click.argument("job", shell_complete=complete_job)
-@as_json_option
-@node_options
+@farm_options
 def errors(*, job: str, as_json: bool) -> None:
     """List the errors of JOB, most frequent first."""
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, AnyJson]:
-        job_data = await find_job(farm, job)
-        return job_data, await farm.job_errors(job_data["id"])
-
-    job_data, answer = call_farm(request)
+    job_data = call_farm(find_job, job)
+    answer = call_farm(FarmClient.job_errors, job_data["id"])
     if as_json:
         print_json(answer)
         return

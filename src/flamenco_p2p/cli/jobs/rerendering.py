@@ -5,10 +5,9 @@ from __future__ import annotations
 import click
 
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
-from flamenco_p2p.cli.lookup import AnyJson, find_job, label, task_names
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.lookup import find_job, label, task_names
 from flamenco_p2p.cli.output import print_json, print_line
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient
 
 _MOST_NAMES = 12
@@ -17,25 +16,19 @@ _MOST_NAMES = 12
 @click.command()
 @click.argument("job", shell_complete=complete_job)
 @click.argument("numbers", metavar="FRAMES")
-@as_json_option
-@node_options
+@farm_options
 def frames(*, job: str, numbers: str, as_json: bool) -> None:
     """Re-render or add frames of a job.
 
     FRAMES is, for example, "12, 40-45". Frames that the job has are rendered again, others are
     added to it. Files made from frames, such as a preview video, are made again.
     """
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, AnyJson, dict[str, str]]:
-        job_data = await find_job(farm, job)
-        answer = await farm.ask_for_frames(job_data["id"], numbers)
-        names = await task_names(farm, job_data["id"], [*answer["requeued"], *answer["added"]])
-        return job_data, answer, names
-
-    job_data, answer, names = call_farm(request)
+    job_data = call_farm(find_job, job)
+    answer = call_farm(FarmClient.ask_for_frames, job_data["id"], numbers)
     if as_json:
         print_json(answer)
         return
+    names = call_farm(task_names, job_data["id"], [*answer["requeued"], *answer["added"]])
     for change, ids in (("requeued", answer["requeued"]), ("added", answer["added"])):
         if ids:
             shown = ", ".join(names.get(one, one) for one in ids[:_MOST_NAMES])

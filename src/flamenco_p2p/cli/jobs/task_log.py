@@ -5,28 +5,30 @@ from __future__ import annotations
 import asyncio
 import codecs
 import re
+from contextlib import closing
+from functools import partial
 from typing import Final
 
 import click
 
 from flamenco_p2p import clock
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import (
     AnyJson,
     NoMatch,
-    connected_node,
     find_job,
     find_task,
     task_names,
 )
 from flamenco_p2p.cli.output import LogOutput, print_json, print_note
 from flamenco_p2p.cli.tables import print_table
-from flamenco_p2p.cli.target import TargetNode, node_options, target_node
+from flamenco_p2p.cli.target import TargetNode, target_node
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.library.events import NO_NODE_NOTICE, event_queue
+from flamenco_p2p.library.results import read_log
 
 _STATUS_PREFERENCE: Final = ("failed", "soft-failed", "active", "completed", "canceled")
 _UNFINISHED: Final = frozenset({"active", "queued", "soft-failed", "paused"})
@@ -53,8 +55,7 @@ _MAX_POLLING_SHARE: Final = 0.05  # of the time, so that a long log is fetched l
     metavar="TEXT",
     help="List the tasks of a job whose logs contain this text, ignoring case.",
 )
-@as_json_option
-@node_options
+@farm_options
 def log(
     *,
     task: str,
@@ -77,11 +78,12 @@ def log(
             "The log of a single attempt cannot be followed.", remedy="Leave out --follow."
         )
     line_filter = LineFilter(grep)
-    task_data = call_farm(lambda farm: _find_task_to_show(farm, task, follow=follow))
+    task_data = call_farm(_find_task_to_show, task, follow=follow)
     if not as_json:
         print_note(f"{task_data['name']}, {task_data['status']}:")
     if as_json or attempt is not None:
-        text = call_farm(lambda farm: _read_log(farm, task_data["id"], attempt))
+        read = read_log if attempt is None else partial(_read_attempt_log, number=attempt)
+        text = call_farm(read, task_data["id"])
         text = line_filter.feed(text) + line_filter.flush()
         if as_json:
             print_json({"task_id": task_data["id"], "status": task_data["status"], "log": text})
@@ -90,7 +92,9 @@ def log(
             output.write(text)
             output.flush()
     else:
-        asyncio.run(_print_log(target_node(), task_data["id"], line_filter, follow=follow))
+        with closing(_Tail(task_data["id"], line_filter)) as tail:
+            if call_farm(tail.print_new) and follow:
+                asyncio.run(_follow_log(target_node(), tail, task_data["id"]))
 
 
 def _list_matching_tasks(job: str, text: str, *, as_json: bool) -> None:
@@ -124,15 +128,6 @@ async def _find_task_to_show(farm: FarmClient, text: str, *, follow: bool) -> An
     )
 
 
-async def _read_log(farm: FarmClient, task_id: str, attempt: int | None) -> str:
-    if attempt is not None:
-        return await _read_attempt_log(farm, task_id, attempt)
-    info = await farm.task_log(task_id)
-    if info is None:
-        return ""
-    return b"".join([chunk async for chunk in farm.download(info.url)]).decode("utf-8", "replace")
-
-
 async def _read_attempt_log(farm: FarmClient, task_id: str, number: int) -> str:
     attempts = await farm.task_attempts(task_id)
     if number > len(attempts):
@@ -143,23 +138,8 @@ async def _read_attempt_log(farm: FarmClient, task_id: str, number: int) -> str:
     return await farm.attempt_log(task_id, attempts[number - 1]["id"])
 
 
-async def _print_log(
-    target: TargetNode, task_id: str, line_filter: LineFilter, *, follow: bool
-) -> None:
-    tail = _Tail(task_id, line_filter)
-    try:
-        await _print_log_updates(target, tail, task_id, follow=follow)
-    finally:
-        tail.finish()
-
-
-async def _print_log_updates(
-    target: TargetNode, tail: _Tail, task_id: str, *, follow: bool
-) -> None:
-    async with connected_node(target) as farm:
-        may_grow = await tail.print_new(farm)
-    if not follow or not may_grow:
-        return
+async def _follow_log(target: TargetNode, tail: _Tail, task_id: str) -> None:
+    may_grow = True
     async with event_queue(target, [f"/tasklog/{task_id}"]) as queue:
         while may_grow:
             started_s = clock.steady_s()
@@ -225,7 +205,7 @@ class _Tail:
             await self._print_from(farm, info.url)
         return status in _UNFINISHED
 
-    def finish(self) -> None:
+    def close(self) -> None:
         """Print the rest of the last line."""
         self._output.write(self._line_filter.flush())
         self._output.flush()

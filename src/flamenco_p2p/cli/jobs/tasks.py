@@ -5,12 +5,11 @@ from __future__ import annotations
 import click
 
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
-from flamenco_p2p.cli.lookup import AnyJson, find_job, task_id
+from flamenco_p2p.cli.lookup import find_job, task_id
 from flamenco_p2p.cli.output import ago, print_json, print_line, print_note
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
 from flamenco_p2p.farm.statuses import TaskStatus
@@ -26,8 +25,7 @@ from flamenco_p2p.farm.statuses import TaskStatus
     "--after", type=click.IntRange(0, MAX_TASK_NUMBER), default=0, metavar="NUMBER",
     help="Only tasks after the one with this number.",
 )  # fmt: skip
-@as_json_option
-@node_options
+@farm_options
 def tasks(*, job: str, statuses: tuple[str, ...], after: int, as_json: bool) -> None:
     """List the tasks of JOB.
 
@@ -35,23 +33,18 @@ def tasks(*, job: str, statuses: tuple[str, ...], after: int, as_json: bool) -> 
     500 tasks; a pipe, a file and --json get all.
     """
     limit = None if as_json else rows_for_reader()
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, list[AnyJson], str]:
-        job_data = await find_job(farm, job)
-        is_waiting = job_data["status"] == "queued" and not as_json
-        why = await why_waiting(farm, job_data["id"]) if is_waiting else ""
-        query: dict[str, str | int] = {
-            "status": ",".join(statuses),
-            "after": task_id(job_data["id"], after),
-            "limit": "" if limit is None else limit + 1,
-        }
-        return job_data, await farm.job_tasks(job_data["id"], query), why or job_data["activity"]
-
-    job_data, job_tasks, note = call_farm(request)
+    job_data = call_farm(find_job, job)
+    query: dict[str, str | int] = {
+        "status": ",".join(statuses),
+        "after": task_id(job_data["id"], after),
+        "limit": "" if limit is None else limit + 1,
+    }
+    job_tasks = call_farm(FarmClient.job_tasks, job_data["id"], query)
     if as_json:
         print_json({"tasks": job_tasks})
         return
-    print_line(f"{job_data['name']}, {job_data['status']}. {note}".rstrip())
+    why = call_farm(why_waiting, job_data["id"]) if job_data["status"] == "queued" else ""
+    print_line(f"{job_data['name']}, {job_data['status']}. {why or job_data['activity']}".rstrip())
     rows = [
         (
             str(task["index_in_job"]),

@@ -5,8 +5,8 @@ from __future__ import annotations
 import click
 
 from flamenco_p2p.cli.completion import complete_job
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
-from flamenco_p2p.cli.lookup import AnyJson, find_job, find_tag, label
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.lookup import find_job, find_tag, label
 from flamenco_p2p.cli.output import print_json, print_line, short_id
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
@@ -18,8 +18,7 @@ from flamenco_p2p.farm.errors import Refused
 @click.argument("job", shell_complete=complete_job)
 @click.argument("name", metavar="TAG", required=False)
 @click.option("--none", "no_tag", is_flag=True, help="Allow all machines.")
-@as_json_option
-@node_options
+@farm_options
 def tag(*, job: str, name: str | None, no_tag: bool, as_json: bool) -> None:
     """Assign JOB to the machines with TAG.
 
@@ -27,16 +26,11 @@ def tag(*, job: str, name: str | None, no_tag: bool, as_json: bool) -> None:
     """
     if (name is None) is not no_tag:
         raise Refused("Which tag?", remedy="Give its name, or --none.")
-
-    async def request(farm: FarmClient) -> AnyJson:
-        job_data = await find_job(farm, job)
-        worker_tag = None if name is None else await find_tag(farm, name)
-        await farm.set_job_tag(job_data["id"], None if worker_tag is None else worker_tag["id"])
-        return job_data if worker_tag is None else job_data | {"worker_tag": worker_tag["id"]}
-
-    job_data = call_farm(request)
-    if no_tag:
-        job_data.pop("worker_tag", None)
+    job_data = call_farm(find_job, job)
+    job_data.pop("worker_tag", None)
+    if name is not None:
+        job_data["worker_tag"] = call_farm(find_tag, name)["id"]
+    call_farm(FarmClient.set_job_tag, job_data["id"], job_data.get("worker_tag"))
     if as_json:
         print_json(job_data)
     elif no_tag:
@@ -50,31 +44,21 @@ def tag(*, job: str, name: str | None, no_tag: bool, as_json: bool) -> None:
 @node_options
 def allow_cpu(*, job: str) -> None:
     """Let machines without a suitable graphics card render JOB with their processor."""
-
-    async def request(farm: FarmClient) -> AnyJson:
-        job_data = await find_job(farm, job)
-        await farm.allow_cpu(job_data["id"])
-        return job_data
-
-    print_line(f"Processors may render {label(call_farm(request))}.")
+    job_data = call_farm(find_job, job)
+    call_farm(FarmClient.allow_cpu, job_data["id"])
+    print_line(f"Processors may render {label(job_data)}.")
 
 
 @click.command()
 @click.argument("job", shell_complete=complete_job)
 @click.option("--clear", is_flag=True, help="Unblock these machines.")
-@as_json_option
-@node_options
+@farm_options
 def blocklist(*, job: str, clear: bool, as_json: bool) -> None:
     """List the machines that are blocked from JOB after failures."""
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, list[AnyJson]]:
-        job_data = await find_job(farm, job)
-        blocked = await farm.job_blocklist(job_data["id"])
-        if clear and blocked:
-            await farm.clear_job_blocklist(job_data["id"], blocked)
-        return job_data, blocked
-
-    job_data, blocked = call_farm(request)
+    job_data = call_farm(find_job, job)
+    blocked = call_farm(FarmClient.job_blocklist, job_data["id"])
+    if clear and blocked:
+        call_farm(FarmClient.clear_job_blocklist, job_data["id"], blocked)
     if as_json:
         print_json(blocked)
         return

@@ -12,11 +12,12 @@ from pathlib import Path
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import as_json_option
+from flamenco_p2p.cli.farm_requests import farm_options
+from flamenco_p2p.cli.lookup import worker_details
 from flamenco_p2p.cli.migration import manager_folder
 from flamenco_p2p.cli.migration.importing import PATIENCE_S, count
 from flamenco_p2p.cli.output import print_json, print_line
-from flamenco_p2p.cli.target import node_options, target_node
+from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
@@ -30,8 +31,7 @@ from flamenco_p2p.wire.migration.records import MovedTask, from_ranges, in_order
 
 @click.command()
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
-@as_json_option
-@node_options
+@farm_options
 def export(*, folder: Path, as_json: bool) -> None:
     """Write settings, tags and jobs to a new FOLDER for Flamenco's manager.
 
@@ -102,7 +102,7 @@ class _Export:
             await asyncio.to_thread(
                 self._add_tag, tag["id"], tag["name"], tag.get("description", "")
             )
-        for worker in await self._call(_workers):
+        for worker in await self._call(worker_details):
             await asyncio.to_thread(self._add_worker, worker)
         if self.counts["worker"]:
             self.left.append(
@@ -160,10 +160,6 @@ class _Export:
             f"“{job['name']}” ({job['id']}) {loss}." for loss in rows.job_losses(job, tasks)
         )
         self.counts.update(job=1, task=len(tasks))
-
-
-async def _workers(farm: FarmClient) -> list[AnyJson]:
-    return [await farm.worker(worker["id"]) for worker in await farm.workers()]
 
 
 async def _tasks(job: str, farm: FarmClient) -> list[MovedTask]:

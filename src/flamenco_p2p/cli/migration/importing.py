@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
-from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import as_json_option
+from flamenco_p2p.cli.farm_requests import farm_options, yes_option
 from flamenco_p2p.cli.migration import manager_folder
 from flamenco_p2p.cli.migration.plan import NewJob, Plan, Planner, job_steps
-from flamenco_p2p.cli.output import can_ask, confirm, print_json, print_line, print_note
-from flamenco_p2p.cli.target import node_options, target_node
+from flamenco_p2p.cli.output import (
+    ProgressNotes,
+    can_ask,
+    confirm,
+    print_json,
+    print_line,
+)
+from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.disk import write_atomically
@@ -28,16 +34,14 @@ from flamenco_p2p.store.flamenco_database import FlamencoDatabase, opened_copy
 
 PATIENCE_S: Final = 60.0
 _JOBS_AT_ONCE: Final = 8
-_PROGRESS_INTERVAL_S: Final = 5.0
 _RUNNING: Final = (JobStatus.QUEUED, JobStatus.ACTIVE, JobStatus.REQUEUEING)
 
 
 @click.command("import")
 @click.argument("folder", type=click.Path(exists=True, path_type=Path))
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option("--check", "only_check", is_flag=True, help="Only say what would be imported.")
-@as_json_option
-@node_options
+@farm_options
 def import_(*, folder: Path, yes: bool, only_check: bool, as_json: bool) -> None:
     """Take over settings, tags and jobs from the FOLDER of Flamenco's manager.
 
@@ -148,23 +152,22 @@ class _Import:
         self._database = database
         self._refused: list[str] = []
         self._reading = asyncio.Lock()
-        self._done = 0
-        self._printed_s = clock.steady_s()
 
     async def run(self, plan: Plan) -> list[str]:
         """Return sentences about what the farm has refused. Jobs come last, as they start."""
         if plan.settings:
             await self._members.call(lambda farm: farm.change_settings(plan.settings))
-        for tag in plan.tags:
-            await self._members.call(partial(_with, FarmClient.import_tag, tag))
+        for id_, name, description in plan.tags:
+            request = partial(FarmClient.import_tag, tag=id_, name=name, description=description)
+            await self._members.call(request)
         for worker in plan.workers:
-            await self._members.call(partial(_with, FarmClient.import_worker, (worker,)))
-        waiting = iter(plan.jobs)
+            await self._members.call(partial(FarmClient.import_worker, worker=worker))
+        waiting, done, notes = iter(plan.jobs), itertools.count(1), ProgressNotes()
 
         async def send_jobs() -> None:
             for job in waiting:
                 await self._send_job(job)
-                self._show_progress(len(plan.jobs))
+                notes.show(f"{next(done):,} of {len(plan.jobs):,} jobs are imported.")
 
         with single_error():
             async with asyncio.TaskGroup() as group:
@@ -177,20 +180,8 @@ class _Import:
             async with self._reading:
                 steps = await asyncio.to_thread(job_steps, self._database, new.row, new.job)
             for step in steps:
-                await self._members.call(partial(_with, FarmClient.import_job, (new.id, step)))
+                await self._members.call(partial(FarmClient.import_job, job=new.id, step=step))
         except FarmSaid as error:
             if error.answered >= InternalError.status:
                 raise
             self._refused.append(f"The farm refuses the job “{new.job.name}”: {error}")
-
-    def _show_progress(self, total: int) -> None:
-        self._done += 1
-        if clock.steady_s() - self._printed_s > _PROGRESS_INTERVAL_S:
-            self._printed_s = clock.steady_s()
-            print_note(f"{self._done:,} of {total:,} jobs are imported.")
-
-
-def _with(
-    method: Callable[..., Awaitable[None]], arguments: tuple[object, ...], farm: FarmClient
-) -> Awaitable[None]:
-    return method(farm, *arguments)

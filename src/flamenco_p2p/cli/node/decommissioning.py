@@ -18,7 +18,7 @@ import psutil
 from flamenco_p2p import clock
 from flamenco_p2p.autostart import switch
 from flamenco_p2p.cli.addon import find_installed_blenders, remove_addon
-from flamenco_p2p.cli.farm_requests import call_farm
+from flamenco_p2p.cli.farm_requests import call_node, yes_option
 from flamenco_p2p.cli.node import uninstallation
 from flamenco_p2p.cli.output import confirm, print_line, print_note
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
@@ -47,7 +47,7 @@ def stop() -> None:
 
 
 @click.command()
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option(_LOSE_RESULTS_FLAG, is_flag=True, help="Leave even if this loses results.")
 @data_dir_option()
 def leave(*, yes: bool, lose_results: bool) -> None:
@@ -59,14 +59,9 @@ def leave(*, yes: bool, lose_results: bool) -> None:
     node, token = _local_node("remove")
     if not yes:
         confirm("Remove this machine from the farm?")
-
-    async def request(farm: FarmClient) -> str:
-        name = str((await farm.cluster())["farm"])
-        await farm.leave(token, lose_results=lose_results)
-        return name
-
     try:
-        name = call_farm(request, node)
+        name = call_node(node, FarmClient.cluster)["farm"]
+        call_node(node, FarmClient.leave, token, lose_results=lose_results)
     except FarmError as error:
         if lose_results:
             raise
@@ -81,7 +76,7 @@ def _with_way_out(error: FarmError, command: str) -> Refused:
 
 
 @click.command()
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option(
     _LOSE_RESULTS_FLAG,
     is_flag=True,
@@ -129,7 +124,7 @@ def _last_copy_warning(data_dir: Path) -> str:
     is_last = None if (data_dir / PEERS_FILE).exists() else True
     if (url := read_address(data_dir)) is not None:
         with suppress(FarmError):
-            cluster = call_farm(lambda farm: farm.cluster(), TargetNode(data_dir, url))
+            cluster = call_node(TargetNode(data_dir, url), FarmClient.cluster)
             is_last = len(cluster["nodes"]) <= 1
     if is_last is None:
         return f"If the farm has no other machine, {loss}"
@@ -141,7 +136,7 @@ def _leave_and_stop(target: TargetNode, *, lose_results: bool) -> DataFolder:
     try:
         with _running_node(target) as (node, token):
             try:
-                call_farm(lambda farm: _leave_farm(farm, token, lose_results=lose_results), node)
+                call_node(node, _leave_farm, token, lose_results=lose_results)
             except FarmError as error:
                 if not lose_results:
                     raise _with_way_out(error, "uninstall") from error
@@ -235,7 +230,7 @@ def _stop_node(node: TargetNode, token: str) -> DataFolder:
 def _request_stop(node: TargetNode, token: str) -> bool:
     """Ask the node to stop; return whether its process got a signal, which must not be repeated."""
     try:
-        call_farm(lambda farm: farm.stop(token), node)
+        call_node(node, FarmClient.stop, token)
     except FarmSaid as error:
         if error.answered in _CANNOT_STOP:
             _end_process(node.data_dir)

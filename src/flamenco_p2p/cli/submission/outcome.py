@@ -9,7 +9,7 @@ import msgspec
 
 from flamenco_p2p import clock
 from flamenco_p2p.cli.errors import EXIT_INTERRUPTED
-from flamenco_p2p.cli.farm_requests import call_farm
+from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.jobs.progress_display import Display, display
 from flamenco_p2p.cli.jobs.summary import failure_lines, speed_up_lines
@@ -19,6 +19,7 @@ from flamenco_p2p.cli.lookup import AnyJson, connected_node
 from flamenco_p2p.cli.output import duration, print_line, print_note, short_id
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.answers import Job
+from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.submitted_job import SubmittedJob
@@ -45,7 +46,7 @@ def note_ignored_conditions(target: TargetNode, submitted: SubmittedJob, sent: A
     """Say so if a job lacks the conditions that it was submitted with: older managers skip them."""
     if not any(sent.values()):
         return
-    if "conditions" not in call_farm(lambda farm: farm.job_details(submitted.job.id), target):
+    if "conditions" not in call_node(target, FarmClient.job_details, submitted.job.id):
         print_note(
             "The job neither waits nor has limits: the farm's manager has an older flamenco-p2p. "
             f"To stop it: flamenco-p2p pause {short_id(submitted.job.id)}"

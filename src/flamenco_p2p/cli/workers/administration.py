@@ -9,11 +9,10 @@ import msgspec
 from rich.text import Text
 
 from flamenco_p2p.cli.completion import complete_worker
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
-from flamenco_p2p.cli.lookup import AnyJson, find_tag, find_worker, label
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.lookup import AnyJson, find_tag, find_worker, label, worker_details
 from flamenco_p2p.cli.output import ago, confirm, print_json, print_line, short_id
 from flamenco_p2p.cli.tables import coloured, print_table
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.cli.workers.trouble import trouble_line
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import RenderDevices
@@ -35,18 +34,13 @@ DELETE: Final = "delete"
 @click.option(
     "--search", metavar="TEXT", help="Show only machines with this text in their name or address."
 )
-@as_json_option
-@node_options
+@farm_options
 def workers(*, tag: str | None, as_json: bool, **filters: str | None) -> None:
     """List all machines with their status, Blenders, graphics cards, tags and sleep."""
     query: dict[str, str | int] = {key: text for key, text in filters.items() if text is not None}
-
-    async def request(farm: FarmClient) -> list[AnyJson]:
-        if tag is not None:
-            query["tag"] = (await find_tag(farm, tag))["id"]
-        return [await farm.worker(worker["id"]) for worker in await farm.workers(query)]
-
-    matches = call_farm(request)
+    if tag is not None:
+        query["tag"] = call_farm(find_tag, tag)["id"]
+    matches = call_farm(worker_details, query)
     if as_json:
         print_json({"workers": matches})
         return
@@ -127,8 +121,7 @@ def sleep_times(schedule: AnyJson | None) -> str:
     help="Change at once, or after the running frame. Default: after the frame.",
 )
 @click.option("--yes", is_flag=True, help="Delete without asking for confirmation.")
-@as_json_option
-@node_options
+@farm_options
 def worker(*, name: str, action: str, now: bool, yes: bool, as_json: bool) -> None:
     """Send MACHINE to sleep, or wake, restart, stop or delete it.
 
@@ -138,14 +131,9 @@ def worker(*, name: str, action: str, now: bool, yes: bool, as_json: bool) -> No
     if action == DELETE:
         _delete(name, yes=yes, as_json=as_json)
         return
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, AnyJson]:
-        worker_data = await find_worker(farm, name)
-        lazy = not now and action != "wake"
-        await farm.request_worker_status(worker_data["id"], STATUS_BY_ACTION[action], lazy=lazy)
-        return worker_data, await farm.worker(worker_data["id"])
-
-    before, worker_data = call_farm(request)
+    before, lazy = call_farm(find_worker, name), not now and action != "wake"
+    call_farm(FarmClient.request_worker_status, before["id"], STATUS_BY_ACTION[action], lazy=lazy)
+    worker_data = call_farm(FarmClient.worker, before["id"])
     if as_json:
         print_json(worker_data)
     elif action == "wake" and "trouble" in before and worker_data["status"] == "awake":
@@ -166,10 +154,10 @@ def _request_text(worker: AnyJson) -> str:
 
 
 def _delete(name: str, *, yes: bool, as_json: bool) -> None:
-    worker = call_farm(lambda farm: find_worker(farm, name))
+    worker = call_farm(find_worker, name)
     if not yes:
         confirm(f"Delete {label(worker)}?")
-    call_farm(lambda farm: farm.delete_worker(worker["id"]))
+    call_farm(FarmClient.delete_worker, worker["id"])
     if as_json:
         print_json({"id": worker["id"], "was_deleted": True})
     else:

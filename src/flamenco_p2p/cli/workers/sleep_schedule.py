@@ -8,10 +8,9 @@ import click
 import msgspec
 
 from flamenco_p2p.cli.completion import complete_worker
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson, find_worker, label
 from flamenco_p2p.cli.output import print_json, print_line
-from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.cli.workers.administration import sleep_times
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
@@ -34,13 +33,24 @@ TIME_FIELDS = frozenset({"days_of_week", "start_time", "end_time"})
     help=f"When the machine renders: {', '.join(PRESETS)}, or hours such as 19:00-08:00.",
 )
 @click.option(
-    "--days", metavar="mo,tu,…", help="Days on which the machine sleeps; “all” for every day."
+    "--days",
+    "days_of_week",
+    metavar="mo,tu,…",
+    help="Days on which the machine sleeps; “all” for every day.",
 )
-@click.option("--from", "start", metavar="HH:MM", help="Start of sleep.")
+@click.option("--from", "start_time", metavar="HH:MM", help="Start of sleep.")
 @click.option(
-    "--to", "end", metavar="HH:MM", help="End of sleep; on the next day if it is before the start."
+    "--to",
+    "end_time",
+    metavar="HH:MM",
+    help="End of sleep; on the next day if it is before the start.",
 )
-@click.option("--zone", metavar="ZONE", help="Time zone of these times, such as Europe/Amsterdam.")
+@click.option(
+    "--zone",
+    "time_zone",
+    metavar="ZONE",
+    help="Time zone of these times, such as Europe/Amsterdam.",
+)
 @click.option(
     "--after-task/--now",
     "is_lazy",
@@ -49,8 +59,7 @@ TIME_FIELDS = frozenset({"days_of_week", "start_time", "end_time"})
 )
 @click.option("--off", is_flag=True, help="Turn the schedule off, but keep it.")
 @click.option("--show", is_flag=True, help="Only show the schedule, as without options.")
-@as_json_option
-@node_options
+@farm_options
 def schedule(
     *,
     worker: str,
@@ -66,7 +75,9 @@ def schedule(
     are not given keep their values. A new schedule covers every day from midnight to midnight, and
     lets a running frame finish. Setting a day or a time turns the schedule on again.
     """
-    changes = _changed_fields(options)
+    changes: AnyJson = {field: value for field, value in options.items() if value is not None}
+    if changes.get("days_of_week") == "all":
+        changes["days_of_week"] = ""
     if renders is not None:
         if TIME_FIELDS & changes.keys():
             raise Refused(
@@ -79,13 +90,9 @@ def schedule(
             "`--off` and `--show` cannot be combined with other options.",
             remedy="Give days and times to change the schedule.",
         )
-
-    async def request(farm: FarmClient) -> AnyJson:
-        worker_data = await find_worker(farm, worker)
-        known = worker_data.get("sleep_schedule")
-        if not off and not changes:
-            return worker_data
-        sets_times = bool(TIME_FIELDS & changes.keys())
+    worker_data = call_farm(find_worker, worker)
+    if off or changes:
+        known, sets_times = worker_data.get("sleep_schedule"), bool(TIME_FIELDS & changes.keys())
         if known is None and not sets_times:
             raise Refused(
                 "The machine has no schedule.", remedy="Give days and times to create one."
@@ -93,16 +100,14 @@ def schedule(
         new_schedule = (known or DEFAULT_SCHEDULE) | changes
         if renders is None and (off or sets_times):
             new_schedule["is_active"] = not off
-        await farm.set_sleep_schedule(worker_data["id"], new_schedule)
-        return await farm.worker(worker_data["id"])
-
-    worker_data = call_farm(request)
+        call_farm(FarmClient.set_sleep_schedule, worker_data["id"], new_schedule)
+        worker_data = call_farm(FarmClient.worker, worker_data["id"])
     if as_json:
         print_json(worker_data.get("sleep_schedule", {}))
     else:
         print_line(schedule_text(worker_data))
         if known := worker_data.get("sleep_schedule"):
-            print_line(call_farm(lambda farm: _explain_schedule(farm, known)))
+            print_line(call_farm(_explain_schedule, known))
 
 
 async def _explain_schedule(farm: FarmClient, schedule: AnyJson) -> str:
@@ -131,18 +136,6 @@ def _schedule_from_render_times(text: str) -> AnyJson:
         )
     # The worker sleeps from the end of rendering to its start.
     return {"is_active": True, "days_of_week": "", "start_time": end, "end_time": start}
-
-
-def _changed_fields(options: dict[str, str | bool | None]) -> AnyJson:
-    """Return the changed fields, with the API's names."""
-    keys = {
-        "days": "days_of_week", "start": "start_time", "end": "end_time", "zone": "time_zone",
-        "is_lazy": "is_lazy",
-    }  # fmt: skip
-    changes = {keys[name]: value for name, value in options.items() if value is not None}
-    if changes.get("days_of_week") == "all":
-        changes["days_of_week"] = ""
-    return changes
 
 
 def schedule_text(worker: AnyJson) -> str:

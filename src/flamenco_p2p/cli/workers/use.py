@@ -7,11 +7,9 @@ from typing import Any
 import click
 
 from flamenco_p2p.cli.completion import complete_worker
-from flamenco_p2p.cli.farm_requests import as_json_option, call_farm
-from flamenco_p2p.cli.lookup import AnyJson, find_worker, label
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.lookup import find_worker, label
 from flamenco_p2p.cli.output import print_json, print_line
-from flamenco_p2p.cli.target import node_options
-from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.workers import UseSetting
 
@@ -35,8 +33,7 @@ SENTENCES = {
     default=None,
     help="Whether it also renders while it is not plugged in.",
 )
-@as_json_option
-@node_options
+@farm_options
 def use(*, worker: str, when: str | None, as_json: bool, **changes: Any) -> None:
     """Show when MACHINE renders for others, or change it.
 
@@ -44,19 +41,15 @@ def use(*, worker: str, when: str | None, as_json: bool, **changes: Any) -> None
     at once after somebody has started the program. The machine keeps this in its settings file.
     """
     values = {key: value for key, value in {"use": when, **changes}.items() if value is not None}
-
-    async def request(farm: FarmClient) -> tuple[AnyJson, AnyJson]:
-        details = await farm.worker((await find_worker(farm, worker))["id"])
-        if (node := details.get("node")) is None:
-            raise Refused(
-                f"{label(details)} does not belong to a node.",
-                remedy="Run flamenco-p2p on its machine.",
-            )
-        if values:
-            return details, await farm.change_machine_use(node, values)
-        return details, await farm.machine_use(node)
-
-    details, settings = call_farm(request)
+    details = call_farm(find_worker, worker)
+    if (node := details.get("node")) is None:
+        raise Refused(
+            f"{label(details)} does not belong to a node.",
+            remedy="Run flamenco-p2p on its machine.",
+        )
+    settings = call_farm(
+        lambda farm: farm.change_machine_use(node, values) if values else farm.machine_use(node)
+    )
     if as_json:
         print_json({"worker": details["id"], **settings})
         return
