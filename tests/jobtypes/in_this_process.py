@@ -92,7 +92,7 @@ def compile_here(
         settings=msgspec.json.decode(header.settings),
         metadata=header.metadata,
         tasks=decode_tasks(slices),
-        warnings=header.warnings,
+        warnings=list(header.warnings),
         printed=engine.printed(),
     )
 

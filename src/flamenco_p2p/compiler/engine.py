@@ -11,7 +11,6 @@ import re
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import Any, Final
@@ -20,7 +19,7 @@ import msgspec
 import quickjs
 
 from flamenco_p2p.compiler.job_types import Script, job_type_name
-from flamenco_p2p.compiler.messages import CompileRequest, Limits
+from flamenco_p2p.compiler.messages import Compiled, CompileRequest, JobType, Limits
 
 _BEGIN_MARKER: Final = "__flamencoP2pScriptBegins__"
 _RUNTIME_FILES: Final = (  # each uses only what the ones before it define
@@ -50,29 +49,6 @@ class ScriptError(Exception):
         self.parsed = True
 
 
-@dataclass(frozen=True, slots=True)
-class Description:
-    """A job type as its script describes it; `raw` is JSON text that includes the etag."""
-
-    label: str
-    description: str
-    etag: str
-    raw: bytes
-
-
-class CompiledHeader(msgspec.Struct, frozen=True):
-    """A compiled job without its tasks."""
-
-    name: str
-    priority: int
-    settings: str
-    metadata: dict[str, str]
-    conditions: str
-    task_count: int
-    steps_total: int
-    warnings: list[str]
-
-
 class Engine:
     """A script whose top-level statements have run."""
 
@@ -81,6 +57,7 @@ class Engine:
     ) -> None:
         """Run the script. Raises `ScriptError` if it cannot be parsed or fails."""
         self._limits = limits
+        self._name = job_type_name(script.file)
         self._budget_s = limits.describe_time_s
         self._deadline_s = time.process_time() + self._budget_s
         self._context = quickjs.Context()
@@ -89,7 +66,7 @@ class Engine:
         self._first_line = max(source.count("\n") for source in sources) + 2
         config = {
             "script": script.file,
-            "name": job_type_name(script.file),
+            "name": self._name,
             "jobId": job_id or "00000000-0000-0000-0000-000000000000",
             "platform": _PLATFORMS.get(sys.platform) or sys.platform.rstrip("0123456789"),
             "cwd": os.getcwd(),  # noqa: PTH109 - as plain text
@@ -107,16 +84,16 @@ class Engine:
         self._context.set_memory_limit(limits.memory_mib << 20)
         self._run(script)
 
-    def describe(self) -> Description:
+    def describe(self) -> JobType:
         """Return the contents of JOB_TYPE."""
         answer = self._call("describe")
         unsigned = answer["text"].encode()
         etag = hashlib.sha1(unsigned, usedforsecurity=False).hexdigest()
         # Keys are sorted and quotes in texts escaped, so the first match is the job type's own.
         raw = unsigned.replace(b'"etag":""', f'"etag":"{etag}"'.encode(), 1)
-        return Description(answer["label"], answer["description"], etag, raw)
+        return JobType(self._name, answer["label"], answer["description"], etag, raw)
 
-    def compile(self, request: CompileRequest) -> CompiledHeader:
+    def compile(self, request: CompileRequest) -> Compiled:
         """Call compileJob, wait for its promises, and check the result. Call `describe` first."""
         self._budget_s = self._limits.time_s
         self._deadline_s = time.process_time() + self._budget_s
@@ -132,7 +109,9 @@ class Engine:
         self._call("compile", msgspec.json.encode(argument).decode())
         while self._within_limits(self._context.execute_pending_job):
             pass
-        return msgspec.convert(self._call("finish"), CompiledHeader)
+        job = self._call("finish")
+        texts = {key: job[key].encode() for key in ("settings", "conditions")}
+        return msgspec.convert(job | texts, Compiled)
 
     def task_batches(self) -> Iterator[str]:
         """Yield batches of tasks: a line of heads, a line of dependencies, lines of commands."""

@@ -8,11 +8,11 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from flamenco_p2p.compiler.errors import ScriptFailed, UnknownJobType
 from flamenco_p2p.compiler.messages import (
@@ -20,9 +20,9 @@ from flamenco_p2p.compiler.messages import (
     Compiled,
     CompileRequest,
     Describe,
-    Described,
     EtagDiffers,
     Failed,
+    JobType,
     JobTypeNames,
     Limits,
     ListNames,
@@ -51,16 +51,6 @@ _VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
 _LEVELS: Final = {"info": logging.INFO, "warning": logging.WARNING}
 
 
-class JobType(Struct, frozen=True):
-    """A job type. `raw` is the JSON text of Flamenco's AvailableJobType, with the etag."""
-
-    name: str
-    label: str
-    description: str
-    etag: str
-    raw: bytes
-
-
 class TaskSlice(Struct, frozen=True):
     """Some tasks of a job.
 
@@ -74,18 +64,10 @@ class TaskSlice(Struct, frozen=True):
     payload: bytes
 
 
-class CompiledJob(Struct, frozen=True, kw_only=True):
-    """The result of a script. `settings`, `conditions`: JSON text; `slices` can be read once."""
+class CompiledJob(Compiled, frozen=True, kw_only=True):
+    """The result of a script. `slices` can be read once."""
 
-    name: str
-    priority: int
-    settings: bytes
-    metadata: dict[str, str]
-    task_count: int
-    steps_total: int
-    warnings: tuple[str, ...]
     slices: AsyncIterator[TaskSlice]
-    conditions: bytes = b"{}"
 
 
 class JobCompiler:
@@ -125,21 +107,12 @@ class JobCompiler:
             raise UnknownJobType(name)
         return await self._describe(name, fingerprint)
 
-    def compile(self, request: CompileRequest) -> AbstractAsyncContextManager[CompiledJob]:
+    @asynccontextmanager
+    async def compile(self, request: CompileRequest) -> AsyncIterator[CompiledJob]:
         """Compile a submission. Its slices can be read while the context is open.
 
         Raises `UnknownJobType`, `ScriptFailed`, or `Outdated` for another `type_etag`.
         """
-        return self._compile(request)
-
-    async def close(self) -> None:
-        """End the idle child. Working children end with their work."""
-        self._closed = True
-        while self._idle:
-            await self._idle.pop().end()
-
-    @asynccontextmanager
-    async def _compile(self, request: CompileRequest) -> AsyncIterator[CompiledJob]:
         async with self._child() as child:
             answer = await child.ask(Compile(request), work_s=self._limits.time_s)
             match answer:
@@ -147,7 +120,7 @@ class JobCompiler:
                     self._log_printed(request.type, answer)
                     slices = self._slices(child)
                     try:
-                        yield _job(answer, slices)
+                        yield CompiledJob(**structs.asdict(answer), slices=slices)
                     finally:
                         await slices.aclose()  # a kept iterator must not use the child's next job
                         await _drop_job(child, answer)
@@ -164,6 +137,12 @@ class JobCompiler:
                     raise UnknownJobType(request.type)
                 case _:
                     raise AssertionError(answer)
+
+    async def close(self) -> None:
+        """End the idle child. Working children end with their work."""
+        self._closed = True
+        while self._idle:
+            await self._idle.pop().end()
 
     async def _slices(self, child: RunnerProcess) -> AsyncGenerator[TaskSlice]:
         work_s = self._limits.time_s
@@ -189,16 +168,10 @@ class JobCompiler:
                 self._scripts_over_limit[fingerprint] = error
                 raise
         match answer:
-            case Described():
+            case JobType():
                 for warning in answer.warnings:
                     self._warn_once(fingerprint, f"Job type {name}: {warning}")
-                return JobType(
-                    name=answer.name,
-                    label=answer.label,
-                    description=answer.description,
-                    etag=answer.etag,
-                    raw=answer.raw,
-                )
+                return answer
             case Failed():
                 failure = ScriptFailed(answer.problem, remedy=answer.remedy)
                 if answer.exceeded_limit:
@@ -251,17 +224,3 @@ async def _drop_job(child: RunnerProcess, header: Compiled) -> None:
         await child.end()
     else:
         child.drop_job()
-
-
-def _job(header: Compiled, slices: AsyncIterator[TaskSlice]) -> CompiledJob:
-    return CompiledJob(
-        name=header.name,
-        priority=header.priority,
-        settings=header.settings,
-        metadata=header.metadata,
-        task_count=header.task_count,
-        steps_total=header.steps_total,
-        warnings=tuple(header.warnings),
-        slices=slices,
-        conditions=header.conditions,
-    )

@@ -92,19 +92,25 @@ class JobTypeNames(msgspec.Struct, tag=True, frozen=True):
     fingerprints: dict[str, str]
 
 
-class Described(msgspec.Struct, tag=True, frozen=True):
-    """A valid job type; `raw` is JSON text. `warnings` are for the script's author."""
+class JobType(msgspec.Struct, tag="Described", frozen=True):
+    """A valid job type. `raw` is the JSON text of Flamenco's AvailableJobType, with the etag.
+
+    `warnings` are for the script's author.
+    """
 
     name: str
     label: str
     description: str
     etag: str
     raw: bytes
-    warnings: list[str]
+    warnings: tuple[str, ...] = ()
 
 
 class Compiled(msgspec.Struct, tag=True, frozen=True):
-    """A compiled job without its tasks. `printed`: the script's output: (level, text)."""
+    """A compiled job without its tasks.
+
+    `settings`, `conditions`: JSON text. `printed`: the script's output: (level, text).
+    """
 
     name: str
     priority: int
@@ -112,8 +118,8 @@ class Compiled(msgspec.Struct, tag=True, frozen=True):
     metadata: dict[str, str]
     task_count: int
     steps_total: int
-    warnings: list[str]
-    printed: list[tuple[str, str]]
+    warnings: tuple[str, ...]
+    printed: list[tuple[str, str]] = []
     conditions: bytes = b"{}"
 
 
@@ -139,7 +145,7 @@ class Failed(msgspec.Struct, tag=True, frozen=True):
 
 
 Question = ListNames | Describe | Compile | NextSlice | DropJob
-Answer = JobTypeNames | Described | Compiled | NoMoreSlices | NoSuchType | EtagDiffers | Failed
+Answer = JobTypeNames | JobType | Compiled | NoMoreSlices | NoSuchType | EtagDiffers | Failed
 
 
 def frame(kind: bytes, payload: bytes) -> bytes:

@@ -20,8 +20,9 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 import msgspec
+from msgspec.structs import replace
 
-from flamenco_p2p.compiler.engine import Description, Engine, ScriptError
+from flamenco_p2p.compiler.engine import Engine, ScriptError
 from flamenco_p2p.compiler.job_types import (
     Script,
     UnreadableScript,
@@ -36,13 +37,12 @@ from flamenco_p2p.compiler.messages import (
     SLICE,
     Answer,
     Compile,
-    Compiled,
     CompileRequest,
     Describe,
-    Described,
     DropJob,
     EtagDiffers,
     Failed,
+    JobType,
     JobTypeNames,
     Limits,
     ListNames,
@@ -108,17 +108,7 @@ class ScriptRunner:
 
     def _describe(self, name: str) -> Answer:
         loaded = self._load_script(name)
-        if loaded is None:
-            return NoSuchType()
-        _, description, warnings = loaded
-        return Described(
-            name=name,
-            label=description.label,
-            description=description.description,
-            etag=description.etag,
-            raw=description.raw,
-            warnings=warnings,
-        )
+        return NoSuchType() if loaded is None else loaded[1]
 
     def _compile(self, request: CompileRequest) -> Answer:
         self._slices = iter(())
@@ -126,9 +116,10 @@ class ScriptRunner:
             loaded = self._load_script(request.type, request.job_id)
             if loaded is None:
                 return NoSuchType()
-            engine, description, warnings = loaded
-            if request.type_etag not in ("", description.etag):
+            engine, job_type = loaded
+            if request.type_etag not in ("", job_type.etag):
                 return EtagDiffers()
+            warnings = [*job_type.warnings]
             if not in_zone:
                 warnings.append(
                     f"Times are in this machine's time zone, not in {request.time_zone!r}."
@@ -138,21 +129,9 @@ class ScriptRunner:
             except ScriptError as error:
                 return _failure(error, engine.printed())
         self._slices = pack_slices(engine.task_batches(), self._limits)
-        return Compiled(
-            name=header.name,
-            priority=header.priority,
-            settings=header.settings.encode(),
-            metadata=header.metadata,
-            conditions=header.conditions.encode(),
-            task_count=header.task_count,
-            steps_total=header.steps_total,
-            warnings=warnings + header.warnings,
-            printed=engine.printed(),
-        )
+        return replace(header, warnings=(*warnings, *header.warnings), printed=engine.printed())
 
-    def _load_script(
-        self, name: str, job_id: str = ""
-    ) -> tuple[Engine, Description, list[str]] | None:
+    def _load_script(self, name: str, job_id: str = "") -> tuple[Engine, JobType] | None:
         """Run the preferred script and read its JOB_TYPE; None if there is no such script.
 
         If it cannot be parsed, use the next script of the same name.
@@ -165,7 +144,7 @@ class ScriptRunner:
             try:
                 script = read_script(path)
                 engine = Engine(script, self._modules(script), self._limits, job_id=job_id)
-                return engine, engine.describe(), warnings
+                return engine, replace(engine.describe(), warnings=tuple(warnings))
             except (ScriptError, UnreadableScript) as error:
                 parsed = isinstance(error, ScriptError) and error.parsed
                 if parsed or index + 1 == len(paths):

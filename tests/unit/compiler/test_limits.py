@@ -12,7 +12,7 @@ import pytest
 from flamenco_p2p.compiler.engine import Engine, ScriptError
 from flamenco_p2p.compiler.job_compiler import JobCompiler, Limits, ScriptFailed
 from flamenco_p2p.compiler.job_types import Script
-from flamenco_p2p.compiler.messages import Describe, Described, ListNames, StartUp
+from flamenco_p2p.compiler.messages import Describe, JobType, ListNames, StartUp
 from flamenco_p2p.compiler.runner_process import RunnerProcess
 from tests.jobtypes.in_this_process import request
 from tests.unit.compiler.conftest import SOUND, names_of_tasks
@@ -124,7 +124,7 @@ async def test_waiting_for_the_processor_does_not_count_as_run_time(tmp_path: Pa
         process.suspend()  # like a machine that renders
         asyncio.get_running_loop().call_later(0.5, process.resume)  # after more than both
         answer = await child.ask(Describe("sound"), work_s=limits.describe_time_s)
-        assert isinstance(answer, Described)
+        assert isinstance(answer, JobType)
     finally:
         await child.end()
 
