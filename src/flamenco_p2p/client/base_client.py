@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from types import TracebackType
-from typing import Any, Final, Self
+from typing import Any, Final, Self, TypeVar
 from urllib.parse import urlencode
 
 from flamenco_p2p.client.connection import Connection, as_json
 
 AnyJson = dict[str, Any]
+T = TypeVar("T")
 
 AS_OF_NOW: Final = {"Cache-Control": "no-cache"}
 """Makes every node answer with the latest changes, such as the last results of a job."""
@@ -25,13 +25,8 @@ class BaseClient:
         await self._node.__aenter__()
         return self
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
-        await self._node.__aexit__(kind, error, trace)
+    async def __aexit__(self, *error: object) -> None:
+        await self._node.__aexit__(*error)
 
     async def _read(
         self,
@@ -43,11 +38,20 @@ class BaseClient:
         answer = await self._node.call("GET", url, headers=headers)
         return answer.must_be(200).read_as(AnyJson)
 
-    async def _write(self, path: str, body: AnyJson | None) -> None:
-        (await self._node.call("POST", path, body=as_json(body))).must_be(204)
+    async def _ask(self, wanted: type[T], path: str, body: object, **options: Any) -> T:
+        """Post JSON and decode the answer. `options`: of `Connection.call`."""
+        answer = await self._node.call("POST", path, body=as_json(body), **options)
+        return answer.must_be(200).read_as(wanted)
 
-    async def _delete(self, path: str) -> None:
-        (await self._node.call("DELETE", path)).must_be(204)
+    async def _write(
+        self, path: str, body: object = None, method: str = "POST", **options: Any
+    ) -> None:
+        """Send JSON, or nothing for None, where the answer has no content."""
+        content = None if body is None else as_json(body)
+        (await self._node.call(method, path, body=content, **options)).must_be(204)
+
+    async def _delete(self, path: str, **options: Any) -> None:
+        await self._write(path, method="DELETE", **options)
 
 
 def as_user(token: str) -> dict[str, str]:

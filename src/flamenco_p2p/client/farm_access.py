@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from urllib.parse import quote
 
 from flamenco_p2p.client.base_client import AnyJson, BaseClient
-from flamenco_p2p.client.connection import as_json
 from flamenco_p2p.wire.access import ACCESS_PATH, JOIN_PATH
 
 _JOIN_LIMIT_S = 90.0
@@ -21,7 +20,7 @@ class AccessMethods(BaseClient):
 
     async def lock(self, machines: Sequence[str] | None = None) -> AnyJson:
         """Lock the farm, unless it has others than these machines; the answer may have a `link`."""
-        return await self._post(f"{ACCESS_PATH}/lock", {"machines": machines})
+        return await self._ask(AnyJson, f"{ACCESS_PATH}/lock", {"machines": machines})
 
     async def unlock(self) -> None:
         """Unlock the farm; its links end."""
@@ -41,22 +40,17 @@ class AccessMethods(BaseClient):
 
     async def create_code(self, *, outside: bool = False) -> AnyJson:
         """Return a `code` with which one machine can join."""
-        return await self._post(f"{ACCESS_PATH}/codes", {"outside": outside})
+        return await self._ask(AnyJson, f"{ACCESS_PATH}/codes", {"outside": outside})
 
     async def join(self, code: str, address: str = "") -> str:
         """Let the node, which must be on this machine, join a locked farm; return its name."""
-        body = as_json({"code": code, "address": address})
-        answer = await self._node.call("POST", JOIN_PATH, body=body, limit_s=_JOIN_LIMIT_S)
-        return str(answer.must_be(200).read_as(AnyJson)["name"])
+        body = {"code": code, "address": address}
+        return str((await self._ask(AnyJson, JOIN_PATH, body, limit_s=_JOIN_LIMIT_S))["name"])
 
     async def add_link(self, name: str, role: str = "look") -> AnyJson:
         """Make a link with the role look, submit or everything; return its `id` and `url`."""
-        return await self._post(f"{ACCESS_PATH}/links", {"name": name, "role": role})
+        return await self._ask(AnyJson, f"{ACCESS_PATH}/links", {"name": name, "role": role})
 
     async def revoke_link(self, link: str) -> None:
         """Revoke a link by its id."""
         await self._delete(f"{ACCESS_PATH}/links/{quote(link)}")
-
-    async def _post(self, path: str, body: AnyJson) -> AnyJson:
-        answer = await self._node.call("POST", path, body=as_json(body))
-        return answer.must_be(200).read_as(AnyJson)

@@ -12,7 +12,6 @@ from urllib.parse import quote
 
 from flamenco_p2p.client.answers import FarmVersion
 from flamenco_p2p.client.base_client import AnyJson, as_user
-from flamenco_p2p.client.connection import as_json
 from flamenco_p2p.client.farm_access import AccessMethods
 from flamenco_p2p.client.farm_files import FileMethods
 from flamenco_p2p.client.farm_hooks import HookMethods
@@ -70,10 +69,7 @@ class FarmClient(
 
     async def start_update(self, source: str = "") -> AnyJson:
         """Update the machines to the version of the machine `source`; "": to the newest one."""
-        answer = await self._node.call(
-            "POST", "/api/p2p/v1/update", body=as_json({"source": source})
-        )
-        return answer.must_be(200).read_as(AnyJson)
+        return await self._ask(AnyJson, "/api/p2p/v1/update", {"source": source})
 
     async def cancel_update(self) -> None:
         """Let no further machine begin the update."""
@@ -103,14 +99,12 @@ class FarmClient(
 
         Raises `FarmSaid` if undelivered results would be lost, unless `lose_results` is set.
         """
-        path = f"/api/p2p/v1/node/leave{'?lose_results=true' if lose_results else ''}"
-        answer = await self._node.call("POST", path, headers=as_user(token))
-        answer.must_be(204)
+        query = "?lose_results=true" if lose_results else ""
+        await self._write(f"/api/p2p/v1/node/leave{query}", headers=as_user(token))
 
     async def stop(self, token: str) -> None:
         """Stop the node, which must be on this machine."""
-        answer = await self._node.call("POST", "/api/p2p/v1/node/stop", headers=as_user(token))
-        answer.must_be(204)
+        await self._write("/api/p2p/v1/node/stop", headers=as_user(token))
 
     # Settings of the whole farm
 
@@ -120,8 +114,7 @@ class FarmClient(
 
     async def change_settings(self, values: Mapping[str, Any]) -> None:
         """Change settings by key, variables as `variables.NAME`. None resets one to its default."""
-        body = as_json(values)
-        (await self._node.call("PATCH", "/api/p2p/v1/settings", body=body)).must_be(204)
+        await self._write("/api/p2p/v1/settings", values, "PATCH")
 
     async def variables(self) -> list[AnyJson]:
         """Return all variables of the farm except {jobs}, with all their values."""

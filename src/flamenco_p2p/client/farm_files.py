@@ -34,25 +34,15 @@ class FileMethods(BaseClient):
 
     async def preflight(self, token: str, wanted: PreflightWanted) -> Preflight:
         """Check a .blend and the files that it needs."""
-        answer = await self._node.call(
-            "POST",
-            "/api/p2p/v1/preflight",
-            body=as_json(wanted),
-            headers=as_user(token),
-            limit_s=math.inf,  # a .blend of many GB, with libraries, on a slow disk
-        )
-        return answer.must_be(200).read_as(Preflight)
+        # No limit: a .blend of many GB, with libraries, may lie on a slow disk.
+        path = "/api/p2p/v1/preflight"
+        return await self._ask(Preflight, path, wanted, headers=as_user(token), limit_s=math.inf)
 
     async def existing_output(self, token: str, wanted: ExistingOutputWanted) -> ExistingOutput:
         """Find the files that a new job would replace, and let it replace those of the farm."""
-        answer = await self._node.call(
-            "POST",
-            "/api/p2p/v1/existing-output",
-            body=as_json(wanted),
-            headers=as_user(token),
-            limit_s=math.inf,  # all the files may have to be read
-        )
-        return answer.must_be(200).read_as(ExistingOutput)
+        # No limit: all the files may have to be read.
+        path, headers = "/api/p2p/v1/existing-output", as_user(token)
+        return await self._ask(ExistingOutput, path, wanted, headers=headers, limit_s=math.inf)
 
     async def begin_submission(self, token: str, wanted: SubmissionWanted, key: str) -> Submission:
         """Submit a .blend with its files. Calls with the same key, a UUID, create one job."""
@@ -69,8 +59,7 @@ class FileMethods(BaseClient):
 
     async def abort_submission(self, token: str, key: str) -> None:
         """Cancel a submission."""
-        path = f"/api/p2p/v1/submissions/{key}"
-        (await self._node.call("DELETE", path, headers=as_user(token))).must_be(204)
+        await self._delete(f"/api/p2p/v1/submissions/{key}", headers=as_user(token))
 
     # Uploads of a job's files from machines without a node
 
@@ -79,15 +68,9 @@ class FileMethods(BaseClient):
 
         `for_s`: seconds since the first upload for the same job.
         """
-        answer = await self._node.call(
-            "POST",
-            "/api/p2p/v1/files/needed",
-            body=as_json(
-                GivenFiles(files=to_file_records(blobs), for_s=min(int(for_s), MAX_UPLOAD_S))
-            ),
-            limit_s=_ROOM_LIMIT_S,
-        )
-        return answer.must_be(200).read_as(NeededFiles)
+        files = GivenFiles(files=to_file_records(blobs), for_s=min(int(for_s), MAX_UPLOAD_S))
+        path = "/api/p2p/v1/files/needed"
+        return await self._ask(NeededFiles, path, files, limit_s=_ROOM_LIMIT_S)
 
     async def give_file(self, blob: Blob, content: AsyncIterator[bytes]) -> None:
         """Upload a file to the node."""
@@ -108,8 +91,7 @@ class FileMethods(BaseClient):
 
     async def tell_holdings(self, holdings: Holdings) -> None:
         """Report which files of jobs a node has, and which it has no longer."""
-        path, body = "/api/p2p/v1/holdings", as_json(holdings)
-        (await self._node.call("POST", path, body=body)).must_be(204)
+        await self._write("/api/p2p/v1/holdings", holdings)
 
     # Files and results on the farm
 
@@ -123,8 +105,7 @@ class FileMethods(BaseClient):
 
     async def forget_lost_folder(self, job: str, token: str) -> None:
         """Tell the node that its user has all results of a job, also those of a lost folder."""
-        path = f"/api/p2p/v1/jobs/{job}/lost-folder"
-        (await self._node.call("DELETE", path, headers=as_user(token))).must_be(204)
+        await self._delete(f"/api/p2p/v1/jobs/{job}/lost-folder", headers=as_user(token))
 
     async def job_outputs(self, job: str) -> AsyncGenerator[AnyJson, None]:
         """Yield the results of a job whose files the farm copies."""

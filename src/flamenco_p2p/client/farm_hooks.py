@@ -7,7 +7,6 @@ from typing import Any
 from urllib.parse import quote
 
 from flamenco_p2p.client.base_client import AnyJson, BaseClient
-from flamenco_p2p.client.connection import as_json
 
 
 class HookMethods(BaseClient):
@@ -19,7 +18,7 @@ class HookMethods(BaseClient):
 
     async def save_hook(self, name: str, hook: Mapping[str, Any]) -> None:
         """Add or replace a hook: `address`, and optionally `events`, `headers`, `node`, …"""
-        (await self._node.call("PUT", _path(name), body=as_json(dict(hook)))).must_be(204)
+        await self._write(_path(name), dict(hook), "PUT")
 
     async def delete_hook(self, name: str) -> None:
         """Delete a hook with its waiting events."""
@@ -27,12 +26,11 @@ class HookMethods(BaseClient):
 
     async def skip_hook_events(self, name: str) -> None:
         """Leave out the events at which a hook fails."""
-        (await self._node.call("POST", f"{_path(name)}/skip")).must_be(204)
+        await self._write(f"{_path(name)}/skip")
 
     async def report_hook_progress(self, name: str, report: object) -> None:
         """Store how far a hook has come; for the node that runs it."""
-        answer = await self._node.call("PUT", f"{_path(name)}/progress", body=as_json(report))
-        answer.must_be(204)
+        await self._write(f"{_path(name)}/progress", report, "PUT")
 
 
 def _path(name: str) -> str:

@@ -103,21 +103,19 @@ class JobMethods(BaseClient):
 
     async def allow_cpu(self, job: str) -> None:
         """Let machines without a suitable graphics card render a job with their processor."""
-        (await self._node.call("POST", f"/api/p2p/v1/jobs/{job}/allow-cpu")).must_be(204)
+        await self._write(f"/api/p2p/v1/jobs/{job}/allow-cpu")
 
     async def repair_job(self, job: str, kind: str) -> None:
         """Carry out a repair that the job offers: remove a cause, and render what is missing."""
-        path = f"/api/p2p/v1/jobs/{job}/repair"
-        (await self._node.call("POST", path, body=as_json({"kind": kind}))).must_be(204)
+        await self._write(f"/api/p2p/v1/jobs/{job}/repair", {"kind": kind})
 
     async def dismiss_failure(self, job: str) -> None:
         """Let the failure of a job need no attention any more."""
-        (await self._node.call("POST", f"/api/p2p/v1/jobs/{job}/dismiss")).must_be(204)
+        await self._write(f"/api/p2p/v1/jobs/{job}/dismiss")
 
     async def set_job_overrides(self, job: str, overrides: AnyJson) -> None:
         """Render what is left of a job with these overrides instead of its earlier ones."""
-        path = f"/api/p2p/v1/jobs/{job}/overrides"
-        (await self._node.call("PUT", path, body=as_json({"overrides": overrides}))).must_be(204)
+        await self._write(f"/api/p2p/v1/jobs/{job}/overrides", {"overrides": overrides}, "PUT")
 
     async def set_job_conditions(self, job: str, conditions: AnyJson) -> None:
         """Change a job's `after`, `not_before`, `max_machines` or `limits`."""
@@ -125,7 +123,7 @@ class JobMethods(BaseClient):
 
     async def continue_job(self, job: str) -> None:
         """Let a job no longer wait for the jobs that hold it up; if none does, for anything."""
-        (await self._node.call("POST", f"/api/p2p/v1/jobs/{job}/continue")).must_be(204)
+        await self._write(f"/api/p2p/v1/jobs/{job}/continue")
 
     async def set_job_tag(self, job: str, tag: str | None) -> None:
         """Give a job only to workers with the tag of this id; None: to all workers."""
@@ -138,22 +136,16 @@ class JobMethods(BaseClient):
 
     async def clear_job_blocklist(self, job: str, entries: Sequence[AnyJson]) -> None:
         """Remove entries from a job's blocklist."""
-        path = f"/api/v3/jobs/{job}/blocklist"
-        (await self._node.call("DELETE", path, body=as_json(entries))).must_be(204)
+        await self._write(f"/api/v3/jobs/{job}/blocklist", entries, "DELETE")
 
     async def ask_for_frames(self, job: str, frames: str) -> AnyJson:
         """Re-render or add frames of a job; return the ids of `requeued` and `added` tasks."""
-        answer = await self._node.call(
-            "POST",
-            f"/api/p2p/v1/jobs/{job}/frames",
-            body=as_json({"frames": frames}),
-            limit_s=_SUBMIT_LIMIT_S,
-        )
-        return answer.must_be(200).read_as(AnyJson)
+        path = f"/api/p2p/v1/jobs/{job}/frames"
+        return await self._ask(AnyJson, path, {"frames": frames}, limit_s=_SUBMIT_LIMIT_S)
 
     async def bin_job(self, job: str) -> None:
         """Delete a job. For some days it can be restored."""
-        (await self._node.call("POST", f"/api/p2p/v1/jobs/{job}/bin")).must_be(204)
+        await self._write(f"/api/p2p/v1/jobs/{job}/bin")
 
     async def restore_job(self, job: str) -> None:
         """Restore a deleted job."""
@@ -198,7 +190,7 @@ class JobMethods(BaseClient):
 
     async def try_elsewhere(self, task: str) -> None:
         """Take a running task from its worker and give it to another one."""
-        await self._write(f"/api/p2p/v1/tasks/{task}/elsewhere", None)
+        await self._write(f"/api/p2p/v1/tasks/{task}/elsewhere")
 
     async def task_attempts(self, task: str) -> list[AnyJson]:
         """Return all attempts at a task, oldest first."""

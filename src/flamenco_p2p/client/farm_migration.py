@@ -26,9 +26,8 @@ class MigrationMethods(BaseClient):
         """Return those ids of jobs, workers and tags that the farm has, or has deleted."""
         known: set[str] = set()
         for start in range(0, len(ids), MAX_IDS_AT_ONCE):
-            body = as_json({"ids": ids[start : start + MAX_IDS_AT_ONCE]})
-            answer = await self._node.call("POST", "/api/p2p/v1/imports/known", body=body)
-            known.update(answer.must_be(200).read_as(IdList).ids)
+            body = {"ids": ids[start : start + MAX_IDS_AT_ONCE]}
+            known.update((await self._ask(IdList, "/api/p2p/v1/imports/known", body)).ids)
         return known
 
     async def import_tag(self, tag: str, name: str, description: str) -> None:
@@ -38,14 +37,11 @@ class MigrationMethods(BaseClient):
 
     async def import_worker(self, worker: MovedWorker) -> None:
         """Keep tags and a sleep schedule for the next worker with this name."""
-        path = "/api/p2p/v1/imports/workers"
-        (await self._node.call("POST", path, body=as_json(worker))).must_be(204)
+        await self._write("/api/p2p/v1/imports/workers", worker)
 
     async def import_job(self, job: str, step: JobImportStep) -> None:
         """Carry out a step of importing a job."""
-        path = f"/api/p2p/v1/imports/jobs/{job}"
-        answer = await self._node.call("POST", path, body=as_json(step), limit_s=_STEP_LIMIT_S)
-        answer.must_be(204)
+        await self._write(f"/api/p2p/v1/imports/jobs/{job}", step, limit_s=_STEP_LIMIT_S)
 
     async def whole_tasks(self, job: str) -> list[MovedTask]:
         """Return all tasks of a job with their commands and dependencies."""

@@ -22,7 +22,7 @@ class ProviderMethods(BaseClient):
 
     async def set_provider(self, provider: Mapping[str, Any]) -> None:
         """Set the `address` that is asked for machines, and the `node` that calls it."""
-        (await self._node.call("PUT", _PATH, body=as_json(dict(provider)))).must_be(204)
+        await self._write(_PATH, dict(provider), "PUT")
 
     async def delete_provider(self) -> None:
         """Ask for no more machines."""
@@ -30,7 +30,7 @@ class ProviderMethods(BaseClient):
 
     async def resume_provider(self) -> None:
         """Go on after failed requests, and forget silent temporary machines."""
-        (await self._node.call("POST", f"{_PATH}/resume")).must_be(204)
+        await self._write(f"{_PATH}/resume")
 
     async def claim_machine_request(self, node: str) -> MachineRequest | None:
         """Return the request that is due, once; for the node that calls the provider."""
@@ -41,5 +41,4 @@ class ProviderMethods(BaseClient):
 
     async def report_failed_call(self, request: str, call: FailedCall) -> None:
         """Store why a request has failed; for the node that calls the provider."""
-        path = f"{_PATH}/requests/{request}/failure"
-        (await self._node.call("PUT", path, body=as_json(call))).must_be(204)
+        await self._write(f"{_PATH}/requests/{request}/failure", call, "PUT")

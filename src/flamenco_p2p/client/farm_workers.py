@@ -53,9 +53,7 @@ class WorkerMethods(BaseClient):
 
     async def preview_sleep_schedule(self, schedule: AnyJson) -> AnyJson:
         """Return what a sleep schedule means in `words`, and its effect `now`."""
-        path = "/api/p2p/v1/sleep-schedules/preview"
-        answer = await self._node.call("POST", path, body=as_json(schedule))
-        return answer.must_be(200).read_as(AnyJson)
+        return await self._ask(AnyJson, "/api/p2p/v1/sleep-schedules/preview", schedule)
 
     # Tags
 
@@ -66,15 +64,13 @@ class WorkerMethods(BaseClient):
 
     async def create_tag(self, name: str, description: str) -> AnyJson:
         """Create a worker tag."""
-        body = as_json({"name": name, "description": description})
-        answer = await self._node.call("POST", "/api/v3/worker-mgt/tags", body=body)
-        return answer.must_be(200).read_as(AnyJson)
+        body = {"name": name, "description": description}
+        return await self._ask(AnyJson, "/api/v3/worker-mgt/tags", body)
 
     async def update_tag(self, tag: str, name: str, description: str | None) -> None:
         """Rename a tag. Without a description it keeps its present one."""
         body = {"name": name} | ({} if description is None else {"description": description})
-        path = f"/api/v3/worker-mgt/tag/{tag}"
-        (await self._node.call("PUT", path, body=as_json(body))).must_be(204)
+        await self._write(f"/api/v3/worker-mgt/tag/{tag}", body, "PUT")
 
     async def delete_tag(self, tag: str) -> None:
         """Delete a tag. Its jobs still go only to workers that had it."""

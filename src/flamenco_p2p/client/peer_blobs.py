@@ -33,14 +33,8 @@ class PeerBlobs(PeerSession):
 
     async def which(self, url: str, blobs: Sequence[Blob]) -> BlobAvailability:
         """Return which of at most `MAX_ASKED` blobs a member has."""
-        async with self.asked(
-            "POST", url + AVAILABILITY_PATH, body=encode_blob_query(blobs)
-        ) as response:
-            body = await response.read()
-        try:
-            availability = msgspec.msgpack.decode(body, type=BlobAvailability)
-        except msgspec.DecodeError as error:
-            raise StrangeAnswer(url, str(error)) from error
+        decode, query = msgspec.msgpack.Decoder(BlobAvailability).decode, encode_blob_query(blobs)
+        availability = await self.decoded(decode, "POST", url + AVAILABILITY_PATH, body=query)
         if len(availability.available) != len(blobs):
             raise StrangeAnswer(url, "it answered for other files")
         return availability

@@ -27,13 +27,8 @@ class PeerFiles(PeerSession):
 
     async def give(self, url: str, pieces: Sequence[PartChunk]) -> list[int]:
         """Send chunks; return the member's size of each part afterwards, or `CANNOT_STORE`."""
-        body = msgspec.msgpack.encode(pieces)
-        async with self.asked("POST", url + ARTIFACTS_PATH, body=body) as response:
-            answer = await response.read()
-        try:
-            sizes = msgspec.json.decode(answer, type=list[int])
-        except msgspec.DecodeError as error:
-            raise StrangeAnswer(url, str(error)) from error
+        decode, body = msgspec.json.Decoder(list[int]).decode, msgspec.msgpack.encode(pieces)
+        sizes = await self.decoded(decode, "POST", url + ARTIFACTS_PATH, body=body)
         if len(sizes) != len(pieces):
             raise StrangeAnswer(url, "it answered for other files")
         return sizes

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
-from types import TracebackType
-from typing import Final, Self
+from typing import Any, Final, Self, TypeVar
 
 import aiohttp
+import msgspec
 from yarl import URL
 
-from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
+from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
@@ -18,6 +18,8 @@ from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
 SILENCE_S: Final = 10.0
 CONNECT_S: Final = 2.0
 READ_BYTES: Final = 512 * 1024
+
+T = TypeVar("T")
 
 
 class PeerSession:
@@ -37,12 +39,7 @@ class PeerSession:
         )
         return self
 
-    async def __aexit__(
-        self,
-        _kind: type[BaseException] | None,
-        _error: BaseException | None,
-        _trace: TracebackType | None,
-    ) -> None:
+    async def __aexit__(self, *_error: object) -> None:
         session, self._session = self._session, None
         if session is not None:
             await session.close()
@@ -71,3 +68,12 @@ class PeerSession:
             raise FarmUnreachable(url, "it takes too long") from error
         except (aiohttp.ClientError, OSError) as error:
             raise FarmUnreachable(url, str(error) or type(error).__name__) from error
+
+    async def decoded(self, decode: Callable[[bytes], T], method: str, url: str, **more: Any) -> T:
+        """Return the whole answer to `asked`, decoded. Raises `StrangeAnswer`, too."""
+        async with self.asked(method, url, **more) as response:
+            body = await response.read()
+        try:
+            return decode(body)
+        except (msgspec.DecodeError, UnicodeError) as error:
+            raise StrangeAnswer(str(URL(url).origin()), str(error)) from error

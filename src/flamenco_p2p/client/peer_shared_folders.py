@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import msgspec
-
-from flamenco_p2p.client.errors import FarmSaid, StrangeAnswer
+from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.files import FolderView
 from flamenco_p2p.wire.files.shared_folders import SHARED_FOLDER_PATH, decode_view
@@ -16,13 +14,10 @@ async def ask_for_view(session: PeerSession, url: str, name: str) -> FolderView 
     Members of older versions do not know the question. Raises `FarmError`.
     """
     try:
-        async with session.asked("GET", url + SHARED_FOLDER_PATH, query={"name": name}) as response:
-            body = await response.read()
+        return await session.decoded(
+            decode_view, "GET", url + SHARED_FOLDER_PATH, query={"name": name}
+        )
     except FarmSaid as error:
         if error.answered == 404:
             return None
         raise
-    try:
-        return decode_view(body)
-    except msgspec.DecodeError as error:
-        raise StrangeAnswer(url, str(error)) from error

@@ -53,10 +53,5 @@ async def _ask(
     session: PeerSession, method: str, url: str, path: str, kind: type[T], body: bytes | None = None
 ) -> T:
     headers = None if body is None else {"Content-Type": "application/json"}
-    address = url + SOFTWARE_PATH + path
-    async with session.asked(method, address, headers=headers, body=body) as response:
-        answer = await response.read()
-    try:
-        return msgspec.json.decode(answer, type=kind)
-    except (msgspec.DecodeError, UnicodeError) as error:
-        raise StrangeAnswer(url, str(error)) from error
+    address, decode = url + SOFTWARE_PATH + path, msgspec.json.Decoder(kind).decode
+    return await session.decoded(decode, method, address, headers=headers, body=body)

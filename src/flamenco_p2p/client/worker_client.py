@@ -7,7 +7,7 @@ Flamenco's own manager answers at once. Every method raises `FarmUnreachable`, `
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, Final
 
 from flamenco_p2p.client.answers import (
@@ -33,9 +33,6 @@ _UPLOAD_LIMIT_S: Final = 60.0
 class WorkerClient(BaseClient):
     """A client for `async with`. Set a worker's credentials with `speak_for`."""
 
-    def __init__(self, url: str) -> None:
-        super().__init__(url)
-
     def speak_for(self, worker: str, secret: str) -> None:
         """Use a worker's id and secret from now on."""
         self._node.credentials = (worker, secret)
@@ -56,10 +53,8 @@ class WorkerClient(BaseClient):
             "secret": secret,
             "supported_task_types": task_types,
         }
-        answer = await self._post(
-            "register-worker", body, headers={"Idempotency-Key": idempotency_key}
-        )
-        return answer.must_be(200).read_as(RegisteredWorker)
+        path, headers = "/api/v3/worker/register-worker", {"Idempotency-Key": idempotency_key}
+        return await self._ask(RegisteredWorker, path, body, headers=headers)
 
     async def sign_on(
         self,
@@ -87,19 +82,17 @@ class WorkerClient(BaseClient):
         }
         if node is not None:
             body["node"] = node
-        answer = await self._node.call(
-            "POST", "/api/v3/worker/sign-on", body=as_json(body), limit_s=_SIGN_ON_LIMIT_S
+        return await self._ask(
+            StateWanted, "/api/v3/worker/sign-on", body, limit_s=_SIGN_ON_LIMIT_S
         )
-        return answer.must_be(200).read_as(StateWanted)
 
     async def sign_off(self, *, limit_s: float) -> None:
         """Sign off; the farm requeues the worker's task."""
-        answer = await self._node.call("POST", "/api/v3/worker/sign-off", limit_s=limit_s)
-        answer.must_be(204)
+        await self._write("/api/v3/worker/sign-off", limit_s=limit_s)
 
     async def state_changed(self, status: str) -> None:
         """Report the worker's new status."""
-        (await self._post("state-changed", {"status": status})).must_be(204)
+        await self._write("/api/v3/worker/state-changed", {"status": status})
 
     async def state(self, *, wait_s: int) -> StateWanted | NothingToDo:
         """Ask for the status that the worker shall take."""
@@ -193,13 +186,6 @@ class WorkerClient(BaseClient):
                 return
         for thumbnail in thumbnails:
             await self.keep_still(thumbnail.task, thumbnail.digits, thumbnail.picture)
-
-    async def _post(
-        self, route: str, body: dict[str, Any], headers: Mapping[str, str] | None = None
-    ) -> Answer:
-        return await self._node.call(
-            "POST", f"/api/v3/worker/{route}", body=as_json(body), headers=headers
-        )
 
     async def _long_poll(self, method: str, route: str, wait_s: int) -> tuple[Answer, bool]:
         began = steady_s()

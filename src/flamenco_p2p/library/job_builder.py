@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -115,24 +115,6 @@ async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
         ) from None
 
 
-async def build_job(
-    request: JobRequest,
-    scene: Scene | None,
-    job_type: Mapping[str, Any],
-    programs: Callable[[], Awaitable[Programs]],
-    on_reading: Callable[[float], None] = lambda _: None,
-) -> dict[str, Any]:
-    """Return the job as the API takes it. Raises `Refused`.
-
-    `programs` returns an awaitable of this machine's `Programs`; it is only called for a scene.
-    `on_reading` is called while Blender reads the scene, with the number of seconds so far.
-    """
-    if scene is None:
-        return await asyncio.to_thread(base_job, request, scene, job_type)
-    async with scene_in_blender(request, scene, await programs()) as open_scene:
-        return await build_scene_job(request, scene, job_type, open_scene, on_reading)
-
-
 def scene_in_blender(
     request: JobRequest, scene: Scene, programs: Programs
 ) -> AbstractAsyncContextManager[OpenScene]:
@@ -166,11 +148,12 @@ async def build_scene_job(
     scene: Scene,
     job_type: Mapping[str, Any],
     open_scene: OpenScene,
-    on_reading: Callable[[float], None] = lambda _: None,
-    on_skipped: Callable[[str], None] = lambda _: None,
+    on_reading: Callable[[float], None],
+    on_skipped: Callable[[str], None],
 ) -> dict[str, Any]:
-    """Return the job for a scene that Blender is opening; see `build_job`.
+    """Return the job for a scene that Blender is opening, as the API takes it. Raises `Refused`.
 
+    `on_reading` is called while Blender reads the scene, with the number of seconds so far.
     `on_skipped` is called with a sentence about the frames that are left out because they exist.
     """
     job = await asyncio.to_thread(base_job, request, scene, job_type)

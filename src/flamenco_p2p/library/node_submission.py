@@ -38,11 +38,9 @@ async def run_preflight(target: TargetNode, request: PreflightWanted) -> Preflig
     if (token := await asyncio.to_thread(local_node_token, target)) is not None:
         async with target.connect() as farm:
             return await farm.preflight(token, request)
-    from flamenco_p2p.library.direct_submission import (
-        preflight_directly,  # slow to import
-    )
+    from flamenco_p2p.library import direct_submission  # slow to import
 
-    return await preflight_directly(target, request)
+    return await direct_submission.preflight_directly(target, request)
 
 
 async def find_existing_output(target: TargetNode, wanted: ExistingOutputWanted) -> ExistingOutput:
@@ -51,11 +49,9 @@ async def find_existing_output(target: TargetNode, wanted: ExistingOutputWanted)
         if (token := await asyncio.to_thread(local_node_token, target)) is not None:
             async with target.connect() as farm:
                 return await farm.existing_output(token, wanted)
-        from flamenco_p2p.library.direct_submission import (
-            existing_output_directly,  # slow to import
-        )
+        from flamenco_p2p.library import direct_submission  # slow to import
 
-        return await existing_output_directly(target, wanted)
+        return await direct_submission.existing_output_directly(target, wanted)
     except (FarmSaid, InvalidPath) as error:
         if isinstance(error, FarmSaid) and error.answered not in (400, 404):
             raise
@@ -72,60 +68,48 @@ async def submit_scene(
     """
     key = key or format_id(clock.fresh_request_id())
     if await asyncio.to_thread(local_node_token, target) is None:
-        from flamenco_p2p.library.direct_submission import (
-            submit_directly,  # slow to import
-        )
+        from flamenco_p2p.library import direct_submission  # slow to import
 
-        return await submit_directly(target, request, key, show)
-    return await _NodeSubmission(target, request, key, show).run()
+        return await direct_submission.submit_directly(target, request, key, show)
+    return await _submit_through_node(target, request, key, show)
 
 
-class _NodeSubmission:
-    """A submission by this machine's node, repeated after a restart of the node."""
+async def _submit_through_node(
+    target: TargetNode, request: SubmissionWanted, key: str, show: OnProgress
+) -> Submission:
+    """Begin the submission, and follow it to its end; repeat it after a restart of the node."""
+    submission: Submission | None = None
+    answered_s = clock.steady_s()
+    try:
+        while True:
+            try:
+                async with _connect(target) as (farm, token):
+                    if submission is None:
+                        submission = await farm.begin_submission(token, request, key)
+                    while submission.state not in ("done", "failed", "aborted"):
+                        show(submission)
+                        submission = await farm.submission(token, key, _LONG_POLL_S)
+                        answered_s = clock.steady_s()
+                    return submission
+            except FarmSaid as error:
+                if error.answered != 404:
+                    raise
+                submission = None  # the node was restarted: submit again
+            except FarmUnreachable:
+                if clock.steady_s() - answered_s > _RESTART_TIMEOUT_S:
+                    raise
+                await asyncio.sleep(_RETRY_S)
+    except asyncio.CancelledError:
+        with suppress(FarmError):
+            async with _connect(target) as (farm, token):
+                await farm.abort_submission(token, key)
+        raise
 
-    def __init__(
-        self, target: TargetNode, request: SubmissionWanted, key: str, show: OnProgress
-    ) -> None:
-        self._target = target
-        self._request = request
-        self._key = key
-        self._show = show
 
-    async def run(self) -> Submission:
-        """Begin the submission, and follow it to its end."""
-        submission: Submission | None = None
-        answered_s = clock.steady_s()
-        try:
-            while True:
-                try:
-                    async with self._connect() as (farm, token):
-                        if submission is None:
-                            submission = await farm.begin_submission(
-                                token, self._request, self._key
-                            )
-                        while submission.state not in ("done", "failed", "aborted"):
-                            self._show(submission)
-                            submission = await farm.submission(token, self._key, _LONG_POLL_S)
-                            answered_s = clock.steady_s()
-                        return submission
-                except FarmSaid as error:
-                    if error.answered != 404:
-                        raise
-                    submission = None  # the node was restarted: submit again
-                except FarmUnreachable:
-                    if clock.steady_s() - answered_s > _RESTART_TIMEOUT_S:
-                        raise
-                    await asyncio.sleep(_RETRY_S)
-        except asyncio.CancelledError:
-            with suppress(FarmError):
-                async with self._connect() as (farm, token):
-                    await farm.abort_submission(token, self._key)
-            raise
-
-    @asynccontextmanager
-    async def _connect(self) -> AsyncIterator[tuple[FarmClient, str]]:
-        token = await asyncio.to_thread(read_token, self._target.data_dir)
-        if token is None:
-            raise Refused("The token of this machine's node is missing from its data folder.")
-        async with self._target.connect() as farm:
-            yield farm, token
+@asynccontextmanager
+async def _connect(target: TargetNode) -> AsyncIterator[tuple[FarmClient, str]]:
+    token = await asyncio.to_thread(read_token, target.data_dir)
+    if token is None:
+        raise Refused("The token of this machine's node is missing from its data folder.")
+    async with target.connect() as farm:
+        yield farm, token

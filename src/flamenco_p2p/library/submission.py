@@ -31,8 +31,8 @@ async def prepare_job(
     request: job_builder.JobRequest,
     scene: job_builder.Scene | None,
     open_scene: OpenScene | None,
-    on_reading: Callable[[float], None],
-    on_skipped: Callable[[str], None],
+    on_reading: Callable[[float], None] = lambda _: None,
+    on_skipped: Callable[[str], None] = lambda _: None,
 ) -> dict[str, Any]:
     """Return the job as the API takes it. `open_scene`: the Blender that opens `scene`."""
     if request.tag:

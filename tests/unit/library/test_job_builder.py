@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.job_builder import (
     JobRequest,
-    build_job,
+    base_job,
     check_request,
     local_time_zone,
     output_folder,
@@ -27,15 +26,11 @@ ECHO = {
 RENDER = {"name": "render", "settings": [{"key": "blendfile", "type": "string"}]}
 
 
-async def no_programs() -> Any:
-    raise AssertionError("no Blender is needed here")
-
-
-async def test_a_job_without_a_scene_has_typed_values_and_defaults() -> None:
+def test_a_job_without_a_scene_has_typed_values_and_defaults() -> None:
     request = JobRequest(
         file=None, job_type="echo-sleep-test", settings={"message": "hi"}, paused=True
     )
-    job = await build_job(request, None, ECHO, no_programs)
+    job = base_job(request, None, ECHO)
     assert job["settings"] == {"message": "hi", "sleep_repeats": 1}
     assert job["name"] == "echo-sleep-test"
     assert job["type_etag"] == "e1"
@@ -43,15 +38,15 @@ async def test_a_job_without_a_scene_has_typed_values_and_defaults() -> None:
     assert "blender" not in job
 
 
-async def test_a_job_type_that_renders_a_file_needs_one() -> None:
+def test_a_job_type_that_renders_a_file_needs_one() -> None:
     with pytest.raises(Refused, match=r"needs a \.blend"):
-        await build_job(JobRequest(file=None, job_type="render"), None, RENDER, no_programs)
+        base_job(JobRequest(file=None, job_type="render"), None, RENDER)
 
 
-async def test_an_unknown_setting_is_refused() -> None:
+def test_an_unknown_setting_is_refused() -> None:
     request = JobRequest(file=None, job_type="echo-sleep-test", settings={"frames": "1-2"})
     with pytest.raises(Refused, match="message, sleep_repeats"):
-        await build_job(request, None, ECHO, no_programs)
+        base_job(request, None, ECHO)
 
 
 @pytest.mark.parametrize("frames", ["1 10", "a-b", "9-1", "1-10000000", "1048575", ""])

@@ -22,6 +22,7 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.integrations.hooks.service import HookContext
 from flamenco_p2p.integrations.notifier import DeliveryFailed
 from flamenco_p2p.manager.provider.requests import ProviderRequests
+from flamenco_p2p.system_tools import text_of
 from flamenco_p2p.wire.provider import FailedCall, MachineRequest
 
 log = logging.getLogger(__name__)
@@ -53,7 +54,7 @@ class ProviderCaller:
 
     async def run(self) -> None:
         """Send the requests that are due, until cancelled."""
-        if id_ := await asyncio.to_thread(_read_mark, self._mark):
+        if id_ := await asyncio.to_thread(text_of, self._mark):
             self._unreported = id_, _INTERRUPTED
         while True:
             self._changed.clear()
@@ -113,13 +114,6 @@ class ProviderCaller:
             trouble = str(error)[:_MAX_TROUBLE]
             return FailedCall(trouble=trouble, started_none=isinstance(error, NothingDone))
         return None
-
-
-def _read_mark(path: Path) -> str:
-    try:
-        return path.read_text("ascii")
-    except (OSError, ValueError):
-        return ""
 
 
 def _write_mark(path: Path, id_: str) -> None:
