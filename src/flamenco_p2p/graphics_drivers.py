@@ -14,6 +14,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from flamenco_p2p.system_tools import text_of
+
 _VENDORS: Final = frozenset({"10de", "1002", "8086"})  # NVIDIA, AMD, Intel
 _DISPLAY_CLASS: Final = "0x03"
 _DEVICE_FILES: Final = ("nvidiactl", "kfd", "dxg")  # a container may see only these
@@ -75,16 +77,16 @@ def card_memory_mib(name: str, device_id: str, root: Path = Path("/")) -> int:
     if (address := re.search(r"[0-9a-f]{4}:[0-9a-f]{2}:[0-9a-f]{2}", device_id)) is None:
         return 0
     file = root / "sys/bus/pci/devices" / f"{address[0]}.0" / "mem_info_vram_total"
-    text = _read(file)
+    text = text_of(file)
     return int(text) >> 20 if text.isdecimal() else 0
 
 
 def _pci_cards(root: Path) -> Iterator[tuple[str, str, str]]:
     """Yield address, vendor and model of the graphics cards."""
     for folder in (root / "sys/bus/pci/devices").glob("*"):
-        if _read(folder / "class").startswith(_DISPLAY_CLASS):
+        if text_of(folder / "class").startswith(_DISPLAY_CLASS):
             vendor, model = (
-                _read(folder / part).removeprefix("0x") for part in ("vendor", "device")
+                text_of(folder / part).removeprefix("0x") for part in ("vendor", "device")
             )
             yield folder.name, vendor, model
 
@@ -93,7 +95,7 @@ def _linux_drivers(root: Path) -> Iterator[tuple[str, object]]:
     for name in _MODULES:
         module = root / "sys/module" / name
         if module.exists():
-            yield name, _read(module / "version") or _read(module / "srcversion")
+            yield name, text_of(module / "version") or text_of(module / "srcversion")
     for folder in _LIBRARY_FOLDERS:
         for pattern in _LIBRARIES:
             for path in (root / folder).glob(pattern):
@@ -136,10 +138,3 @@ def _windows_drivers() -> Iterator[tuple[str, str, str, int]]:
                     str(value(key, "MatchingDeviceId")).lower(),
                     memory if isinstance(memory, int) else 0,
                 )
-
-
-def _read(path: Path) -> str:
-    try:
-        return path.read_text("utf-8", "replace").strip()
-    except OSError:
-        return ""

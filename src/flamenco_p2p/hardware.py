@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import platform
 import shutil
-import subprocess
 import sys
 from functools import lru_cache
 from pathlib import Path
@@ -14,10 +13,9 @@ from typing import Final
 import psutil
 
 from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.system_tools import answer_of, text_of
 from flamenco_p2p.wire.workers.machines import Graphics, Hardware, Load
 
-_COMMAND_S: Final = 5.0
-_NO_WINDOW: Final[int] = getattr(subprocess, "CREATE_NO_WINDOW", 0)  # only exists on Windows
 _NVIDIA: Final = ("nvidia-smi", "--query-gpu=name,memory.total", "--format=csv,noheader,nounits")
 _NVIDIA_LOAD: Final = (
     "nvidia-smi", "--query-gpu=utilization.gpu,memory.used,memory.total",
@@ -63,9 +61,9 @@ def load(data_dir: Path, *, of_graphics: bool = False) -> Load:
 
 def graphics_load() -> tuple[float | None, float | None]:
     """Return the load and the memory use of the busiest graphics card, in percent."""
-    cards = parse_nvidia_load(_command_output(*_NVIDIA_LOAD))
+    cards = parse_nvidia_load(answer_of(*_NVIDIA_LOAD))
     for device in Path("/sys/class/drm").glob("card?/device"):  # AMD's driver on Linux
-        busy, used, total = (_read(str(device / name)).strip() for name in _AMD_LOAD)
+        busy, used, total = (text_of(device / name) for name in _AMD_LOAD)
         if all(number.isdecimal() for number in (busy, used, total)) and int(total):
             cards.append((float(busy), 100 * int(used) / int(total)))
     return max(cards, default=(None, None))
@@ -93,24 +91,20 @@ def is_plugged_in(supplies: Path = _SUPPLIES) -> bool | None:
         except (OSError, AttributeError, RuntimeError, ValueError):  # unsupported on some systems
             return None
         return None if battery is None else battery.power_plugged is not False
-    own = [folder for folder in supplies.glob("*") if _read_supply(folder, "scope") != "Device"]
-    kinds = {folder: _read_supply(folder, "type") for folder in own}
+    own = [folder for folder in supplies.glob("*") if text_of(folder / "scope") != "Device"]
+    kinds = {folder: text_of(folder / "type") for folder in own}
     batteries = {
-        _read_supply(folder, "status")
+        text_of(folder / "status")
         for folder in own
-        if kinds[folder] == "Battery" and _read_supply(folder, "present") != "0"
+        if kinds[folder] == "Battery" and text_of(folder / "present") != "0"
     }
     if not batteries:
-        on_ups = any(_read_supply(f, "status") == "Discharging" for f in own if kinds[f] == "UPS")
+        on_ups = any(text_of(f / "status") == "Discharging" for f in own if kinds[f] == "UPS")
         return False if on_ups else None
-    feeds = {_read_supply(f, "online") for f in own if kinds[f] not in ("Battery", "UPS")} - {""}
+    feeds = {text_of(f / "online") for f in own if kinds[f] not in ("Battery", "UPS")} - {""}
     if "Charging" in batteries or feeds - {"0"}:
         return True
     return not feeds and "Discharging" not in batteries  # a full battery may be unplugged
-
-
-def _read_supply(supply: Path, name: str) -> str:
-    return _read(str(supply / name)).strip()
 
 
 def _system() -> str:
@@ -123,27 +117,25 @@ def _system() -> str:
 
 def _processor() -> str:
     if sys.platform == "linux":
-        for line in _read("/proc/cpuinfo").splitlines():
+        for line in text_of("/proc/cpuinfo").splitlines():
             if line.startswith("model name"):
                 return line.partition(":")[2].strip()
     if sys.platform == "darwin":
-        return _command_output("sysctl", "-n", "machdep.cpu.brand_string").strip()
+        return answer_of("sysctl", "-n", "machdep.cpu.brand_string").strip()
     return platform.processor() or platform.machine()
 
 
 def graphics() -> tuple[Graphics, ...]:
     """Return the graphics cards; those of NVIDIA with their memory."""
-    if cards := parse_nvidia_cards(_command_output(*_NVIDIA)):
+    if cards := parse_nvidia_cards(answer_of(*_NVIDIA)):
         return cards
     match sys.platform:
         case "win32":
-            return _cards_from_json(_command_output(*_WINDOWS), "Name")
+            return _cards_from_json(answer_of(*_WINDOWS), "Name")
         case "darwin":
-            return _cards_from_json(_command_output(*_MAC), "sppci_model")
+            return _cards_from_json(answer_of(*_MAC), "sppci_model")
         case _:
-            return tuple(
-                Graphics(name=name) for name in _PCI.findall(_command_output("lspci", "-mm"))
-            )
+            return tuple(Graphics(name=name) for name in _PCI.findall(answer_of("lspci", "-mm")))
 
 
 def parse_nvidia_cards(output: str) -> tuple[Graphics, ...]:
@@ -173,24 +165,3 @@ def _cards_from_json(text: str, key: str) -> tuple[Graphics, ...]:
             case _:
                 pass
     return tuple(Graphics(name=name) for name in names)
-
-
-def _read(path: str) -> str:
-    try:
-        return Path(path).read_text("utf-8", "replace")
-    except OSError:
-        return ""
-
-
-def _command_output(*command: str) -> str:
-    """Return a program's output; "" if it does not exist."""
-    if (program := shutil.which(command[0])) is None:
-        return ""
-    try:
-        done = subprocess.run(  # noqa: S603 -- fixed arguments
-            (program, *command[1:]), stdin=subprocess.DEVNULL, capture_output=True,
-            timeout=_COMMAND_S, check=False, creationflags=_NO_WINDOW,
-        )  # fmt: skip
-    except (OSError, subprocess.TimeoutExpired):
-        return ""
-    return done.stdout.decode("utf-8", "replace") if done.returncode == 0 else ""

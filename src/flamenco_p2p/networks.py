@@ -15,7 +15,6 @@ import sys
 import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
@@ -30,6 +29,7 @@ from flamenco_p2p.rules.cluster.network_interfaces import (
     usable_addresses,
 )
 from flamenco_p2p.rules.cluster.node_urls import node_urls
+from flamenco_p2p.system_tools import text_of
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
@@ -168,8 +168,8 @@ def find_nearby_networks(host: str = "") -> NearbyNetworks:
         interfaces_found = ()
     if sys.platform != "linux":
         return NearbyNetworks(tuple((each, f"? {each.network}") for each in interfaces_found))
-    routes = parse_default_routes(_lines("/proc/net/route"))
-    routes += parse_default_ipv6_routes(_lines("/proc/net/ipv6_route"))
+    routes = parse_default_routes(text_of("/proc/net/route").splitlines())
+    routes += parse_default_ipv6_routes(text_of("/proc/net/ipv6_route").splitlines())
     hardware = _gateway_mac_addresses({way.gateway for way in routes if ":" not in way.gateway})
     return NearbyNetworks(
         tuple((each, fingerprint(each, routes, hardware)) for each in interfaces_found)
@@ -225,7 +225,7 @@ def parse_arp_table(lines: Sequence[str]) -> dict[tuple[str, str], str]:
 
 def _gateway_mac_addresses(gateways: set[str]) -> dict[tuple[str, str], str]:
     """Return all known hardware addresses, after contacting gateways that are missing."""
-    found = parse_arp_table(_lines("/proc/net/arp"))
+    found = parse_arp_table(text_of("/proc/net/arp").splitlines())
     for attempt in range(_ARP_ATTEMPTS):
         if not (missing := gateways - {ip for _, ip in found}):
             break
@@ -233,7 +233,7 @@ def _gateway_mac_addresses(gateways: set[str]) -> dict[tuple[str, str], str]:
             for gateway in missing:
                 _trigger_arp(gateway)
         time.sleep(_ARP_INTERVAL_S)
-        found = parse_arp_table(_lines("/proc/net/arp"))
+        found = parse_arp_table(text_of("/proc/net/arp").splitlines())
     return found
 
 
@@ -242,13 +242,6 @@ def _trigger_arp(address: str) -> None:
     with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
         out.setblocking(False)
         out.sendto(b"\0", (address, 9))
-
-
-def _lines(path: str) -> list[str]:
-    try:
-        return Path(path).read_text(encoding="ascii", errors="replace").splitlines()
-    except OSError:
-        return []
 
 
 def _parse_ip(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.cli.doctor.machine_facts import MachineFacts
 from flamenco_p2p.cli.selftest import steps
 from flamenco_p2p.cli.selftest.report import STEPS
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
+from flamenco_p2p.rules.doctor.facts import DoctorFacts
 from flamenco_p2p.worker.programs import Programs
 from tests.integration.terminal import Farm
 
@@ -23,12 +23,8 @@ LAN = Interface("eth0", "10.0.0.7", 24)
 
 @pytest.fixture(autouse=True)
 def _on_a_network(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    facts = MachineFacts(
-        interfaces=(LAN,), farm_interfaces=(LAN,), default_interface="eth0", gateway_answers=None,
-        multicast=(),
-        broadcast=(), mdns_responders=frozenset(), firewalls=(), disk=None,
-    )  # fmt: skip
-    monkeypatch.setattr(steps, "inspect_machine", lambda *_: facts)
+    facts = DoctorFacts(all_interfaces=(LAN,), farm_interfaces=(LAN,), default_interface="eth0")
+    monkeypatch.setattr(steps, "inspect_machine", lambda *_: (facts, frozenset()))
     before = {each: signal.getsignal(each) for each in (signal.SIGINT, signal.SIGTERM)}
     yield
     for each, handler in before.items():

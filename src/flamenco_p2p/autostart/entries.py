@@ -117,11 +117,6 @@ def launchd_entry(label: str, command: Sequence[str], *, user: str = "") -> byte
     return plistlib.dumps(entry)
 
 
-def windows_command(command: Sequence[str]) -> str:
-    """Return a command as one text, as Windows splits it."""
-    return subprocess.list2cmdline(command)
-
-
 def windows_script(command: Sequence[str]) -> str:
     """Return a batch file that starts a command and ends, for the folder Startup."""
     # In quotes, only "%" means something to cmd.exe; paths cannot contain quotes.
@@ -144,5 +139,5 @@ def windows_task(command: Sequence[str], user: str) -> str:
     return _TASK.format(
         user=escape(user),
         program=escape(command[0]),
-        arguments=escape(windows_command(command[1:])),
+        arguments=escape(subprocess.list2cmdline(command[1:])),
     )

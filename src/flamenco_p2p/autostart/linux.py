@@ -13,8 +13,9 @@ import platformdirs
 
 from flamenco_p2p.autostart.desktops import Starter, choose_starter, desktop_names, will_start
 from flamenco_p2p.autostart.entries import LINGERING_MARK, desktop_entry, systemd_unit
-from flamenco_p2p.autostart.system import NAME, OFF, output_of, remove_file, write_file
+from flamenco_p2p.autostart.system import NAME, OFF, remove_file, write_file
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.system_tools import output_of, text_of
 from flamenco_p2p.wire.farm_info import Autostart
 
 SYSTEM_UNITS: Final = Path("/etc/systemd/system")
@@ -30,10 +31,10 @@ def read_state() -> Autostart:
     if _is_root() and (unit := SYSTEM_UNITS / _UNIT).exists() and _is_enabled("systemctl"):
         return Autostart(is_on=True, started_by=str(unit), at_boot=True)
     if (unit := _user_unit()).exists() and _is_enabled("systemctl", "--user"):
-        waits_for_desktop = _DESKTOP_TARGET in _text(unit)
+        waits_for_desktop = _DESKTOP_TARGET in text_of(unit)
         at_boot = not waits_for_desktop and _lingers()
         return Autostart(is_on=True, started_by=str(unit), at_boot=at_boot)
-    if (entry := _desktop_entry()).exists() and will_start(_text(entry), _desktop()):
+    if (entry := _desktop_entry()).exists() and will_start(text_of(entry), _desktop()):
         return Autostart(is_on=True, started_by=str(entry))
     return OFF
 
@@ -69,7 +70,7 @@ def switch_on(command: Sequence[str], *, at_boot: bool) -> None:
 
 
 def _start_at_login(command: Sequence[str], target_state: str | None) -> None:
-    sessions = (_text(path) for folder in SESSIONS for path in folder.glob("*.desktop"))
+    sessions = (text_of(path) for folder in SESSIONS for path in folder.glob("*.desktop"))
     starter = choose_starter(target_state, _desktop(), desktop_names(sessions))
     if starter is None:
         raise Refused(
@@ -93,7 +94,7 @@ def switch_off() -> None:
         unit.unlink()
         output_of("systemctl", "daemon-reload")
     if (unit := _user_unit()).exists():
-        if _text(unit).startswith(LINGERING_MARK):
+        if text_of(unit).startswith(LINGERING_MARK):
             output_of("loginctl", "disable-linger")
         output_of("systemctl", "--user", "disable", _UNIT)
         remove_file(unit, _config().parent)
@@ -120,13 +121,6 @@ def _is_enabled(*systemctl: str) -> bool:
 
 def _desktop() -> str:
     return os.environ.get("XDG_CURRENT_DESKTOP", "")
-
-
-def _text(path: Path) -> str:
-    try:
-        return path.read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return ""
 
 
 def _lingers() -> bool:

@@ -1,9 +1,7 @@
-"""Write and remove the entries of a system, and run its programs."""
+"""Write and remove the entries of a system."""
 
 from __future__ import annotations
 
-import shutil
-import subprocess
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -12,23 +10,6 @@ from flamenco_p2p.wire.farm_info import Autostart
 
 NAME: Final = "flamenco-p2p"
 OFF: Final = Autostart(is_on=False)
-_COMMAND_S: Final = 30.0
-_NO_WINDOW: Final[int] = getattr(subprocess, "CREATE_NO_WINDOW", 0)  # only Windows has it
-
-
-def output_of(*command: str) -> str | None:
-    """Run a program of the system; return what it prints, or None if it fails or is missing."""
-    program = shutil.which(command[0])
-    if program is None:
-        return None
-    try:
-        done = subprocess.run(  # noqa: S603 -- programs of the system, with arguments from here
-            (program, *command[1:]), stdin=subprocess.DEVNULL, capture_output=True, text=True,
-            errors="replace", timeout=_COMMAND_S, check=False, creationflags=_NO_WINDOW,
-        )  # fmt: skip
-    except (OSError, subprocess.TimeoutExpired):
-        return None
-    return None if done.returncode else done.stdout
 
 
 def write_file(path: Path, content: bytes) -> None:

@@ -13,12 +13,12 @@ from typing import Final
 
 from flamenco_p2p.autostart.entries import (
     is_switched_off_in_windows,
-    windows_command,
     windows_script,
     windows_task,
 )
-from flamenco_p2p.autostart.system import NAME, OFF, output_of, write_file
+from flamenco_p2p.autostart.system import NAME, OFF, write_file
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.system_tools import NO_WINDOW, output_of
 from flamenco_p2p.wire.farm_info import Autostart
 
 _RUN_KEY: Final = r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run"
@@ -47,11 +47,11 @@ def switch_on(command: Sequence[str], *, at_boot: bool) -> None:
     without_console = Path(command[0]).with_name(_PYTHON_WITHOUT_CONSOLE)
     if without_console.exists():
         command = (str(without_console), *command[1:])
-    if not at_boot and len(windows_command(command)) > _MAX_RUN_VALUE:
+    if not at_boot and len(subprocess.list2cmdline(command)) > _MAX_RUN_VALUE:
         write_file(_script(), windows_script(command).encode())
         return
     if not at_boot:
-        value = ("/v", NAME, "/t", "REG_SZ", "/d", windows_command(command), "/f")
+        value = ("/v", NAME, "/t", "REG_SZ", "/d", subprocess.list2cmdline(command), "/f")
         if output_of("reg", "add", _RUN_KEY, *value) is None:
             raise Refused("Windows did not let this program change what starts at login.")
         return
@@ -96,9 +96,8 @@ def continue_without_window() -> bool:
     program = Path(sys.executable)
     if program.name.lower() != _PYTHON_WITHOUT_CONSOLE:
         return False
-    no_window: int = getattr(subprocess, "CREATE_NO_WINDOW", 0)
     command = (str(program.with_name(_PYTHON)), *sys.orig_argv[1:])
-    subprocess.Popen(command, creationflags=no_window)  # noqa: S603 -- this program
+    subprocess.Popen(command, creationflags=NO_WINDOW)  # noqa: S603 -- this program
     return True
 
 

@@ -65,13 +65,16 @@ def import_command(name: str) -> click.Command:
 
 
 def _check_hosts(
-    context: click.Context, parameter: click.Parameter, hosts: tuple[str, ...]
+    _context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]
 ) -> tuple[str, ...]:
-    if not hosts:
-        return hosts
-    from flamenco_p2p.cli.node.run import check_hosts  # slow to import, as below
+    for host in hosts:
+        from flamenco_p2p.config import parse_host  # commands start without it
 
-    return check_hosts(context, parameter, hosts)
+        try:
+            parse_host(host)
+        except ValueError as error:
+            raise click.BadParameter(f"{error}.") from None
+    return hosts
 
 
 @click.group(

@@ -33,10 +33,6 @@ _OTHER_NAMES: Final = {
 class ErrorReportingGroup(click.Group):
     """A group of commands whose errors are printed as sentences."""
 
-    def list_commands(self, _context: click.Context) -> list[str]:
-        """Return the commands in the order in which they were added."""
-        return list(self.commands)
-
     def resolve_command(
         self, context: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:

@@ -98,13 +98,9 @@ class GnomeDesktop:
 
 
 class LinuxPresence:
-    """Asks logind and the desktop of this program's user. `environment`: where that one is."""
+    """Asks logind and the desktop of this program's user."""
 
-    def __init__(
-        self, environment: Mapping[str, str] = os.environ, x_sockets: Path = _X_SOCKETS
-    ) -> None:
-        self._environment = environment
-        self._x_sockets = x_sockets
+    def __init__(self) -> None:
         self._system = Bus(system_bus())
         self._session = Bus(session_bus())
         self._logind = Logind(self._system)
@@ -141,9 +137,9 @@ class LinuxPresence:
         await self._session.close()
 
     def _without_logind(self) -> Presence:
-        if self._environment.get("WAYLAND_DISPLAY"):
+        if os.environ.get("WAYLAND_DISPLAY"):
             return Presence(idle_s=None, unknown=UnknownUse.WAYLAND)
-        if display_number(self._environment.get("DISPLAY", ""), socket.gethostname()):
+        if display_number(os.environ.get("DISPLAY", ""), socket.gethostname()):
             return Presence(idle_s=None, unknown=UnknownUse.DISPLAY)
         return Presence(idle_s=math.inf)
 
@@ -178,7 +174,7 @@ class LinuxPresence:
             "org.freedesktop.systemd1.Manager.Environment",
         )  # fmt: skip
         later = dict(line.split("=", 1) for line in lines or () if "=" in line)
-        for environment in (self._environment, later):
+        for environment in (os.environ, later):
             try:
                 async with asyncio.timeout(_ANSWER_S):
                     if (desktop := await self._connect(environment)) is not None:
@@ -203,7 +199,7 @@ class LinuxPresence:
         if not number:
             return None
         cookie = await asyncio.to_thread(_read_cookie, environment, number, host)
-        return XDesktop(await XServer.connect(number, cookie, self._x_sockets))
+        return XDesktop(await XServer.connect(number, cookie, _X_SOCKETS))
 
 
 def _read_cookie(environment: Mapping[str, str], number: str, host: str) -> bytes:

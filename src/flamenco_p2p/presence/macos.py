@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import ctypes
 import re
-import subprocess
 from collections.abc import Collection
 from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.rules.workers.machine_use import Presence
+from flamenco_p2p.system_tools import answer_of
 
 SCREEN_KEPT_ON: Final = "a program that keeps the screen on"
 
@@ -43,7 +43,8 @@ class MacPresence:
         now_s, idle_s = clock.steady_s(), seconds_since_input()
         if idle_s >= _LEFT_ALONE_S and now_s >= self._next_look_s:
             self._next_look_s = now_s + _ASSERTIONS_S
-            self._is_kept_on = keeps_screen_on(await asyncio.to_thread(assertions), own_pids)
+            assertions = await asyncio.to_thread(answer_of, *_ASSERTIONS)
+            self._is_kept_on = keeps_screen_on(assertions, own_pids)
         occupied_by = SCREEN_KEPT_ON if self._is_kept_on else ""
         return Presence(idle_s=idle_s, occupied_by=occupied_by)
 
@@ -56,14 +57,3 @@ def seconds_since_input() -> float:
     ask = ctypes.CDLL(_GRAPHICS).CGEventSourceSecondsSinceLastEventType
     ask.restype, ask.argtypes = ctypes.c_double, (ctypes.c_int32, ctypes.c_uint32)
     return min(float(ask(source, _ANY_INPUT)) for source in (_THIS_LOGIN, _ALL_DEVICES))
-
-
-def assertions() -> str:
-    """Return what programs ask of macOS' power management, as `pmset` prints it."""
-    try:
-        done = subprocess.run(  # noqa: S603 -- fixed arguments
-            _ASSERTIONS, stdin=subprocess.DEVNULL, capture_output=True, timeout=5, check=False
-        )
-    except (OSError, subprocess.TimeoutExpired):
-        return ""
-    return done.stdout.decode("utf-8", "replace")

@@ -14,7 +14,6 @@ from flamenco_p2p.autostart.entries import (
     desktop_entry,
     launchd_entry,
     systemd_unit,
-    windows_command,
     windows_task,
 )
 
@@ -89,6 +88,6 @@ def test_a_windows_task_is_valid_and_never_ends_by_itself() -> None:
     task = ElementTree.fromstring(text.partition("\n")[2])  # noqa: S314 -- our own
     values = {one.tag.rpartition("}")[2]: one.text for one in task.iter()}
     assert values["Command"] == r"C:\a & b\python.exe"
-    assert values["Arguments"] == windows_command(WORDS)
+    assert values["Arguments"] == subprocess.list2cmdline(WORDS)
     assert values["UserId"] == r"STUDIO\anna"
     assert values["ExecutionTimeLimit"] == "PT0S"

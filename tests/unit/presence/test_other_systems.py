@@ -63,7 +63,7 @@ async def test_a_film_keeps_a_mac_in_use(
     output: str, own_pids: tuple[int, ...], occupied_by: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(macos, "seconds_since_input", lambda: 42.0)
-    monkeypatch.setattr(macos, "assertions", lambda: output)
+    monkeypatch.setattr(macos, "answer_of", lambda *_: output)
     found = await macos.MacPresence().look(own_pids)
     assert found == Presence(idle_s=42.0, occupied_by=occupied_by)
 

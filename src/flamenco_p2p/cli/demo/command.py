@@ -19,13 +19,13 @@ from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.cli.demo.local_farm import DemoFarm, Takeover, demo_farm, stop_nodes_on_exit
 from flamenco_p2p.cli.demo.required_programs import programs_for_scene
 from flamenco_p2p.cli.jobs.progress import JobProgress
-from flamenco_p2p.cli.jobs.progress_display import Display, TaskFailure, display
-from flamenco_p2p.cli.jobs.watch import follow
+from flamenco_p2p.cli.jobs.progress_display import Display, display
+from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.lookup import connected_node
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
-from flamenco_p2p.client.answers import Job
 from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.library import job_builder
+from flamenco_p2p.library.submission import prepare_job
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.submit.job_submission import submit_job
 from flamenco_p2p.worker.programs import Programs
@@ -82,13 +82,21 @@ def demo(*, keep: Path, frames: str, as_json: bool) -> None:
     programs, blender = asyncio.run(programs_for_scene(scene))
     print_note(f"Blender: {blender}")
     with folder_of_this_process() as temporary:
-        finished = asyncio.run(_run_demo(temporary, request, scene, programs, quiet=as_json))
-    final = finished.ended
-    result = _collect_result(finished, blender, clock.steady_s() - started_s)
+        ended = asyncio.run(_run_demo(temporary, request, scene, programs, quiet=as_json))
+    status, folder, takeover = ended
+    result = Result(
+        status=status,
+        blender=blender,
+        folder=str(folder),
+        frames=sorted(str(path) for path in folder.glob("*.png") if picture_size(path)),
+        video=next((str(path) for path in folder.glob("*.mp4") if path.stat().st_size), None),
+        seconds=round(clock.steady_s() - started_s, 1),
+        takeover=takeover,
+    )
     if as_json:
         print_json(asdict(result))
-    if final.status != "completed":
-        print_note(f"The demo's job is {final.status}.")
+    if status != "completed":
+        print_note(f"The demo's job is {status}.")
         click.get_current_context().exit(1)
     if missing := _missing_output(result, count_frames(frames)):
         raise InternalError(
@@ -102,13 +110,6 @@ def demo(*, keep: Path, frames: str, as_json: bool) -> None:
         print_line("  flamenco-p2p submit FILE.blend --wait")
 
 
-@dataclass(frozen=True, slots=True)
-class _FinishedDemo:
-    job: Job
-    ended: JobProgress
-    takeover: Takeover | None
-
-
 async def _run_demo(
     folder: Path,
     request: job_builder.JobRequest,
@@ -116,87 +117,40 @@ async def _run_demo(
     programs: Programs,
     *,
     quiet: bool,
-) -> _FinishedDemo:
-    """Run a farm until it has rendered one job."""
+) -> tuple[str, Path, Takeover | None]:
+    """Run a farm until it has rendered one job; return the job's status and output folder."""
     async with demo_farm(folder) as farm:
         manager = await farm.manager()
         print_note(f"The demo farm has {len(farm.nodes)} nodes. Its manager is {manager.name}.")
         async with connected_node(farm.target) as node:
-            job_type = await job_builder.find_job_type(node, request.job_type)
-            job = await job_builder.build_job(
-                request, scene, job_type, lambda: _return_programs(programs)
-            )
+            async with job_builder.scene_in_blender(request, scene, programs) as open_scene:
+                job = await prepare_job(node, request, scene, open_scene)
             submitted = await submit_job(node, job, print_note)
-        print_note(f"Frames and video go to {job_builder.output_folder(submitted.settings)}")
+        output = Path(job_builder.output_folder(submitted.settings) or ".")
+        print_note(f"Frames and video go to {output}")
+        progress = JobProgress(submitted.id, submitted.name)
         with display(quiet=quiet) as screen:
-            trigger = _MidRenderTrigger(screen)
             async with asyncio.TaskGroup() as group:
-                kill = group.create_task(_kill_manager(farm, trigger))
-                final = await follow(farm.target, submitted.id, submitted.name, trigger)
-                if not trigger.mid_render.is_set():
-                    kill.cancel()
-    return _FinishedDemo(submitted, final, None if kill.cancelled() else kill.result())
+                kill = group.create_task(_kill_manager(farm, progress, screen))
+                await follow(farm.target, progress, screen)
+    return progress.status, output, kill.result()
 
 
-class _MidRenderTrigger(Display):
-    """Forwards to another display, and sets `mid_render` when the job is partly rendered."""
-
-    def __init__(self, screen: Display) -> None:
-        self._screen = screen
-        self.mid_render = asyncio.Event()
-
-    def show(self, job: JobProgress, elapsed_s: float, now_s: float) -> None:
-        """Pass it on; see whether a quarter is done and more is being done."""
-        done, total = job.count_steps()
-        if not job.is_finished and job.active_tasks() and done >= total // 4:
-            self.mid_render.set()
-        self._screen.show(job, elapsed_s, now_s)
-
-    def notice(self, text: str) -> None:
-        """Forward it."""
-        self._screen.notice(text)
-
-    def task_failed(self, failure: TaskFailure) -> None:
-        """Forward it."""
-        self._screen.task_failed(failure)
-
-    def message(self, text: str) -> None:
-        """Forward it."""
-        self._screen.message(text)
-
-
-async def _kill_manager(farm: DemoFarm, trigger: _MidRenderTrigger) -> Takeover:
-    """Kill the manager in mid-render; return which node replaced it."""
-    await trigger.mid_render.wait()
+async def _kill_manager(farm: DemoFarm, job: JobProgress, screen: Display) -> Takeover | None:
+    """Kill the manager once a quarter is rendered; return which node replaced it, if in time."""
+    await wait_until_midway(job, lambda done, total: done >= total // 4)
+    if job.is_finished:
+        return None
     manager = await farm.manager()
-    trigger.message(f"Killing the manager, {manager.name} (process {manager.process.pid}).")
+    screen.message(f"Killing the manager, {manager.name} (process {manager.process.pid}).")
     killed_s = clock.steady_s()
     await asyncio.to_thread(manager.kill)
     await manager.process.wait()
     takeover = await farm.wait_for_successor(manager, killed_s)
-    trigger.message(
+    screen.message(
         f"{takeover.manager} became manager after {takeover.seconds:.1f} s. The job continues."
     )
     return takeover
-
-
-async def _return_programs(programs: Programs) -> Programs:
-    return programs
-
-
-def _collect_result(finished: _FinishedDemo, blender: str, seconds: float) -> Result:
-    folder = Path(job_builder.output_folder(finished.job.settings) or ".")
-    frames = sorted(str(path) for path in folder.glob("*.png") if picture_size(path))
-    videos = [path for path in folder.glob("*.mp4") if path.stat().st_size > 0]
-    return Result(
-        status=finished.ended.status,
-        blender=blender,
-        folder=str(folder),
-        frames=frames,
-        video=str(videos[0]) if videos else None,
-        seconds=round(seconds, 1),
-        takeover=finished.takeover,
-    )
 
 
 def picture_size(path: Path) -> tuple[int, int] | None:

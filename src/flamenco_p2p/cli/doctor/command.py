@@ -12,14 +12,12 @@ import click
 
 from flamenco_p2p import __version__
 from flamenco_p2p.cli.doctor.machine_facts import (
-    MachineFacts,
     inspect_machine,
     macos_version,
     may_stay_awake,
 )
 from flamenco_p2p.cli.doctor.peers import (
     ANSWER_TIMEOUT_S,
-    PeerFacts,
     port_of,
     probe_peers,
     query_own_node,
@@ -31,7 +29,6 @@ from flamenco_p2p.cli.tables import coloured, console
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.cli.workers.trouble import wake_command
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.cluster.discovery.discovery import UDP_PORT
 from flamenco_p2p.config import DEFAULT_PORT, load_config
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.presence.sensor import PresenceSensor
@@ -70,19 +67,14 @@ async def _collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
     url = await asyncio.to_thread(target.url)
     cluster = await query_own_node(url)
     port = DEFAULT_PORT if cluster is None else port_of(url)
-    machine = await asyncio.to_thread(
+    facts, responders = await asyncio.to_thread(
         inspect_machine, target.data_dir, port, asks_network=not farm_only
     )
-    blenders = await _blenders(target)
-    peers = PeerFacts(own=None)
     if cluster is not None:
-        peers = await probe_peers(
-            cluster, port, machine.interfaces, machine.farm_interfaces, machine.mdns_responders
-        )
-    facts = build_facts(machine, port, peers)
-    failing = () if cluster is None else await _failing_workers(url)
+        facts = await probe_peers(cluster, facts, responders)
+        facts = replace(facts, failing_workers=await _failing_workers(url))
     return replace(
-        facts, blenders=blenders, presence=await _presence(), failing_workers=failing,
+        facts, blenders=await _blenders(target), presence=await _presence(),
         may_stay_awake=await asyncio.to_thread(may_stay_awake),
         macos=await asyncio.to_thread(macos_version),
     )  # fmt: skip
@@ -119,25 +111,6 @@ async def _blenders(target: TargetNode) -> tuple[BlenderDevices, ...]:
         BlenderDevices(version=format_version(one.version), devices=one.devices)
         for one in programs.blenders
         if one.devices is not None
-    )
-
-
-def build_facts(machine: MachineFacts, port: int, peers: PeerFacts) -> DoctorFacts:
-    """Combine the facts about this machine, whose node serves on `port`, and its peers."""
-    return DoctorFacts(
-        all_interfaces=machine.interfaces,
-        farm_interfaces=machine.farm_interfaces,
-        default_interface=machine.default_interface,
-        gateway_answers=machine.gateway_answers,
-        multicast=machine.multicast,
-        broadcast=machine.broadcast,
-        firewalls=machine.firewalls,
-        disk=machine.disk,
-        own_node=peers.own,
-        other_nodes=peers.others,
-        other_local_nodes=peers.local_nodes,
-        tcp_port=port,
-        udp_port=UDP_PORT,
     )
 
 

@@ -6,8 +6,6 @@ A firewall that does not answer in time, or only to root, counts as unknown.
 from __future__ import annotations
 
 import os
-import shutil
-import subprocess
 import sys
 from contextlib import suppress
 from pathlib import Path
@@ -22,9 +20,8 @@ from flamenco_p2p.rules.doctor.firewalls import (
     read_macos_firewall,
     read_windows_firewall,
 )
+from flamenco_p2p.system_tools import answer_of, text_of
 
-_COMMAND_TIMEOUT_S: Final = 5.0
-_NO_WINDOW: Final[int] = getattr(subprocess, "CREATE_NO_WINDOW", 0)  # only Windows has it
 _ACTIVE_PROFILES_COMMAND: Final = (
     "powershell", "-NoProfile", "-Command",
     "(New-Object -ComObject HNetCfg.FwPolicy2).CurrentProfileTypes",
@@ -41,8 +38,8 @@ def active_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
             return _windows_firewalls(tcp_port)
         case "darwin":
             return read_macos_firewall(
-                _run_command(_MACOS_FIREWALL_TOOL, "--getglobalstate"),
-                _run_command(_MACOS_FIREWALL_TOOL, "--listapps"),
+                answer_of(_MACOS_FIREWALL_TOOL, "--getglobalstate"),
+                answer_of(_MACOS_FIREWALL_TOOL, "--listapps"),
                 _program_path(),
             )
         case _:
@@ -53,15 +50,15 @@ def _linux_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
     active: list[Firewall] = []
     if _ufw_is_on():
         active.append(Firewall(kind="ufw", allows=_ufw_allows(tcp_port)))
-    if Path("/run/firewalld").exists() and "running" in _run_command("firewall-cmd", "--state"):
+    if Path("/run/firewalld").exists() and "running" in answer_of("firewall-cmd", "--state"):
         active.append(Firewall(kind="firewalld", allows=_firewalld_allows(tcp_port)))
     if not active and os.geteuid() != 0:
         return None  # only root can read the rules
     if not active:  # ufw and firewalld consist of such rules
-        rules = _run_command("nft", "list", "ruleset")
+        rules = answer_of("nft", "list", "ruleset")
         if nftables_drops_input(rules):
             active.append(Firewall(kind="nftables", allows=f" dport {tcp_port} accept" in rules))
-        rules = _run_command("iptables", "-S", "INPUT")
+        rules = answer_of("iptables", "-S", "INPUT")
         if not active and iptables_drops_input(rules):
             allows = f"--dport {tcp_port} -j ACCEPT" in rules
             active.append(Firewall(kind="iptables", allows=allows))
@@ -69,22 +66,19 @@ def _linux_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
 
 
 def _ufw_is_on() -> bool:
-    try:
-        lines = Path("/etc/ufw/ufw.conf").read_text("utf-8", "replace").splitlines()
-    except OSError:
-        return False
+    lines = text_of("/etc/ufw/ufw.conf").splitlines()
     return any(line.replace(" ", "").lower() == "enabled=yes" for line in lines)
 
 
 def _ufw_allows(port: int) -> bool:
     return any(
         line.split()[:1] in ([f"{port}"], [f"{port}/tcp"]) and "ALLOW" in line
-        for line in _run_command("ufw", "status").splitlines()
+        for line in answer_of("ufw", "status").splitlines()
     )
 
 
 def _firewalld_allows(port: int) -> bool:
-    return _run_command("firewall-cmd", "--query-port", f"{port}/tcp").strip() == "yes"
+    return answer_of("firewall-cmd", "--query-port", f"{port}/tcp").strip() == "yes"
 
 
 def _windows_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
@@ -104,7 +98,7 @@ def _windows_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
         for key in (own, domain)
         for rule in _read_registry(rf"{key}\FirewallRules").values()
     ]
-    in_use = _run_command(*_ACTIVE_PROFILES_COMMAND).strip()
+    in_use = answer_of(*_ACTIVE_PROFILES_COMMAND).strip()
     return read_windows_firewall(
         settings, rules, int(in_use) if in_use.isdecimal() else 0, _program_path(), tcp_port
     )
@@ -130,22 +124,3 @@ def _program_path() -> str:
         return psutil.Process().exe() or sys.executable
     except (psutil.Error, OSError):
         return sys.executable
-
-
-def _run_command(*command: str) -> str:
-    """Return what a program prints; nothing if it is missing or not permitted."""
-    path = f"{os.environ.get('PATH', '')}{os.pathsep}/usr/sbin{os.pathsep}/sbin"
-    if (program := shutil.which(command[0], path=path)) is None:
-        return ""
-    try:
-        result = subprocess.run(  # noqa: S603 -- fixed arguments, except a port number
-            (program, *command[1:]),
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            timeout=_COMMAND_TIMEOUT_S,
-            check=False,
-            creationflags=_NO_WINDOW,
-        )
-    except (OSError, subprocess.TimeoutExpired):
-        return ""
-    return result.stdout.decode("utf-8", "replace")

@@ -9,59 +9,47 @@ from __future__ import annotations
 import os
 import platform
 import shutil
-import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from flamenco_p2p import networks
-from flamenco_p2p.autostart.system import output_of
 from flamenco_p2p.cli.doctor.broadcast_probe import probe_broadcast, probe_multicast
 from flamenco_p2p.cli.doctor.firewalls import active_firewalls
+from flamenco_p2p.cluster.discovery.discovery import UDP_PORT
 from flamenco_p2p.disk import mounts
-from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
-from flamenco_p2p.rules.doctor.facts import BroadcastEcho, DataDisk, Firewall
+from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces
+from flamenco_p2p.rules.doctor.facts import DataDisk, DoctorFacts
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
+from flamenco_p2p.system_tools import output_of, text_of
 
 
-@dataclass(frozen=True, slots=True)
-class MachineFacts:
-    """Facts about this machine. `mdns_responders`: addresses of nodes that answered by mDNS."""
+def inspect_machine(
+    data_dir: Path, tcp_port: int, *, asks_network: bool = True
+) -> tuple[DoctorFacts, frozenset[str]]:
+    """Return the facts, and the addresses of nodes that answer by mDNS; takes a few seconds.
 
-    interfaces: tuple[Interface, ...]
-    farm_interfaces: tuple[Interface, ...]
-    default_interface: str
-    gateway_answers: bool | None
-    multicast: tuple[BroadcastEcho, ...]
-    broadcast: tuple[BroadcastEcho, ...]
-    mdns_responders: frozenset[str]
-    firewalls: tuple[Firewall, ...] | None
-    disk: DataDisk | None
-
-
-def inspect_machine(data_dir: Path, tcp_port: int, *, asks_network: bool = True) -> MachineFacts:
-    """Gather all facts; takes a few seconds. `asks_network`: contact machines outside the farm."""
+    `asks_network`: contact machines outside the farm.
+    """
     try:
         interfaces = networks.interfaces()
     except OSError:
         interfaces = ()
     farm_interfaces = select_interfaces(interfaces, "")
-    routes = (
-        networks.parse_default_routes(_lines("/proc/net/route")) if sys.platform == "linux" else ()
-    )
+    routes = networks.parse_default_routes(text_of("/proc/net/route").splitlines())  # only Linux
     asked = farm_interfaces if asks_network else ()
     multicast, responders = probe_multicast(asked) if asked else ((), frozenset())
-    return MachineFacts(
-        interfaces=interfaces,
+    return DoctorFacts(
+        all_interfaces=interfaces,
         farm_interfaces=farm_interfaces,
         default_interface=routes[0].interface if routes else "",
         gateway_answers=_gateway_answers(routes) if asks_network else None,
         multicast=multicast,
         broadcast=probe_broadcast(asked) if asked else (),
-        mdns_responders=responders,
         firewalls=active_firewalls(tcp_port),
         disk=_disk(data_dir),
-    )
+        tcp_port=tcp_port,
+        udp_port=UDP_PORT,
+    ), responders
 
 
 def may_stay_awake() -> bool | None:
@@ -81,7 +69,7 @@ def _gateway_answers(routes: Sequence[networks.Route]) -> bool | None:
     if not routes:
         return None
     nearby = networks.find_nearby_networks()  # contacts the gateways
-    known = networks.parse_arp_table(_lines("/proc/net/arp"))
+    known = networks.parse_arp_table(text_of("/proc/net/arp").splitlines())
     return bool(nearby.seen) and any((route.interface, route.gateway) in known for route in routes)
 
 
@@ -93,10 +81,3 @@ def _disk(data_dir: Path) -> DataDisk | None:
         return None
     network = network_filesystem(os.path.realpath(data_dir), mounts())
     return DataDisk(path=str(data_dir), free=free, network=network)
-
-
-def _lines(path: str) -> list[str]:
-    try:
-        return Path(path).read_text("utf-8", "replace").splitlines()
-    except OSError:
-        return []

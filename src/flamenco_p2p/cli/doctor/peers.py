@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import datetime
 from typing import Final, TypeVar
 from urllib.parse import urlsplit
@@ -21,7 +21,7 @@ from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Locked
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.doctor.facts import OtherNode, OwnNode
+from flamenco_p2p.rules.doctor.facts import DoctorFacts, OtherNode, OwnNode
 from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, Reach
 
 ANSWER_TIMEOUT_S: Final = 5.0
@@ -30,15 +30,6 @@ MAX_CONCURRENT: Final = 10
 _LOCKED: Final = "it is locked"
 
 T = TypeVar("T")
-
-
-@dataclass(frozen=True, slots=True)
-class PeerFacts:
-    """Facts from nodes. `local_nodes`: names of other nodes on this machine."""
-
-    own: OwnNode | None
-    others: tuple[OtherNode, ...] = ()
-    local_nodes: tuple[str, ...] = ()
 
 
 def port_of(url: str) -> int:
@@ -57,18 +48,13 @@ async def query_own_node(url: str) -> Cluster | None:
 
 
 async def probe_peers(
-    cluster: Cluster,
-    port: int,
-    interfaces: Sequence[Interface],
-    farm_interfaces: Sequence[Interface],
-    responders: frozenset[str],
-) -> PeerFacts:
-    """Call the farm's nodes, and ask them to connect back.
+    cluster: Cluster, facts: DoctorFacts, responders: frozenset[str]
+) -> DoctorFacts:
+    """Call the farm's nodes, and ask them to connect back; add that to this machine's facts.
 
-    `port`: of this machine's node. `interfaces`: all of this machine's, `farm_interfaces`: those
-    that the farm uses. `responders`: addresses that answered by mDNS.
+    `responders`: addresses that answered by mDNS.
     """
-    addresses = {each.address for each in interfaces if each.up}
+    port, addresses = facts.tcp_port, {each.address for each in facts.all_interfaces if each.up}
     own = next(
         (n for n in cluster.nodes if port_of(n.url) == port and _is_local(n, addresses)), None
     )
@@ -84,10 +70,11 @@ async def probe_peers(
 
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(probe(node)) for node in others[:MAX_PEERS]]
-        unreachable = group.create_task(_unreachable_addresses(farm_interfaces, port))
+        unreachable = group.create_task(_unreachable_addresses(facts.farm_interfaces, port))
     strangers = [each.node_name for each in cluster.strangers if _host(each.url) in addresses]
-    return PeerFacts(
-        own=OwnNode(
+    return replace(
+        facts,
+        own_node=OwnNode(
             name="this node" if own is None else own.name,
             port=port,
             version="" if own is None else own.version,
@@ -95,8 +82,8 @@ async def probe_peers(
             unreachable_addresses=unreachable.result(),
             notes=cluster.notes,
         ),
-        others=tuple(task.result() for task in tasks),
-        local_nodes=tuple(dict.fromkeys([*local, *strangers])),
+        other_nodes=tuple(task.result() for task in tasks),
+        other_local_nodes=tuple(dict.fromkeys([*local, *strangers])),
     )
 
 
@@ -118,19 +105,13 @@ async def _probe_peer(node: ClusterNode, port: int, responders: frozenset[str]) 
             return replace(known, reached=True)  # it is locked, and tells only other nodes more
         if isinstance(answer, str):
             return replace(known, unreachable_reason=answer)
-        skew_s = _clock_skew_s(answer, took_s)
+        known = replace(known, reached=True, clock_skew_s=_clock_skew_s(answer, took_s))
         reach_answer = await _answer_or_error(lambda: farm.reach(port))
     try:
         reach = msgspec.convert(reach_answer, Reach)
     except msgspec.ValidationError:  # an older node, without this request
-        return replace(known, reached=True, clock_skew_s=skew_s)
-    return replace(
-        known,
-        reached=True,
-        clock_skew_s=skew_s,
-        can_call_back=reach.reached,
-        call_back_error=reach.why,
-    )
+        return known
+    return replace(known, can_call_back=reach.reached, call_back_error=reach.why)
 
 
 def _clock_skew_s(cluster: AnyJson, took_s: float) -> float | None:

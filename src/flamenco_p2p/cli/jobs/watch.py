@@ -7,6 +7,7 @@ the display faster: a lost event or a broken stream loses nothing.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from typing import Any, Final
 
 from flamenco_p2p import clock
@@ -26,19 +27,25 @@ LOG_LINES_SHOWN: Final = 12
 MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are followed
 
 _REDRAW_INTERVAL_S: Final = 0.25
+_MIDWAY_POLL_S: Final = 0.05
 _POLL_INTERVAL_S: Final = 2.0
 _MAX_POLLING_SHARE: Final = 0.05  # of the time, so that a large job is polled less often
 _WAIT_NOTICE_AFTER_S: Final = 5.0  # most jobs start sooner, and need no explanation
 _MAX_FAILURES_SHOWN: Final = 3  # at a time: most failures of a job have the same cause
 
 
-async def follow(target: TargetNode, job_id: str, name: str, display: Display) -> JobProgress:
-    """Display a job until it ends; return its final state."""
-    watcher = _Watcher(target, JobProgress(job_id, name), display)
-    async with event_queue(target, ["/jobs", f"/jobs/{job_id}"]) as queue:
+async def follow(target: TargetNode, job: JobProgress, display: Display) -> None:
+    """Keep a job's progress up to date, and display it, until the job ends."""
+    watcher = _Watcher(target, job, display)
+    async with event_queue(target, ["/jobs", f"/jobs/{job.id}"]) as queue:
         while not await watcher.poll():
             await watcher.process_events(queue)
-    return watcher.job
+
+
+async def wait_until_midway(job: JobProgress, is_enough: Callable[[int, int], bool]) -> None:
+    """Wait until a followed job has ended, or runs and has done enough of all its steps."""
+    while not (job.is_finished or (job.active_tasks() and is_enough(*job.count_steps()))):  # noqa: ASYNC110
+        await asyncio.sleep(_MIDWAY_POLL_S)
 
 
 class _Watcher:

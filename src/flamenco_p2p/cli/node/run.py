@@ -9,7 +9,7 @@ import signal
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Thread
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -28,7 +28,7 @@ from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
 from flamenco_p2p.cli.node.temporary_start import check_temporary
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
-from flamenco_p2p.config import ALL_INTERFACES, Config, load_config, parse_host, write_template
+from flamenco_p2p.config import ALL_INTERFACES, Config, load_config, write_template
 from flamenco_p2p.data_folder import DataFolder, read_address
 from flamenco_p2p.farm.errors import Conflict, FarmError, NodeRestarting, Refused
 from flamenco_p2p.farm.software import UpdateOrder
@@ -67,18 +67,6 @@ class RestartLimit:
         self._failed_starts = 0 if ran_well else self._failed_starts + 1
         self._began_s = now_s
         return self._failed_starts < MAX_FAILED_STARTS
-
-
-def check_hosts(
-    _context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]
-) -> tuple[str, ...]:
-    """Return the hosts of `--join`. Raises `BadParameter` if one is invalid."""
-    for host in hosts:
-        try:
-            parse_host(host)
-        except ValueError as error:
-            raise click.BadParameter(f"{error}.") from None
-    return hosts
 
 
 def as_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
@@ -379,8 +367,6 @@ def end_with_input() -> None:
 def _force_exit() -> None:
     """Kill all child processes and exit. Acknowledged changes are on disk already."""
     for child in psutil.Process().children(recursive=True):
-        try:
+        with suppress(psutil.Error):
             child.kill()
-        except psutil.Error:
-            continue
     os._exit(EXIT_INTERRUPTED)

@@ -16,25 +16,23 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
-from msgspec import UNSET, Raw
+from msgspec import Raw
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.bundled_files import example_scene, is_standalone
 from flamenco_p2p.cli.demo.command import picture_size
 from flamenco_p2p.cli.demo.local_farm import AnyLiveNode, DemoNode, ignored_interrupts
 from flamenco_p2p.cli.demo.required_programs import require_blender
-from flamenco_p2p.cli.doctor.command import build_facts
 from flamenco_p2p.cli.doctor.machine_facts import inspect_machine
-from flamenco_p2p.cli.doctor.peers import PeerFacts
 from flamenco_p2p.cli.errors import find_farm_error
-from flamenco_p2p.cli.jobs.progress import JobProgress, Task
+from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.jobs.progress_display import LineDisplay, TaskFailure
-from flamenco_p2p.cli.jobs.watch import follow
+from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.lookup import AnyJson, connected_node
 from flamenco_p2p.cli.output import print_note
 from flamenco_p2p.cli.selftest.report import STEPS, Report, Step, StepName
 from flamenco_p2p.config import DEFAULT_PORT, PREFIX, load_config, os_name
-from flamenco_p2p.farm.errors import FarmError, InternalError, Refused
+from flamenco_p2p.farm.errors import FarmError, InternalError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.output_folder import is_delivered
@@ -42,6 +40,7 @@ from flamenco_p2p.hardware import hardware
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.results import wait_for_results
+from flamenco_p2p.library.submission import prepare_job, submitted_id
 from flamenco_p2p.rules.doctor.checks import run_checks
 from flamenco_p2p.rules.file_sizes import size_text
 from flamenco_p2p.software.copy_folder import CopyFolder
@@ -69,7 +68,7 @@ class SelfTest:
         self._blenders: tuple[str, ...] = ()
         self._programs = Programs()
         self._node: DemoNode | None = None
-        self._job = ""
+        self._job = JobProgress("", "")
         self._display = _RecordingDisplay()
 
     async def run(self) -> None:
@@ -99,14 +98,8 @@ class SelfTest:
                 message = await work()
             passed = True
         except asyncio.CancelledError:
-            self.report.steps.append(
-                Step(
-                    name,
-                    passed=False,
-                    seconds=clock.steady_s() - began_s,
-                    message="The test was interrupted.",
-                )
-            )
+            seconds = clock.steady_s() - began_s
+            self.report.steps.append(Step(name, False, seconds, "The test was interrupted."))
             await self._collect_logs()
             raise
         except TimeoutError:
@@ -121,9 +114,7 @@ class SelfTest:
                 message = f"flamenco-p2p has an internal error ({type(error).__name__}: {error})."
                 lines = "".join(traceback.format_exception(error)).splitlines()
                 self.report.logs["Traceback"] = lines
-        step = Step(
-            name, passed=passed, seconds=clock.steady_s() - began_s, message=message, remedy=remedy
-        )
+        step = Step(name, passed, clock.steady_s() - began_s, message, remedy)
         self.report.steps.append(step)
         print_note(f"  {step}")
         if not passed and name != "doctor":
@@ -139,7 +130,7 @@ class SelfTest:
             return
         with suppress(FarmError, TimeoutError):  # the node may be what failed
             async with asyncio.timeout(_LOG_FETCH_TIMEOUT_S), self._target.connect() as farm:
-                for task in self._display.active():
+                for task in () if self._job.is_finished else self._job.active_tasks():
                     lines = (await farm.task_log_tail(task.id)).splitlines()
                     logs[f"Log of the running task {task.name}"] = lines[-LOG_LINES:]
         logs["Output of the node"] = (await asyncio.to_thread(self._node.output_lines))[-LOG_LINES:]
@@ -175,9 +166,11 @@ class SelfTest:
             job_type=_TYPE,
             settings={"frames": f"1-{FRAME_COUNT}", "render_output_root": str(self._results)},
         )
-        async with connected_node(self._target) as farm:
-            job_type = await job_builder.find_job_type(farm, request.job_type)
-            job = await job_builder.build_job(request, scene, job_type, self._known_programs)
+        async with (
+            connected_node(self._target) as farm,
+            job_builder.scene_in_blender(request, scene, self._programs) as open_scene,
+        ):
+            job = await prepare_job(farm, request, scene, open_scene)
         submission_request = SubmissionWanted(
             blendfile=str(scene.path),
             job=Raw(msgspec.json.encode(job)),
@@ -185,40 +178,34 @@ class SelfTest:
             output=str(self._results),
         )
         submission = await submit_scene(self._target, submission_request, lambda _: None)
-        if submission.error is not UNSET:
-            raise Refused(submission.error.message, remedy=submission.error.remedy)
-        if submission.job_id is UNSET:
-            raise InternalError("The submission was stopped.")
-        self._job = submission.job_id
+        self._job = JobProgress(submitted_id(submission), "The job")
         async with asyncio.TaskGroup() as group:
-            following = group.create_task(self._follow())
-            await self._display.midway.wait()
+            following = group.create_task(follow(self._target, self._job, self._display))
+            await wait_until_midway(self._job, lambda done, _: done > 0)
             following.cancel()
         return (
-            "All frames are rendered."
-            if self._display.is_completed()
-            else "The first frame is rendered."
+            "All frames are rendered." if self._is_completed() else "The first frame is rendered."
         )
 
     async def _restart(self) -> str:
         """Kill the node with its child processes, restart it, and wait for the job's end."""
         assert self._node is not None  # noqa: S101 -- it has rendered
-        too_late = self._display.is_completed()
+        too_late = self._is_completed()
         await asyncio.to_thread(self._node.kill)
         await self._node.process.wait()
         await self._start()
-        await self._follow()
-        self._display.is_completed()
+        await follow(self._target, self._job, self._display)
+        self._is_completed()
         return "The job was completed before the kill." if too_late else "The job is completed."
 
     async def _check_results(self) -> str:
         """Compare the results in the folder with the farm's records."""
         await wait_for_results(
-            self._target, self._job, str(self._results), self._display.notice, print_note
+            self._target, self._job.id, str(self._results), self._display.notice, print_note
         )
         async with connected_node(self._target) as farm:
-            outputs = [one async for one in farm.job_outputs(self._job)]
-            remarks = (await farm.job_details(self._job)).get("remarks", ())
+            outputs = [one async for one in farm.job_outputs(self._job.id)]
+            remarks = (await farm.job_details(self._job.id)).get("remarks", ())
         problems = await asyncio.to_thread(find_result_errors, self._results, outputs)
         if problems:
             raise InternalError(" ".join((*problems, *remarks)))
@@ -227,8 +214,8 @@ class SelfTest:
         )
 
     async def _ask_doctor(self) -> str:
-        machine = await asyncio.to_thread(inspect_machine, self._data_dir, DEFAULT_PORT)
-        findings = run_checks(build_facts(machine, DEFAULT_PORT, PeerFacts(own=None)))
+        facts, _ = await asyncio.to_thread(inspect_machine, self._data_dir, DEFAULT_PORT)
+        findings = run_checks(facts)
         # Whether this machine's own node runs does not matter here.
         self.report.findings = [each for each in findings if each.name != "node"]
         for finding in self.report.findings:
@@ -242,29 +229,21 @@ class SelfTest:
         assert self._node is not None  # noqa: S101 -- asked after its start only
         return AnyLiveNode(self._node.data_dir, nodes=(self._node,))
 
-    async def _known_programs(self) -> Programs:
-        return self._programs
-
-    async def _follow(self) -> None:
-        await follow(self._target, self._job, "The job", self._display)
+    def _is_completed(self) -> bool:
+        """Return whether the job is completed. Raises `InternalError` if it ended otherwise."""
+        if self._job.is_finished and self._job.status != "completed":
+            why = "".join(one.headline() for one in self._display.task_failures[-1:])
+            raise InternalError(f"The job is {self._job.status}. {why}".rstrip())
+        return self._job.is_finished
 
 
 class _RecordingDisplay(LineDisplay):
-    """Prints progress, and sets `midway` when a frame is rendered or the job has ended."""
+    """Prints progress, and keeps what the report needs."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.midway = asyncio.Event()
         self.task_failures: list[TaskFailure] = []
         self.last_notice = ""
-        self._job: JobProgress | None = None
-
-    def show(self, job: JobProgress, elapsed_s: float, now_s: float) -> None:
-        """Print the progress if it has changed."""
-        self._job = job
-        if job.is_finished or (job.active_tasks() and job.count_steps()[0] > 0):
-            self.midway.set()
-        super().show(job, elapsed_s, now_s)
 
     def notice(self, text: str) -> None:
         """Print the text and keep it."""
@@ -275,18 +254,6 @@ class _RecordingDisplay(LineDisplay):
         """Print the failure; keep its log for the report."""
         self.task_failures.append(failure)
         print_note(failure.headline())
-
-    def active(self) -> list[Task]:
-        """Return the tasks that run now."""
-        return [] if self._job is None or self._job.is_finished else self._job.active_tasks()
-
-    def is_completed(self) -> bool:
-        """Return whether the job is completed. Raises `InternalError` if it ended otherwise."""
-        assert self._job is not None  # noqa: S101 -- it was followed
-        if self._job.is_finished and self._job.status != "completed":
-            why = self.task_failures[-1].headline() if self.task_failures else ""
-            raise InternalError(f"The job is {self._job.status}. {why}".rstrip())
-        return self._job.is_finished
 
 
 def find_result_errors(folder: Path, outputs: Sequence[AnyJson]) -> list[str]:

@@ -88,10 +88,10 @@ def wait_until_finished(target: TargetNode, submitted: SubmittedJob, *, quiet: b
 
 
 async def _follow(target: TargetNode, submitted: SubmittedJob, screen: Display) -> JobProgress:
-    job = submitted.job
-    final = await follow(target, job.id, job.name, screen)
+    job = JobProgress(submitted.job.id, submitted.job.name)
+    await follow(target, job, screen)
     await wait_for_results(target, job.id, submitted.output, screen.notice, print_note)
-    return final
+    return job
 
 
 async def _remarks(target: TargetNode, final: JobProgress) -> list[str]:

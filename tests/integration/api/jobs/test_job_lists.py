@@ -11,6 +11,7 @@ from urllib.parse import urlencode
 import pytest
 
 from flamenco_p2p.cli.jobs import watch
+from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.jobs.progress_display import LineDisplay
 from flamenco_p2p.cli.target import TargetNode
 from tests.integration.api.requests import V3, Farm
@@ -148,7 +149,8 @@ def test_a_large_job_is_followed_without_reading_all_tasks(
     job = farm.submit()["id"]
     farm.worker().does()
     farm.set_job(job, "canceled").says(204)
-    final = asyncio.run(watch.follow(TargetNode(tmp_path, farm.url), job, "large", LineDisplay()))
+    final = JobProgress(job, "large")
+    asyncio.run(watch.follow(TargetNode(tmp_path, farm.url), final, LineDisplay()))
     assert (final.progress_text(), final.tasks) == ("1 of 3 tasks", {})
 
 

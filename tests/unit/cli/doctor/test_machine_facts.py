@@ -11,7 +11,7 @@ from flamenco_p2p.cli.doctor.machine_facts import inspect_machine
 
 
 def test_the_facts_need_neither_root_nor_an_existing_data_folder(tmp_path: Path) -> None:
-    machine = inspect_machine(tmp_path / "not there yet", 8080)
+    machine, _ = inspect_machine(tmp_path / "not there yet", 8080)
     assert machine.farm_interfaces
     assert {echo.interface for echo in machine.multicast} == set(machine.farm_interfaces)
     assert machine.disk is not None
@@ -23,6 +23,6 @@ def test_the_network_is_left_alone_if_only_the_farm_may_be_contacted(
 ) -> None:
     for probe in ("probe_multicast", "probe_broadcast", "_gateway_answers"):
         monkeypatch.delattr(machine_facts, probe)
-    machine = inspect_machine(tmp_path, 8080, asks_network=False)
+    machine, _ = inspect_machine(tmp_path, 8080, asks_network=False)
     assert machine.farm_interfaces
     assert (machine.multicast, machine.broadcast, machine.gateway_answers) == ((), (), None)

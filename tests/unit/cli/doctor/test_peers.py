@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from typing import Any
 
 from aiohttp import web
@@ -12,12 +13,14 @@ from aiohttp import web
 from flamenco_p2p import clock
 from flamenco_p2p.cli.doctor.peers import probe_peers, query_own_node
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
+from flamenco_p2p.rules.doctor.facts import DoctorFacts
 from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, ManagerNode
 from flamenco_p2p.wire.json import rfc3339
 from tests.unit.loopback import served
 
 LOOP = Interface("lo", "127.0.0.1", 8)
 PORT = 8099
+FACTS = DoctorFacts(all_interfaces=(LOOP,), farm_interfaces=(LOOP,), tcp_port=PORT)
 
 
 def node(name: str, url: str, **known: Any) -> ClusterNode:
@@ -57,15 +60,16 @@ async def test_another_node_reports_its_clock_and_whether_it_can_connect_back() 
     answer = {"address": "127.0.0.1", "reached": False, "why": "no answer"}
     async with other_node(600, answer) as url:
         known = farm(node("anna", f"http://127.0.0.1:{PORT}/"), node("bert", url))
-        found = await probe_peers(known, PORT, [LOOP], [LOOP], frozenset({"127.0.0.1"}))
-    assert found.own is not None
-    assert (found.own.name, found.own.manager_known, found.own.notes) == ("anna", True, ("Alas.",))
-    (bert,) = found.others
+        found = await probe_peers(known, FACTS, frozenset({"127.0.0.1"}))
+    assert found.own_node is not None
+    own = found.own_node
+    assert (own.name, own.manager_known, own.notes) == ("anna", True, ("Alas.",))
+    (bert,) = found.other_nodes
     assert (bert.reached, bert.can_call_back, bert.call_back_error) == (True, False, "no answer")
     assert bert.multicast
     assert bert.clock_skew_s is not None
     assert 590 < bert.clock_skew_s < 610
-    assert found.local_nodes == ("bert",)
+    assert found.other_local_nodes == ("bert",)
 
 
 async def test_a_node_that_does_not_answer_is_reported_as_unreachable() -> None:
@@ -73,9 +77,9 @@ async def test_a_node_that_does_not_answer_is_reported_as_unreachable() -> None:
         closed_port.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{closed_port.getsockname()[1]}"
         known = farm(node("anna", f"http://127.0.0.1:{PORT}/"), node("bert", url), node("cleo", ""))
-        found = await probe_peers(known, PORT, [LOOP], [LOOP], frozenset())
+        found = await probe_peers(known, FACTS, frozenset())
         assert await query_own_node(url) is None
-    bert, cleo = found.others
+    bert, cleo = found.other_nodes
     assert (bert.reached, bert.can_call_back, bert.clock_skew_s) == (False, None, None)
     assert bert.unreachable_reason == "connection refused"
     assert cleo.unreachable_reason == "its address is not known"
@@ -84,6 +88,8 @@ async def test_a_node_that_does_not_answer_is_reported_as_unreachable() -> None:
 async def test_an_older_node_leaves_unknown_whether_it_can_connect_back() -> None:
     async with other_node(0, {"strange": True}) as url:
         known = farm(node("anna", f"http://127.0.0.1:{PORT}/"), node("bert", url))
-        (bert,) = (await probe_peers(known, PORT, [LOOP], [], frozenset())).others
+        (bert,) = (
+            await probe_peers(known, replace(FACTS, farm_interfaces=()), frozenset())
+        ).other_nodes
     assert bert.reached
     assert bert.can_call_back is None
