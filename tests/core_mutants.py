@@ -29,7 +29,7 @@ from flamenco_p2p.raft.messages import (
 )
 from flamenco_p2p.raft.quorum import Quorum
 from flamenco_p2p.raft.state import State
-from flamenco_p2p.raft.types import NO_MEMBER, Entry, MemberId, node_id_of
+from flamenco_p2p.raft.types import NO_MEMBER, Entry, MemberId
 
 
 def replace(owner: object, name: str, new: object) -> None:
@@ -120,7 +120,7 @@ def _acknowledges_before_durable() -> None:
         response = AppendResponse(
             ok=True, match=match, next_hint=0, heartbeat_round=heartbeat_round
         )
-        self._state.send(node_id_of(leader), response, member_id=leader, skip_log_sync=True)
+        self._state.send(leader, response, skip_log_sync=True)
 
     replace(Follower, "_accept", careless)
 

@@ -161,13 +161,9 @@ class Core:
             case e.LogEntriesRead():
                 self._replication.on_log_read(event)
             case e.SnapshotFetched():
-                (
-                    self._join_client if self._join_client.is_fetching_snapshot else self._follower
-                ).on_snapshot_fetched(event)
+                self._fetcher().on_snapshot_fetched(event)
             case e.SnapshotFetchFailed():
-                (
-                    self._join_client if self._join_client.is_fetching_snapshot else self._follower
-                ).on_snapshot_fetch_failed()
+                self._fetcher().on_snapshot_fetch_failed()
             case e.RowsRead():
                 self._join_client.on_rows_read(event)
             case e.RowsPrepared():
@@ -192,6 +188,9 @@ class Core:
                 self._leadership.read_index(ticket)
             case _:
                 assert_never(event)
+
+    def _fetcher(self) -> JoinClient | Follower:
+        return self._join_client if self._join_client.is_fetching_snapshot else self._follower
 
     def _on_connection_changed(self, node: NodeId, *, connected: bool) -> None:
         s = self._state
@@ -244,9 +243,8 @@ class Core:
     def _on_stall(self, gap: float) -> None:
         """Ignore timeouts that passed while this process or machine was suspended."""
         s = self._state
-        if (
-            s.is_leader and gap > SLEEP_DETECTED_S and self._replication.followers
-        ):  # a leader without followers cannot have been replaced
+        # A leader without followers cannot have been replaced.
+        if s.is_leader and gap > SLEEP_DETECTED_S and self._replication.followers:
             self._leadership.step_down()
         if s.is_leader:
             self._replication.extend_deadlines(gap)
@@ -261,7 +259,7 @@ class Core:
         s = self._state
         if s.leaving and s.leader is not None and s.now - self._last_leave_request > LEAVE_RETRY_S:
             self._last_leave_request = s.now
-            s.send(node_id_of(s.leader), m.LeaveRequest(), member_id=s.leader, skip_log_sync=True)
+            s.send(s.leader, m.LeaveRequest(), skip_log_sync=True)
         if s.election_role is ElectionRole.NON_MEMBER:
             self._tick_non_member()
         elif not self._join_client.tick_join():
@@ -315,10 +313,9 @@ class Core:
     def _on_own_leader_beacon(self, leader: MemberId, envelope: m.Envelope) -> None:
         """Ask the own leader for entries if it is alive but does not replicate to this node."""
         s = self._state
-        if not s.is_leader and not s.joining and envelope.term >= s.term:
-            if s.leader != leader or s.now - s.last_contact > LOST_CONTACT_S:
-                self._follower.request_entries(leader)
-        elif not s.is_leader and not s.joining and s.now - s.last_contact > LOST_CONTACT_S:
+        is_new = envelope.term >= s.term and s.leader != leader
+        is_silent = s.now - s.last_contact > LOST_CONTACT_S
+        if not s.is_leader and not s.joining and (is_new or is_silent):
             self._follower.request_entries(leader)  # it answers a higher term with RejoinRequired
 
     def _handle_in_generation(self, envelope: m.Envelope) -> None:  # noqa: C901 -- as above

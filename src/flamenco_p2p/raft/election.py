@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from flamenco_p2p.raft.messages import Envelope, TimeoutNow, VoteRequest, VoteResponse
 from flamenco_p2p.raft.state import ElectionRole, State
-from flamenco_p2p.raft.types import MemberId, node_id_of
+from flamenco_p2p.raft.types import MemberId
 from flamenco_p2p.raft.voter_selection import majority
 
 ELECTION_TIMEOUT_S = (0.6, 1.2)
@@ -108,7 +108,7 @@ class Election:
         for voter in voters:
             if voter != s.member_id:
                 request = VoteRequest(term, s.log_position(), pre_vote, force)
-                s.send(node_id_of(voter), request, member_id=voter, skip_log_sync=pre_vote)
+                s.send(voter, request, skip_log_sync=pre_vote)
         self.count_own_vote()
 
     def count_own_vote(self) -> None:
@@ -145,7 +145,7 @@ class Election:
             response = VoteResponse(
                 request.term if granted else s.term, pre_vote=True, granted=granted
             )
-            s.send(node_id_of(sender), response, member_id=sender, skip_log_sync=True)
+            s.send(sender, response, skip_log_sync=True)
             return
         if request.term > s.term:
             s.become_follower(request.term)
@@ -158,11 +158,7 @@ class Election:
         if granted:
             s.update_hard_state(voted_for=sender)
             self.restart_timer()
-        s.send(
-            node_id_of(sender),
-            VoteResponse(s.term, pre_vote=False, granted=granted),
-            member_id=sender,
-        )
+        s.send(sender, VoteResponse(s.term, pre_vote=False, granted=granted))
 
     def _has_live_leader(self, term: int) -> bool:
         """Return whether the leader was heard lately, so that no election is needed."""

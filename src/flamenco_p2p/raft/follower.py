@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec import structs
+
 from flamenco_p2p.raft.effects import FetchSnapshot, SnapshotFetched
 from flamenco_p2p.raft.heartbeat_schedule import ANNOUNCED_PAUSE_S
 from flamenco_p2p.raft.messages import (
@@ -41,11 +43,7 @@ class Follower:
         if previous < s.commit_index:  # committed entries are the same everywhere
             skip = s.commit_index - previous
             if len(entries) <= skip:
-                self._accept(
-                    message.sender,
-                    min(s.commit_index, previous + len(entries)),
-                    append.heartbeat_round,
-                )
+                self._accept(message.sender, previous + len(entries), append.heartbeat_round)
                 return
             entries, previous = entries[skip:], s.commit_index
         origin = s.log.origin_of(previous)
@@ -57,8 +55,7 @@ class Follower:
             return
         self._append_entries(entries)
         match = previous + len(entries)
-        if (commit := min(append.commit, match)) > s.commit_index:
-            s.commit_index = commit
+        s.commit_index = max(s.commit_index, min(append.commit, match))
         self._accept(message.sender, match, append.heartbeat_round)
 
     def _accept_leader(self, message: Envelope, heartbeat_round: int) -> bool:
@@ -69,7 +66,7 @@ class Follower:
             response = AppendResponse(
                 ok=False, match=0, next_hint=s.log.last_index, heartbeat_round=heartbeat_round
             )
-            s.send(node_id_of(sender), response, member_id=sender)
+            s.send(sender, response)
             return False
         if s.is_leader and message.term == s.term:
             s.halt(f"two leaders in term {s.term}")
@@ -91,17 +88,13 @@ class Follower:
     def _accept(self, leader: MemberId, match: int, heartbeat_round: int) -> None:
         """Acknowledge durable entries at once, and the rest when it is durable."""
         s = self._state
-        durable_match = min(match, s.persisted_index)
-        slow = s.health.slow_disk
-        response = AppendResponse(
-            ok=True, match=durable_match, next_hint=0, heartbeat_round=heartbeat_round, slow=slow
-        )
-        s.send(node_id_of(leader), response, member_id=leader, skip_log_sync=True)
-        if match > durable_match:
-            final_response = AppendResponse(
-                ok=True, match=match, next_hint=0, heartbeat_round=heartbeat_round, slow=slow
-            )
-            s.send(node_id_of(leader), final_response, member_id=leader)
+        durable = AppendResponse(
+            ok=True, match=min(match, s.persisted_index), next_hint=0,
+            heartbeat_round=heartbeat_round, slow=s.health.slow_disk,
+        )  # fmt: skip
+        s.send(leader, durable, skip_log_sync=True)
+        if match > durable.match:
+            s.send(leader, structs.replace(durable, match=match))
 
     def _reject(self, leader: MemberId, previous: int, heartbeat_round: int) -> None:
         """Reject entries; propose to continue before the conflicting run of entries."""
@@ -115,7 +108,7 @@ class Follower:
             heartbeat_round=heartbeat_round,
             slow=s.health.slow_disk,
         )
-        s.send(node_id_of(leader), response, member_id=leader, skip_log_sync=True)
+        s.send(leader, response, skip_log_sync=True)
 
     # --- snapshots
 
@@ -126,14 +119,7 @@ class Follower:
             return
         sender = message.sender
         match = min(s.commit_index, s.persisted_index)  # committed entries are the same everywhere
-        response = AppendResponse(
-            ok=True,
-            match=match,
-            next_hint=0,
-            heartbeat_round=offer.heartbeat_round,
-            slow=s.health.slow_disk,
-        )
-        s.send(node_id_of(sender), response, member_id=sender, skip_log_sync=True)
+        self._accept(sender, match, offer.heartbeat_round)
         s.leader_commit = max(s.leader_commit, offer.index)
         if offer.index > s.commit_index and not self.is_fetching_snapshot:
             self._fetch_started = s.now
@@ -161,10 +147,8 @@ class Follower:
         ):
             return
         last = snapshot.segments[-1]
-        log_matches = snapshot.index <= s.log.last_index and s.log.origin_of(snapshot.index) == (
-            last.generation_id,
-            last.term,
-        )
+        origin = s.log.origin_of(snapshot.index) if snapshot.index <= s.log.last_index else None
+        log_matches = origin == (last.generation_id, last.term)
         s.install_snapshot(snapshot, event.snapshot_path, hard_state=None, keep_tail=log_matches)
 
     def on_snapshot_fetch_failed(self) -> None:
@@ -189,4 +173,4 @@ class Follower:
             request = FollowRequest(
                 s.log.last_index, s.health.weight, s.health.zone, s.leaving, knows_calm=True
             )
-            s.send(node_id_of(leader), request, member_id=leader)
+            s.send(leader, request)

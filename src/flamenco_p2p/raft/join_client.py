@@ -105,7 +105,7 @@ class JoinClient:
                 request = MergeRequest(
                     better.generation_id, s.generation_id, s.log.segments_up_to(sealed), sealed
                 )
-                s.send(node_id_of(better.leader), request, member_id=better.leader)
+                s.send(better.leader, request)
         elif s.now - self._last_better_seen > UNSEAL_DELAY_S:
             self._leadership.step_down()
             # it still has all its members
@@ -165,12 +165,7 @@ class JoinClient:
     def _start_join(self, to: MemberId, target: GenerationId) -> None:
         """Begin to join. From now on this node takes no part in its own generation."""
         s = self._state
-        self._target_leader, self._target, self._join_progress_at, self._last_request = (
-            to,
-            target,
-            s.now,
-            s.now,
-        )
+        self._target_leader, self._target, self._join_progress_at = to, target, s.now
         self._transfer, self._accepted, self._fetching_since = None, None, None
         s.joining = True
         self._ticket = int.from_bytes(s.rng.randbytes(6), "big")
@@ -187,7 +182,7 @@ class JoinClient:
         request = JoinRequest(
             self._target, s.generation_id, s.log.segments, s.log.last_index, self._ticket
         )
-        s.send(node_id_of(self._target_leader), request, member_id=self._target_leader)
+        s.send(self._target_leader, request)
 
     def _continue_join(self) -> None:
         s = self._state

@@ -84,7 +84,7 @@ class JoinServer:
         if request.last <= known:
             self._accept_join(message.sender, common, request.last, request.ticket)
         else:
-            s.send(node_id_of(message.sender), JoinRowsNeeded(known), member_id=message.sender)
+            s.send(message.sender, JoinRowsNeeded(known))
 
     def _accept_join(self, to: MemberId, common: int, last: int, ticket: int) -> None:
         s = self._state
@@ -92,14 +92,14 @@ class JoinServer:
         response = JoinAccepted(
             mid, s.hard_state.lineage, s.term, common, last, s.commit_index, ticket
         )
-        s.send(node_id_of(to), response, member_id=to)
+        s.send(to, response)
 
     def on_merge_request(self, message: Envelope, request: MergeRequest) -> None:
         """Ask a sealed leader for the rows of its generation."""
         s = self._state
         if self._can_accept(request.target) and request.generation != s.generation_id:
             known = self._known_index(request.generation, self._common_index(request.segments))
-            s.send(node_id_of(message.sender), JoinRowsNeeded(known), member_id=message.sender)
+            s.send(message.sender, JoinRowsNeeded(known))
 
     # --- rows
 
@@ -157,7 +157,7 @@ class JoinServer:
         A sealed leader sends a join request of its own.
         """
         s = self._state
-        s.send(node_id_of(sender), RowChunkCommitted(rows.transfer, rows.number), member_id=sender)
+        s.send(sender, RowChunkCommitted(rows.transfer, rows.number))
         if rows.final and not rows.sealed:
             self._accept_join(sender, self._common_index(rows.segments), rows.last, rows.ticket)
 

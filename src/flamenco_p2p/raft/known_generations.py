@@ -88,7 +88,7 @@ class KnownGenerations:
         leader = s.leader
         if leader is not None and not s.is_leader and self._should_report(gid):
             report = BeaconReport(node_id_of(message.sender), message.sender, beacon)
-            s.send(node_id_of(leader), report, member_id=leader, skip_log_sync=True)
+            s.send(leader, report, skip_log_sync=True)
         return None
 
     def _should_report(self, gid: GenerationId) -> bool:

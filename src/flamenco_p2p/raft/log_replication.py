@@ -253,7 +253,7 @@ class LogReplication:
             self.live_count(),
             self.is_calm,
         )
-        s.send(node_id_of(peer.member_id), append, member_id=peer.member_id, skip_log_sync=True)
+        s.send(peer.member_id, append, skip_log_sync=True)
         peer.record_message(s.now)
         if entries:
             peer.record_sent(entries[-1].index, sum(len(e.payload) for e in entries))
@@ -261,22 +261,13 @@ class LogReplication:
     def _offer_snapshot(self, peer: FollowerProgress) -> None:
         s = self._state
         if s.now - peer.last_snapshot_offer >= SNAPSHOT_OFFER_S:
-            peer.last_snapshot_offer = s.now
-            peer.record_message(s.now)
-            s.send(
-                node_id_of(peer.member_id),
-                SnapshotOffer(s.applied_index, self.heartbeat_round),
-                member_id=peer.member_id,
-                skip_log_sync=True,
-            )
+            peer.last_snapshot_offer, index = s.now, s.applied_index
         elif s.now - peer.last_sent >= HEARTBEAT_S:
-            peer.record_message(s.now)
-            s.send(
-                node_id_of(peer.member_id),
-                SnapshotOffer(0, self.heartbeat_round),
-                member_id=peer.member_id,
-                skip_log_sync=True,
-            )
+            index = 0  # only a heartbeat
+        else:
+            return
+        peer.record_message(s.now)
+        s.send(peer.member_id, SnapshotOffer(index, self.heartbeat_round), skip_log_sync=True)
 
     def on_log_read(self, event: LogEntriesRead) -> None:
         """Send entries that were read from the disk."""

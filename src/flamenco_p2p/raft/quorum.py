@@ -188,7 +188,7 @@ class Quorum:
         if peer is None or peer.leaving or s.now > deadline:
             s.transferring_leadership, self._transfer_target = False, None
         elif peer.match_index == s.log.last_index:
-            s.send(node_id_of(to), TimeoutNow(), member_id=to)
+            s.send(to, TimeoutNow())
         else:
             self._replication.replicate_to(peer)
 
@@ -207,7 +207,7 @@ class Quorum:
             self._review_voters()
         elif s.log.voters_index <= s.commit_index:
             self._replication.remove(sender)
-            s.send(node_id_of(sender), LeaveAccepted(), member_id=sender)
+            s.send(sender, LeaveAccepted())
 
     def require_rejoin(self, message: Envelope) -> bool:
         """Make a removed member with a higher term join again; return whether this is one."""
@@ -217,6 +217,6 @@ class Quorum:
             and message.sender not in s.log.voters
             and s.log.voters_index <= s.commit_index
         ):
-            s.send(node_id_of(message.sender), RejoinRequired(), member_id=message.sender)
+            s.send(message.sender, RejoinRequired())
             return True
         return False

@@ -9,7 +9,7 @@ from __future__ import annotations
 from flamenco_p2p.raft.effects import ReadRows, RowsRead
 from flamenco_p2p.raft.messages import RowChunk, RowChunkCommitted
 from flamenco_p2p.raft.state import State
-from flamenco_p2p.raft.types import GenerationId, MemberId, node_id_of
+from flamenco_p2p.raft.types import GenerationId, MemberId
 
 RESEND_S = 0.4
 READ_TIMEOUT_S = 120.0
@@ -48,28 +48,22 @@ class RowTransfer:
         """Send a chunk that was read."""
         if event.transfer == self._transfer and self._chunk is None:
             self._chunk = event
-            self._send()
+            self._send(event)
 
-    def _send(self) -> None:
+    def _send(self, chunk: RowsRead) -> None:
         s = self._state
-        assert self._chunk is not None  # noqa: S101 -- the callers check it
-        chunk = self._chunk
         self._sent = s.now
         rows = RowChunk(
             self.target, self._transfer, chunk.number, chunk.final, chunk.payload,
             s.log.unused, s.generation_id, s.log.segments, self._sealed, s.log.last_index,
             self._ticket,
         )  # fmt: skip
-        s.send(node_id_of(self.target_leader), rows, member_id=self.target_leader)
+        s.send(self.target_leader, rows)
 
     def on_chunk_committed(self, committed: RowChunkCommitted) -> None:
         """Request the next chunk."""
         chunk = self._chunk
-        if (
-            chunk is None
-            or committed.transfer != self._transfer
-            or committed.number != chunk.number
-        ):
+        if chunk is None or committed != RowChunkCommitted(self._transfer, chunk.number):
             return
         self.last_progress = self._state.now
         self._chunk = None
@@ -84,9 +78,8 @@ class RowTransfer:
 
         Reading a million rows takes seconds; this does not mean that the other side is gone.
         """
-        if self._chunk is None and self._state.now - self._read_requested < READ_TIMEOUT_S:
-            self.last_progress = self._state.now
-        elif self._chunk is None:
-            return
-        elif self._state.now - self._sent > RESEND_S:
-            self._send()
+        now = self._state.now
+        if self._chunk is not None and now - self._sent > RESEND_S:
+            self._send(self._chunk)
+        elif self._chunk is None and now - self._read_requested < READ_TIMEOUT_S:
+            self.last_progress = now

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections import deque
 from enum import Enum, auto
 
+from msgspec import structs
+
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft.effects import (
     Apply,
@@ -159,22 +161,15 @@ class State:
 
     # --- sending
 
-    def send(
-        self,
-        to: NodeId,
-        body: Body,
-        *,
-        member_id: MemberId = NO_MEMBER,
-        skip_log_sync: bool = False,
-    ) -> None:
+    def send(self, to: MemberId, body: Body, *, skip_log_sync: bool = False) -> None:
         """Send a message once all earlier changes are durable.
 
         `skip_log_sync`: wait only for the hard state, as the message claims nothing about entries.
         """
-        if to == self.node:
-            return
-        envelope = Envelope(self.generation_id, self.member_id, member_id, self.term, body)
-        self._effects.append(Send(to, envelope, self._required_token(skip_log_sync=skip_log_sync)))
+        if (node := node_id_of(to)) != self.node:
+            envelope = Envelope(self.generation_id, self.member_id, to, self.term, body)
+            token = self._required_token(skip_log_sync=skip_log_sync)
+            self._effects.append(Send(node, envelope, token))
 
     def broadcast(self, body: Body, but: frozenset[NodeId] = frozenset()) -> None:
         """Send a message to all other reachable nodes, unless the hard state is not durable yet."""
@@ -201,22 +196,9 @@ class State:
 
     # --- durable changes
 
-    def update_hard_state(
-        self,
-        *,
-        lineage: Lineage | None = None,
-        member_id: MemberId | None = None,
-        term: int | None = None,
-        voted_for: MemberId | None = None,
-    ) -> None:
+    def update_hard_state(self, **changes: Lineage | MemberId | int) -> None:
         """Change the lineage, the member id, the term or the vote."""
-        old = self.hard_state
-        self.hard_state = HardState(
-            old.lineage if lineage is None else lineage,
-            old.member_id if member_id is None else member_id,
-            old.term if term is None else term,
-            old.voted_for if voted_for is None else voted_for,
-        )
+        old, self.hard_state = self.hard_state, structs.replace(self.hard_state, **changes)
         self._hard_changed = self._hard_changed or self.hard_state != old
 
     def append(self, entry: Entry) -> None:
@@ -256,19 +238,14 @@ class State:
     ) -> None:
         """Replace the database by a fetched snapshot."""
         self._flush_persist()
-        if hard_state is not None:
-            self.hard_state = hard_state
+        if hard_state is not None:  # another generation, whose indexes mean something else
+            self.hard_state, self.commit_index, self.leader_commit = hard_state, 0, 0
         self._token += 1
         self._hard_token = self._token
         self.log.reset_to(snapshot, keep_tail=keep_tail)
-        self.commit_index = (
-            snapshot.index if hard_state is not None else max(self.commit_index, snapshot.index)
-        )
-        self.leader_commit = 0 if hard_state is not None else self.leader_commit
-        self.persisted_index = (
-            snapshot.index if not keep_tail else min(self.persisted_index, self.log.last_index)
-        )
-        self.persisted_index = max(self.persisted_index, snapshot.index)
+        self.commit_index = max(self.commit_index, snapshot.index)
+        kept_index = min(self.persisted_index, self.log.last_index) if keep_tail else 0
+        self.persisted_index = max(kept_index, snapshot.index)
         self._unpersisted = deque([(self._token, self.log.last_index)])
         self._effects.append(
             InstallSnapshot(self._token, self.hard_state, snapshot, snapshot_path, keep_tail)

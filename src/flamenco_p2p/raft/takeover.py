@@ -125,14 +125,13 @@ class Takeover:
         """Return how long this node waits for a leader before it considers a takeover."""
         s = self._state
         if s.log.voters and {node_id_of(mid) for mid in s.log.voters} == {s.node}:
-            return SOLE_VOTER_DELAY_S + s.extra_takeover_delay_s  # no other node could lead
-        if (s.is_voter and len(s.log.voters) == 2) or self._is_only_standby():
-            if not s.health.fast_failover:
-                return TWO_VOTERS_CAUTIOUS_DELAY_S + s.extra_takeover_delay_s
-            return (
-                DISCONNECTED_TIMEOUT_S if s.leader_disconnected else TWO_VOTERS_DELAY_S
-            ) + s.extra_takeover_delay_s
-        return (VOTER_DELAY_S if s.is_voter else LEARNER_DELAY_S) + s.extra_takeover_delay_s
+            delay_s = SOLE_VOTER_DELAY_S  # no other node could lead
+        elif (s.is_voter and len(s.log.voters) == 2) or self._is_only_standby():
+            fast_s = DISCONNECTED_TIMEOUT_S if s.leader_disconnected else TWO_VOTERS_DELAY_S
+            delay_s = fast_s if s.health.fast_failover else TWO_VOTERS_CAUTIOUS_DELAY_S
+        else:
+            delay_s = VOTER_DELAY_S if s.is_voter else LEARNER_DELAY_S
+        return delay_s + s.extra_takeover_delay_s
 
     def _is_only_standby(self) -> bool:
         """Return whether the farm was only the leader and this node, which has its complete log.
@@ -169,7 +168,7 @@ class Takeover:
         if poll is None:
             silence_s = s.now - s.last_contact
             due = s.now > max(self.not_before, s.discovery_deadline)
-            if silence_s > self.takeover_delay() and due and self._can_take_over():
+            if silence_s > self.takeover_delay() and due:
                 self._poll = SurvivorPoll(s.now)
                 s.broadcast(SurvivorProbe())
         elif not poll.collecting_grants and s.now - poll.started_at > poll_s:
@@ -221,18 +220,16 @@ class Takeover:
             )
             or (surviving_voters >= majority(len(voters)) and not stuck)  # they can elect one
         ):
-            self._poll = None
             self._back_off(0.5, 2.0)
             return
         best = max(self._ranking(poll))
         if best[-1] != s.member_id:  # another survivor is better
-            self._poll = None
             self._back_off(1.0, 2.0)
-            s.send(node_id_of(best[-1]), TakeoverNudge(), member_id=best[-1])
+            s.send(best[-1], TakeoverNudge())
             return
         poll.collecting_grants, poll.started_at = True, s.now
         for mid in poll.answers:
-            s.send(node_id_of(mid), TakeoverRequest(), member_id=mid, skip_log_sync=True)
+            s.send(mid, TakeoverRequest(), skip_log_sync=True)
 
     def _ranking(self, poll: SurvivorPoll) -> list[tuple[LogPosition, bool, int, MemberId]]:
         s = self._state
@@ -241,7 +238,7 @@ class Takeover:
 
     def _back_off(self, least: float, most: float) -> None:
         s = self._state
-        self.not_before = s.now + s.rng.uniform(least, most)
+        self._poll, self.not_before = None, s.now + s.rng.uniform(least, most)
 
     # --- requests of other survivors
 
@@ -256,7 +253,7 @@ class Takeover:
             sees_other_generation=self._known_generations.best_to_join() is not None,
             joining=s.joining,
         )  # fmt: skip
-        s.send(node_id_of(message.sender), status, member_id=message.sender, skip_log_sync=True)
+        s.send(message.sender, status, skip_log_sync=True)
 
     def _has_live_leader(self) -> bool:
         s = self._state
@@ -279,12 +276,7 @@ class Takeover:
             self._last_grant = (message.sender, s.now)
             self._poll = None
             self.not_before = s.now + 1.0
-            s.send(
-                node_id_of(message.sender),
-                TakeoverGranted(),
-                member_id=message.sender,
-                skip_log_sync=True,
-            )
+            s.send(message.sender, TakeoverGranted(), skip_log_sync=True)
 
     def has_granted(self, leader: NodeId) -> bool:
         """Return whether this node has lately granted a takeover to `leader`."""
