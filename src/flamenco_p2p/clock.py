@@ -41,12 +41,17 @@ async def aligned_sleep(interval_s: float) -> None:
 
 async def aligned_wait(event: asyncio.Event, interval_s: float) -> bool:
     """Wait for an event, at most until `aligned_end_s`; return whether it is set."""
+    return await wait_for(event, aligned_end_s(interval_s) - steady_s())
+
+
+async def wait_for(event: asyncio.Event, within_s: float | None) -> bool:
+    """Wait for an event, but not longer than this; return whether it is set."""
+    # Not asyncio.wait_for: in Python 3.11 it swallows a cancellation that comes at the same moment.
     try:
-        async with asyncio.timeout(aligned_end_s(interval_s) - steady_s()):
-            await event.wait()
+        async with asyncio.timeout(within_s):
+            return await event.wait()
     except TimeoutError:
         return event.is_set()
-    return True
 
 
 def suspended_s() -> float:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import shutil
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
@@ -20,13 +20,13 @@ from flamenco_p2p.api.app import make_app
 from flamenco_p2p.api.middleware.network_access import NetworkAccess
 from flamenco_p2p.api.request_context import Farm, PeerServices
 from flamenco_p2p.api.server import HttpServer
+from flamenco_p2p.background import background
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.client.lines import open_lines
-from flamenco_p2p.cluster.membership.membership import NodeIdentity
-from flamenco_p2p.cluster.service import ClusterService, DiscoveryOptions
+from flamenco_p2p.cluster.service import ClusterService
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.compiler.job_compiler import JobCompiler
-from flamenco_p2p.config import Config, os_name, parse_host
+from flamenco_p2p.config import Config, os_name
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.devices import DeviceNeed
@@ -136,24 +136,13 @@ class _Node:
 
     async def open_cluster(self) -> None:
         """Open this node's copy of the farm's data."""
-        config, options = self.config, _discovery_options(self.config)
         identity = await asyncio.to_thread(self.folder.identity)
         self.id = identity.node
         self.lines = open_lines(self.id, identity.private_key)
         self.token = await asyncio.to_thread(self.folder.token)
         self.cluster = ClusterService(
-            self.folder.path,
-            NodeIdentity(
-                node=self.id, name=config.name, farm_name=config.farm,
-                public_key=identity.public_key, joins_named_nodes=bool(config.join),
-                returns=config.returns, founds_farm=options.alone,
-                copied_from=identity.copied_from, temporary=config.temporary,
-            ),
-            options,
-            bus=self.bus,
-            port=lambda: self.server.port,
-            forget_identity=self.folder.forget_identity,
-        )  # fmt: skip
+            self.config, self.folder, identity, bus=self.bus, port=lambda: self.server.port
+        )
         self.stack.push_async_callback(self.cluster.close)
         await self.cluster.open()
         self.reads = self.cluster.reads
@@ -367,7 +356,7 @@ class _Node:
             transfers, self.provider, self.software,
         )  # fmt: skip
         copied = await self.software.copies.load()
-        group = await self.stack.enter_async_context(_background(*(one.run() for one in parts)))
+        group = await self.stack.enter_async_context(background(*(one.run() for one in parts)))
         if self.config.worker:
             from flamenco_p2p.worker.service import WorkerService
 
@@ -439,31 +428,9 @@ def _connected(view: ClusterStatus) -> list[Peer]:
     ]
 
 
-def _discovery_options(config: Config) -> DiscoveryOptions:
-    """Return how this node finds others. If it only serves this machine, it only searches here."""
-    return DiscoveryOptions(
-        host=config.host, discovery=config.discovery, solo=config.solo,
-        join=tuple(parse_host(text) for text in config.join), code=config.code,
-    )  # fmt: skip
-
-
 def _script_folders(config: Config, folder: Path) -> list[Path]:
     own = Path(config.job_types) if config.job_types else folder / "job-types"
     return [own, bundled_folder("jobtypes")]
-
-
-@asynccontextmanager
-async def _background(
-    *coroutines: Coroutine[None, None, None],
-) -> AsyncIterator[asyncio.TaskGroup]:
-    """Run background tasks inside this context."""
-    async with asyncio.TaskGroup() as group:
-        tasks = [group.create_task(coroutine) for coroutine in coroutines]
-        try:
-            yield group
-        finally:
-            for task in tasks:
-                task.cancel()
 
 
 def _tune_garbage_collection() -> None:

@@ -14,6 +14,7 @@ from typing import Final
 import psutil
 
 from flamenco_p2p import clock
+from flamenco_p2p.background import background
 
 POLL_INTERVAL_S: Final = 1.0
 _BUSY_SHARE: Final = 0.01  # of one core; a hanging program may still wake up now and then
@@ -50,10 +51,8 @@ async def idle_timeout(
 
     async with asyncio.timeout(idle_s) as limit:
         try:
-            async with asyncio.TaskGroup() as group:
-                watching = group.create_task(watch(limit))
+            async with background(watch(limit)):
                 yield pids.append
-                watching.cancel()
         except BaseExceptionGroup as errors:  # the group has wrapped the caller's exception
             raise errors.exceptions[0] from None
 

@@ -8,7 +8,8 @@ from collections.abc import Awaitable, Callable
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.lines import lines_of
-from flamenco_p2p.cluster.membership.membership import Membership, NodeIdentity
+from flamenco_p2p.cluster.membership.identity import NodeIdentity
+from flamenco_p2p.cluster.membership.membership import Membership
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.farm.decisions import AddTrustedNetwork, AdmitNode, CreateFarm, RaiseLevel
 from flamenco_p2p.farm.errors import FarmError

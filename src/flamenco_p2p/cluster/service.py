@@ -8,11 +8,9 @@ import random
 import secrets
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
-from pathlib import Path
-
-from msgspec import Struct
 
 from flamenco_p2p import __version__, clock
+from flamenco_p2p.background import background
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.discovery.address_book import AddressBook
 from flamenco_p2p.cluster.discovery.discovery import Discovery
@@ -20,9 +18,11 @@ from flamenco_p2p.cluster.maintenance import ClusterMaintenance
 from flamenco_p2p.cluster.manager_role import ManagerRole, ManagerRoleController
 from flamenco_p2p.cluster.membership.applicant import Applicant
 from flamenco_p2p.cluster.membership.departure import LEAVE_TIMEOUT_S, Departure
+from flamenco_p2p.cluster.membership.identity import NodeIdentity
 from flamenco_p2p.cluster.membership.lock_state import LockState
-from flamenco_p2p.cluster.membership.membership import Membership, NodeIdentity
-from flamenco_p2p.cluster.membership.power_events import PowerEvents
+from flamenco_p2p.cluster.membership.membership import Membership
+from flamenco_p2p.cluster.membership.power_events import watch_power
+from flamenco_p2p.cluster.membership.upkeep import Upkeep
 from flamenco_p2p.cluster.network.peers import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.persistence.data_loss import DataLossNotice
@@ -38,6 +38,8 @@ from flamenco_p2p.cluster.snapshots.schedule import SnapshotSchedule
 from flamenco_p2p.cluster.snapshots.server import SnapshotServer
 from flamenco_p2p.cluster.snapshots.store import SnapshotStore
 from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.config import Config, parse_host
+from flamenco_p2p.data_folder import DataFolder, Identity
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.errors import FarmError, InternalError, NodeRestarting, ProgramTooOld
 from flamenco_p2p.farm.ids import NodeId
@@ -49,7 +51,7 @@ from flamenco_p2p.store.reader_lock import ReaderLock
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.snapshots import DamagedDatabase
 from flamenco_p2p.wire.cluster.announcements import LIFE_BYTES, Announcement
-from flamenco_p2p.wire.cluster.peer_protocol import Address, StateHash
+from flamenco_p2p.wire.cluster.peer_protocol import Address
 
 log = logging.getLogger(__name__)
 
@@ -60,40 +62,29 @@ STALE_S, STALE_TAKEOVER_DELAY_S = 3600.0, 15.0
 OLD_S, OLD_TAKEOVER_DELAY_S = 86_400.0, 60.0
 
 
-class DiscoveryOptions(Struct, frozen=True, kw_only=True):
-    """How this node is to find others. `join`: nodes that a person named (host, port)."""
-
-    host: str
-    discovery: bool
-    solo: bool
-    join: tuple[tuple[str, int], ...]
-    code: str = ""  # for a locked farm
-
-    @property
-    def alone(self) -> bool:
-        """Whether it should find no other nodes. Others may still join it."""
-        return self.solo or (not self.discovery and not self.join)
-
-
 class ClusterService:
     """One node's part in the farm."""
 
     def __init__(
         self,
-        folder: Path,
-        identity: NodeIdentity,
-        discovery_options: DiscoveryOptions,
+        config: Config,
+        data: DataFolder,
+        own: Identity,
         *,
         bus: EventBus,
         port: Callable[[], int],
-        forget_identity: Callable[[], None],
     ) -> None:
-        self._folder = folder
-        self._identity = identity
-        self._discovery_options = discovery_options
+        self._config = config
+        self._folder = folder = data.path
+        self._identity = identity = NodeIdentity(
+            node=own.node, name=config.name, farm_name=config.farm, public_key=own.public_key,
+            joins_named_nodes=bool(config.join), returns=config.returns,
+            founds_farm=config.solo or not (config.discovery or config.join),
+            copied_from=own.copied_from, temporary=config.temporary,
+        )  # fmt: skip
         self._bus = bus
         self._port = port
-        self._forget_identity = forget_identity
+        self._forget_identity = data.forget_identity
         self._reader_lock = ReaderLock()
         self.reads = FarmReads(
             folder / "farm.db", self._reader_lock,
@@ -115,7 +106,7 @@ class ClusterService:
             address_book=self._address_book,
             folder=folder,
             port=port,
-            host=discovery_options.host,
+            host=config.host,
         )
         self.maintenance = ClusterMaintenance(identity, self.replica, self.membership)
         self.transport = Transport(
@@ -127,12 +118,16 @@ class ClusterService:
             disk_full=lambda: self.replica.disk_full,
         )
         self.membership.transport = self.transport
+        self._upkeep = Upkeep(
+            identity, self.replica, self.membership, folder, self._address_book.nodes
+        )
+        self.membership.on_node_gone = self._upkeep.report_health
         self.lock = LockState(
             folder, lines_of(identity.node), self.reads, lambda: self.membership.farm_info.farms
         )
         self.lock.listen(self._on_access_changed)
         self.applicant = Applicant(
-            identity, self.membership, self.lock, self._renew_key, discovery_options.code
+            identity, self.membership, self.lock, self._renew_key, config.code
         )
         self.transport.dialler.on_locked_out = self.applicant.on_locked_out
         self.transport.on_greeting = self.membership.on_whole_greeting
@@ -147,20 +142,22 @@ class ClusterService:
             replace_tables=lambda index: self._snapshot_schedule.replace_tables(index),
         )  # fmt: skip
         self.status = ClusterStatus(identity.node, identity.name, self.replica, self.membership)
-        self.status.is_announced = discovery_options.discovery and not discovery_options.solo
+        self.status.is_announced = config.discovery and not config.solo
         self.status.why_locked_out = lambda: self.applicant.note
         self._manager_role_controller = ManagerRoleController(
             self.replica, self.status, found_farm=self.maintenance.found_farm
         )
-        self._snapshot_schedule = SnapshotSchedule(
+        self._snapshot_schedule: SnapshotSchedule = SnapshotSchedule(
             identity.node, folder / "incoming", replica=self.replica, url_of=self.status.url_of,
             store=SnapshotStore(folder / "farm.db", folder / SNAPSHOT_FOLDER, self._reader_lock),
         )  # fmt: skip
         self.snapshots = SnapshotServer(self._snapshot_schedule.find_snapshot)
+        self.on_state_hash = self.consistency_check.on_peer_hash
+        self.on_own_state_hash = self.consistency_check.on_own_hash
+        self.on_snapshot_due = self._snapshot_schedule.request_snapshot
         self.data_loss = DataLossNotice(folder)
         self._started_empty = False  # without the data of any farm
         self._life = secrets.token_bytes(LIFE_BYTES)
-        self._discovery: Discovery | None = None
         self._manager_role: ManagerRole
         self._receive_ephemeral_state: Callable[[bytes], None]
         self.failure: asyncio.Future[FarmError]
@@ -199,61 +196,46 @@ class ClusterService:
     ) -> AsyncIterator[None]:
         """Take part while the context lasts, then leave in order. Serve the API before."""
         self._manager_role, self._receive_ephemeral_state = manager_role, receive_ephemeral_state
-        self.transport.relay.own_address = Address(self._own_host(), self._port())
-        self.status.url = f"http://{self._own_host()}:{self._port()}"
+        serves_all = self._config.host in ("", "0.0.0.0", "::")  # noqa: S104 -- compared
+        host = "127.0.0.1" if serves_all else self._config.host
+        self.transport.relay.own_address = Address(host, self._port())
+        self.status.url = f"http://{host}:{self._port()}"
         for node in self._address_book.nodes():
             for address in self._address_book.addresses(node):
                 self.transport.add_address(node, *address)
-        async with asyncio.TaskGroup() as group:
-            coroutines: list[Coroutine[None, None, None]] = [
-                self.replica.run(), self.transport.run(), self.membership.run(),
-                self._address_book.run(), self.lock.run(), self.applicant.run(),
-                self._manager_role_controller.run(manager_role), self.maintenance.run(),
-                self._snapshot_schedule.run(),
-                self.consistency_check.run(), self.data_loss.run(), *self._discovery_tasks(),
-            ]  # fmt: skip
-            tasks = [group.create_task(coroutine) for coroutine in coroutines]
-            try:
-                yield
-                await self.departure.leave(LEAVE_TIMEOUT_S)
-                await self._snapshot_schedule.make_final_backup()
-            finally:
-                if self._discovery is not None:
-                    await self._discovery.close()
-                for task in tasks:
-                    task.cancel()
+        parts = (
+            self.replica, self.transport, self._upkeep, self._address_book, self.lock,
+            self.applicant, self.maintenance, self._snapshot_schedule, self.consistency_check,
+            self.data_loss,
+        )  # fmt: skip
+        role = self._manager_role_controller.run(manager_role)
+        async with background(*(part.run() for part in parts), role, *self._discovery_tasks()):
+            yield
+            await self.departure.leave(LEAVE_TIMEOUT_S)
+            await self._snapshot_schedule.make_final_backup()
 
     def _discovery_tasks(self) -> list[Coroutine[None, None, None]]:
         """Return the tasks that find other nodes, as far as the options allow it."""
-        if self._discovery_options.solo:
+        config, departure = self._config, self.departure
+        if config.solo:
             return []
-        for host, port in self._discovery_options.join:
-            self.transport.connect_to(host, port)
-        departure = self.departure
-        coroutines: list[Coroutine[None, None, None]] = [
-            PowerEvents().run(departure.before_sleep, self._after_sleep, departure.before_shutdown)
-        ]
-        if not self._discovery_options.discovery:
-            return coroutines
-        announcement = self._announcement()
-        discovery = self._discovery = Discovery(
-            announcement, self.membership.on_node_announced, host=self._discovery_options.host
-        )
-        return [*coroutines, discovery.run()]
+        for named in config.join:
+            self.transport.connect_to(*parse_host(named))
+        power = watch_power(departure.before_sleep, self._after_sleep, departure.before_shutdown)
+        if not config.discovery:
+            return [power]
+        on_sighting = self.membership.on_node_announced
+        return [power, Discovery(self._announcement(), on_sighting, host=config.host).run()]
 
     async def _after_sleep(self, slept_s: float) -> None:
         await self.departure.after_sleep(slept_s)
         self.transport.retry_rejected()
 
-    def _own_host(self) -> str:
-        host = self._discovery_options.host
-        return "127.0.0.1" if host in ("", "0.0.0.0", "::") else host  # noqa: S104 -- compared
-
     def _initial_state(self, opened: RecoveredState) -> InitialState:
         """Return the state from disk, with the time to look for others if there may be any."""
         is_new = opened.hard_state is None
         voters = {node_id_of(voter) for voter in opened.snapshot.voters}
-        if self._discovery_options.alone or (
+        if self._identity.founds_farm or (
             not is_new and voters == {self._identity.node} and not self._address_book.nodes()
         ):
             listen_s = 0.0
@@ -263,14 +245,8 @@ class ClusterService:
             listen_s = REDISCOVERY_WAIT_S
         age_s = clock.now_ms() / 1000 - (opened.last_hlc >> 16) / 1000
         takeover_delay_s = 0.0
-        if not is_new and len(voters) > 1:
-            takeover_delay_s = (
-                OLD_TAKEOVER_DELAY_S
-                if age_s > OLD_S
-                else STALE_TAKEOVER_DELAY_S
-                if age_s > STALE_S
-                else 0.0
-            )
+        if not is_new and len(voters) > 1 and age_s > STALE_S:
+            takeover_delay_s = OLD_TAKEOVER_DELAY_S if age_s > OLD_S else STALE_TAKEOVER_DELAY_S
         return InitialState(
             hard_state=opened.hard_state, snapshot=opened.snapshot, entries=opened.entries,
             first_index=opened.first_index,
@@ -296,15 +272,11 @@ class ClusterService:
         if self.replica.status.leader == node:
             self._receive_ephemeral_state(data)
 
-    def on_state_hash(self, node: NodeId, state_hash: StateHash) -> None:
-        """Handle the hash of a node's rows."""
-        self.consistency_check.on_peer_hash(node, state_hash)
-
     def on_peer(self, peer: PeerInfo, *, up: bool) -> None:
         """Handle that a node is connected now, or no longer."""
         log.info("%s %s", peer.name, "is connected" if up else "is disconnected")
         self.membership.on_peer(peer, up=up)
-        self.membership.report_health()
+        self._upkeep.report_health()
         self.replica.step(e.ConnectionChanged(peer.node, connected=up))
         if up:
             self.maintenance.wake()
@@ -313,12 +285,8 @@ class ClusterService:
     def on_duplicate_id(self, node: NodeId) -> None:
         """Restart with a new identity, because another machine has this node's."""
         self._forget_identity()
-        self.fail(
-            NodeRestarting(
-                "Another machine uses this node's identity, because the data folder was copied.",
-                remedy="This node restarts with a new identity.",
-            )
-        )
+        why = "Another machine uses this node's identity, because the data folder was copied."
+        self.fail(NodeRestarting(why, remedy="This node restarts with a new identity."))
 
     def _on_access_changed(self) -> None:
         self.membership.set_invited_by(self.lock.joining)
@@ -327,17 +295,13 @@ class ClusterService:
         relay.outside = self.lock.access.outside_nodes()
         relay.is_needed = self.membership.is_outside = self.lock.is_outside
         if was_outside != self.lock.is_outside:
-            self.membership.report_health()
+            self._upkeep.report_health()
         self.transport.on_access_changed()
 
     async def _renew_key(self) -> None:
         await asyncio.to_thread(self._forget_identity)
-        self.fail(
-            NodeRestarting(
-                "The farm has removed this machine's key.",
-                remedy="This node restarts with a new one.",
-            )
-        )
+        why = "The farm has removed this machine's key."
+        self.fail(NodeRestarting(why, remedy="This node restarts with a new one."))
 
     # --- events of the replica
 
@@ -354,7 +318,7 @@ class ClusterService:
         if self._started_empty and leader is not None and leader != self._identity.node:
             self.data_loss.resolve()
         self.departure.notify_status()
-        self.membership.choose_connections()
+        self._upkeep.choose_connections()
         self.maintenance.wake()
         self._manager_role_controller.notify_status()
         self.status.notify_changed()
@@ -367,14 +331,6 @@ class ClusterService:
         await self.membership.load()
         await self.lock.load()
         await self._manager_role.reload()
-
-    def on_snapshot_due(self) -> None:
-        """Make a snapshot of the tables soon."""
-        self._snapshot_schedule.request_snapshot()
-
-    def on_own_state_hash(self, index: int, state: bytes) -> None:
-        """Handle the hash of this node's rows at an index."""
-        self.consistency_check.on_own_hash(index, state)
 
     async def repair_or_restart(self, damage: str) -> bool:
         """Rebuild damaged tables, or else restart the node; return whether the rebuild worked."""

@@ -10,6 +10,7 @@ from flamenco_p2p import __version__, clock
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.membership.membership import Membership
 from flamenco_p2p.cluster.network.ip_addresses import url_of
+from flamenco_p2p.cluster.network.peers import PeerInfo
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, Manager, NodeRole, NodeView
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
@@ -58,12 +59,8 @@ class ClusterStatus:
         """See `Cluster.wait_started`."""
         if self._started.is_set():
             return
-        with suppress(TimeoutError):
-            async with asyncio.timeout(
-                RECOVERY_WAIT_S if self._replica.is_replaying_log else START_WAIT_S
-            ):
-                await self._started.wait()
-        if not self._started.is_set() and self._is_too_incomplete():
+        within_s = RECOVERY_WAIT_S if self._replica.is_replaying_log else START_WAIT_S
+        if not await clock.wait_for(self._started, within_s) and self._is_too_incomplete():
             raise _still_recovering()
         self._started.set()
 
@@ -124,12 +121,10 @@ class ClusterStatus:
 
     async def wait_for_change(self, manager: Manager | None, timeout_s: float) -> None:
         """See `Cluster.wait_for_change`."""
-        try:
+        with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 while self.manager() == manager:
                     await self._wait_for_change(self._manager_certain_for_s(manager))
-        except TimeoutError:
-            return
 
     def _manager_certain_for_s(self, manager: Manager | None) -> float:
         """Return the time until the manager, if it stays silent, may no longer be the manager."""
@@ -140,12 +135,7 @@ class ClusterStatus:
 
     async def _wait_for_change(self, within_s: float = LOOK_AGAIN_S) -> None:
         """Wait for a change, but not long, because silence causes no event."""
-        changed = self._changed
-        try:
-            async with asyncio.timeout(within_s):
-                await changed.wait()
-        except TimeoutError:
-            return
+        await clock.wait_for(self._changed, within_s)
 
     def is_member_address(self, address: str) -> bool:
         """See `Cluster.is_member_address`."""
@@ -267,8 +257,7 @@ class ClusterStatus:
 
     def _node_state(self, node: NodeId, member: Member | None) -> tuple[int, bool, str]:
         """Return a node's applied index, whether it is online, and if not, why."""
-        transport = self._membership.transport
-        peer = transport.peer(node)
+        peer = self._membership.transport.peer(node)
         if node == self._node:
             return self._replica.applied_index, True, DISK_FULL if self._replica.disk_full else ""
         if peer is not None and peer.disk_full:
@@ -349,27 +338,22 @@ class ClusterStatus:
         if len(status.voters) == 1 and len(self._membership.farm_info.nodes) > 1:
             yield "Only one machine has a copy of the farm's data. Turn on another to keep it safe."
         transport = self._membership.transport
-        peers = [
-            peer
-            for node in sorted(transport.connected())
-            if (peer := transport.peer(node)) is not None
-        ]
+        peers = [*filter(None, map(transport.peer, sorted(transport.connected())))]
         yield from (_disk_full_note(peer.name) for peer in peers if peer.disk_full)
         known = {peer.name: peer.clock_ahead_s for peer in peers if peer.clock_ahead_s is not None}
         yield from wrong_clocks({self._name: 0.0, **known})
-        yield from self._version_notes()
+        yield from self._version_notes(peers)
 
     def _is_cut_off(self) -> bool:
         """Return whether no election can help, because this machine has no say in it."""
         has_no_say = self._membership.is_outside or bool(self.why_locked_out())
         return self._lines.locked and has_no_say and not self._membership.transport.connected()
 
-    def _version_notes(self) -> Iterator[str]:
+    def _version_notes(self, peers: Sequence[PeerInfo]) -> Iterator[str]:
         """Report nodes with an older or incompatible program."""
         membership = self._membership
-        for node in sorted(membership.transport.connected()):
-            peer = membership.transport.peer(node)
-            if peer is None or peer.feature >= membership.level:
+        for peer in peers:
+            if peer.feature >= membership.level:
                 continue
             effect = (
                 "can no longer take part in this farm"

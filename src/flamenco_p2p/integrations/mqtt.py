@@ -12,10 +12,11 @@ import random
 import ssl
 from collections import deque
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from importlib import import_module
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import Event, LifeCycle, TaskLogged
 from flamenco_p2p.manager.event_payloads import event_payloads
@@ -204,9 +205,7 @@ class Mqtt:
         if self._connection_task is None:
             return
         if self._connected:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(DISCONNECT_TIMEOUT_S):
-                    await self._emptied.wait()
+            await clock.wait_for(self._emptied, DISCONNECT_TIMEOUT_S)
         self._disconnecting = True
         self._connection_task.cancel()
         await asyncio.wait([self._connection_task])

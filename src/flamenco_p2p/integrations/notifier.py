@@ -12,7 +12,6 @@ import asyncio
 import hashlib
 import logging
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
 from typing import Final, Protocol
 
 import msgspec
@@ -180,9 +179,7 @@ class Notifier:
     async def run(self) -> None:
         """Send new notifications, until cancelled."""
         while True:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(CHECK_INTERVAL_S):
-                    await self._wake.wait()
+            await clock.wait_for(self._wake, CHECK_INTERVAL_S)
             self._wake.clear()
             await asyncio.sleep(BATCH_DELAY_S)
             if self._is_managing:

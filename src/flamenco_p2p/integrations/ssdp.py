@@ -83,9 +83,7 @@ class SsdpResponder:
                 self._changed.clear()
                 if self._is_managing and self._is_enabled():
                     await self._serve()
-                    with suppress(TimeoutError):
-                        async with asyncio.timeout(CHECK_INTERVAL_S):
-                            await self._changed.wait()
+                    await clock.wait_for(self._changed, CHECK_INTERVAL_S)
                 else:
                     self._close()
                     await self._changed.wait()

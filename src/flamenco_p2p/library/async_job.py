@@ -14,6 +14,7 @@ from typing import Any, Final, Self
 
 import msgspec
 
+from flamenco_p2p import clock
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
@@ -150,9 +151,7 @@ class AsyncJob(JobFields):
                 if is_finished:
                     return
                 await asyncio.sleep(_MIN_INTERVAL_S)
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(_POLL_INTERVAL_S):
-                        await changed.wait()
+                await clock.wait_for(changed, _POLL_INTERVAL_S)
         finally:
             listener.cancel()
             await asyncio.wait([listener])

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager, closing, suppress
+from contextlib import asynccontextmanager, closing
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
@@ -65,9 +65,7 @@ async def submit_directly(
         try:
             while not submission.is_over:
                 show(submission.view())
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(0.25):
-                        await submission.changed.wait()
+                await clock.wait_for(submission.changed, 0.25)
                 submission.changed.clear()
         except asyncio.CancelledError:
             if submission.cancel():

@@ -7,6 +7,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
 from typing import Any, Final, NamedTuple
 
+from flamenco_p2p.background import background
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.library.target import Connectable
 
@@ -48,9 +49,5 @@ async def event_queue(
             async for event in events:
                 queue.put_nowait(event)
 
-    async with asyncio.TaskGroup() as group:
-        listener = group.create_task(listen())
-        try:
-            yield queue
-        finally:
-            listener.cancel()
+    async with background(listen()):
+        yield queue

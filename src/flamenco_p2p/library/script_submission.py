@@ -15,6 +15,7 @@ import msgspec
 from msgspec import UNSET, Raw, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.background import background
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, single_error
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import OverrideValue
@@ -213,10 +214,8 @@ async def _submit_at_one_node(members: Members, wanted: SubmissionWanted, key: s
     """Raises `TemporarilyUnavailable` if the node fails. This machine's own delivers the frames."""
     target = await members.answering(named_first=True)
     with single_error():
-        async with asyncio.TaskGroup() as group:
-            watch = group.create_task(_raise_when_lost(members, target))
+        async with background(_raise_when_lost(members, target)):
             submission = await submit_scene(target, wanted, lambda _: None, key)
-            watch.cancel()
     if submission.error is not UNSET and not await _answers(members, target):
         raise TemporarilyUnavailable(submission.error.message, remedy=submission.error.remedy)
     return submission

@@ -19,6 +19,7 @@ import msgspec
 from msgspec import Raw
 
 from flamenco_p2p import __version__, clock
+from flamenco_p2p.background import background
 from flamenco_p2p.bundled_files import example_scene, is_standalone
 from flamenco_p2p.cli.demo.command import picture_size
 from flamenco_p2p.cli.demo.local_farm import AnyLiveNode, DemoNode, ignored_interrupts
@@ -179,10 +180,8 @@ class SelfTest:
         )
         submission = await submit_scene(self._target, submission_request, lambda _: None)
         self._job = JobProgress(submitted_id(submission), "The job")
-        async with asyncio.TaskGroup() as group:
-            following = group.create_task(follow(self._target, self._job, self._display))
+        async with background(follow(self._target, self._job, self._display)):
             await wait_until_midway(self._job, lambda done, _: done > 0)
-            following.cancel()
         return (
             "All frames are rendered." if self._is_completed() else "The first frame is rendered."
         )

@@ -109,7 +109,8 @@ class AddressBook:
         if not self._unsaved.is_set():
             return
         self._unsaved.clear()
-        content = msgspec.json.encode(_StoredAddressBook(_FORMAT, self._stored_peers()))
+        peers = tuple(map(self._stored_peer, self.nodes()))
+        content = msgspec.json.encode(_StoredAddressBook(_FORMAT, peers))
         try:
             await asyncio.to_thread(_write_file, self._path, content)
             self._problem_log.resolve()
@@ -151,30 +152,26 @@ class AddressBook:
 
     def nodes(self) -> tuple[NodeId, ...]:
         """Return all known nodes, the last reached first."""
-        return tuple(
-            sorted(
-                self._entries, key=lambda node: self._entries[node].latest_contact(), reverse=True
-            )
-        )
+        entries = self._entries
+        return tuple(sorted(entries, key=lambda node: entries[node].latest_contact(), reverse=True))
 
     def addresses(self, node: NodeId) -> tuple[Address, ...]:
         """Return a node's addresses, the likeliest first; empty if it is unknown."""
-        entry = self._entries.get(node)
-        return () if entry is None else tuple(entry.likeliest_first())
+        return tuple(self._entry(node).likeliest_first())
 
     def cards(self, node: NodeId) -> tuple[NetworkCard, ...]:
         """Return a node's network cards; empty if they are unknown."""
-        entry = self._entries.get(node)
-        return () if entry is None else entry.cards
+        return self._entry(node).cards
 
     def name(self, node: NodeId) -> str:
         """Return a node's name; empty if it is unknown."""
-        entry = self._entries.get(node)
-        return "" if entry is None else entry.name
+        return self._entry(node).name
+
+    def _entry(self, node: NodeId) -> _Entry:
+        return self._entries.get(node) or _Entry()
 
     def _last_contact(self, node: NodeId, address: Address) -> _LastContact:
-        entry = self._entries.get(node)
-        return _LastContact() if entry is None else entry.addresses.get(address, _LastContact())
+        return self._entry(node).addresses.get(address, _LastContact())
 
     def _record(self, node: NodeId, name: str, address: Address, times: _LastContact) -> None:
         if node == self._own_id:
@@ -197,21 +194,10 @@ class AddressBook:
             entry.name = name[:_MAX_NAME]
             self._unsaved.set()
 
-    def _stored_peers(self) -> tuple[_StoredPeer, ...]:
-        return tuple(
-            _StoredPeer(
-                node.hex(),
-                self._entries[node].name,
-                tuple(
-                    _StoredAddress(
-                        address.host, address.port, *self._entries[node].addresses[address]
-                    )
-                    for address in self.addresses(node)
-                ),
-                self._entries[node].cards,
-            )
-            for node in self.nodes()
-        )
+    def _stored_peer(self, node: NodeId) -> _StoredPeer:
+        entry = self._entries[node]
+        addresses = (_StoredAddress(*one, *entry.addresses[one]) for one in entry.likeliest_first())
+        return _StoredPeer(node.hex(), entry.name, tuple(addresses), entry.cards)
 
 
 def _read_file(path: Path) -> tuple[_StoredPeer, ...]:

@@ -13,7 +13,6 @@ import logging
 import socket
 import sys
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Final
 
 from flamenco_p2p import clock
@@ -73,9 +72,7 @@ class BroadcastDiscovery:
                     await self._open()
                     self._broadcast(self._announcement)
                 pause_s = FIRST_PAUSE_S if self._sent < FREQUENT_ROUNDS else LATER_PAUSE_S
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(pause_s):
-                        await self._changed.wait()
+                await clock.wait_for(self._changed, pause_s)
         finally:
             for transport in (self._listener, self._sender):
                 if transport is not None:

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from flamenco_p2p import clock, networks
+from flamenco_p2p.background import background
 from flamenco_p2p.cluster.discovery.broadcast import BroadcastDiscovery
 from flamenco_p2p.cluster.discovery.problem_log import ProblemLog
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
@@ -44,43 +45,22 @@ class Discovery:
 
         self._announcement = announcement
         self._host = host
-        self._interfaces: tuple[Interface, ...] = ()
+        self.interfaces: tuple[Interface, ...] = ()  # on which it looks for other nodes
         self._methods: tuple[MdnsDiscovery, BroadcastDiscovery] = (
             MdnsDiscovery(on_sighting),
             BroadcastDiscovery(on_sighting, port),
         )
-        self._closing = asyncio.Event()
-        self._ended = asyncio.Event()
-        self._ended.set()
         self._problem_log = ProblemLog(log, "Cannot read this machine's networks")
 
-    @property
-    def interfaces(self) -> tuple[Interface, ...]:
-        """The interfaces on which it looks for other nodes."""
-        return self._interfaces
-
     async def run(self) -> None:
-        """Announce and listen until `close`, or until cancelled, also while there is no network."""
-        self._ended.clear()
-        try:
-            async with asyncio.TaskGroup() as group:
-                tasks = [group.create_task(method.run()) for method in self._methods]
-                tasks.append(group.create_task(self._watch_interfaces()))
-                await self._closing.wait()
-                for task in tasks:
-                    task.cancel()
-        finally:
-            self._ended.set()
+        """Announce and listen until cancelled, also while there is no network.
 
-    async def close(self) -> None:
-        """Say goodbye and end `run`; takes a quarter of a second."""
-        self._closing.set()
-        await self._ended.wait()
-
-    async def _watch_interfaces(self) -> None:
-        while True:
-            await self._refresh_interfaces()
-            await clock.aligned_sleep(INTERFACE_POLL_S)
+        Then say goodbye, which takes a quarter of a second.
+        """
+        async with background(*(method.run() for method in self._methods)):
+            while True:
+                await self._refresh_interfaces()
+                await clock.aligned_sleep(INTERFACE_POLL_S)
 
     async def _refresh_interfaces(self) -> None:
         try:
@@ -89,12 +69,9 @@ class Discovery:
             self._problem_log.report(error)
             return
         self._problem_log.resolve()
-        if (selected := select_interfaces(interfaces, self._host)) != self._interfaces:
+        if (selected := select_interfaces(interfaces, self._host)) != self.interfaces:
             names = ", ".join(f"{each.name} {each.address}" for each in selected)
             log.info("looking for other nodes on %s", names or "no network")
-            self._interfaces = selected
-            self._announce()
-
-    def _announce(self) -> None:
-        for method in self._methods:
-            method.announce(self._announcement, self._interfaces)
+            self.interfaces = selected
+            for method in self._methods:
+                method.announce(self._announcement, selected)

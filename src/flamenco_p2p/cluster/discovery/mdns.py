@@ -17,6 +17,7 @@ from typing import Final
 from zeroconf import Error, IPVersion, ServiceStateChange, Zeroconf
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
+from flamenco_p2p import clock
 from flamenco_p2p.cluster.discovery.problem_log import ProblemLog
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.wire.cluster.announcements import (
@@ -101,10 +102,7 @@ class MdnsDiscovery:
             await mdns.async_close()
 
     async def _wait(self, seconds: float) -> None:
-        # Not wait_for: in Python 3.11 it swallows a cancellation that comes at the same moment.
-        with suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
-                await self._changed.wait()
+        await clock.wait_for(self._changed, seconds)
         self._changed.clear()
 
     def _on_change(

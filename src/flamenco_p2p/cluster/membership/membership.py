@@ -1,19 +1,18 @@
-"""Membership: which nodes to accept, whom to stay connected with, and how fit this node is."""
+"""Membership: which nodes to accept, and what is known about them."""
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Set
 from pathlib import Path
 
-from msgspec import Struct, field, structs
+from msgspec import Struct, structs
 
 from flamenco_p2p import __version__, clock, networks
 from flamenco_p2p.cluster.discovery.address_book import AddressBook
 from flamenco_p2p.cluster.membership.affiliation import FarmAffiliation
-from flamenco_p2p.cluster.membership.power_events import machine_facts
+from flamenco_p2p.cluster.membership.identity import FarmInfo, NodeIdentity
 from flamenco_p2p.cluster.network import wake_on_lan
 from flamenco_p2p.cluster.network.peers import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
@@ -31,14 +30,12 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.networks import NearbyNetworks
 from flamenco_p2p.raft import effects as e
-from flamenco_p2p.raft.types import NEVER_VOTES, node_id_of
 from flamenco_p2p.rules.cluster.join_policy import (
     FarmIdentityCard,
     FarmRelation,
     is_trusted_network,
     relation_between,
 )
-from flamenco_p2p.rules.cluster.voter_weight import MachineTraits, voter_weight
 from flamenco_p2p.store.database import FAIR_FAILURES, newest_level
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.cluster.announcements import DiscoveredNode
@@ -46,42 +43,8 @@ from flamenco_p2p.wire.cluster.peer_protocol import MAX_CARDS, Address, Greeting
 
 log = logging.getLogger(__name__)
 
-HEALTH_INTERVAL_S = 2.0
-ROUNDS_PER_LOOK = 5  # networks, disk and power supply change seldom
-FULL_MESH_BELOW_NODES = 32
-LATE_LOOP_S = 0.2
 REFUSAL_VALID_S = 5.0
 TEMPORARY_KEPT_S = 10.0  # longer than a handshake
-TEMPORARY_NEIGHBOURS = 8
-
-
-class FarmInfo(Struct):
-    """The farm as its tables describe it. `farms`: oldest first, as ids contain the time."""
-
-    farms: dict[FarmId, str] = field(default_factory=dict)
-    nodes: dict[NodeId, tuple[str, bytes]] = field(default_factory=dict)
-    trusted_networks: set[str] = field(default_factory=set)
-    level: int = 0
-
-
-class NodeIdentity(Struct, frozen=True):
-    """This node's identity.
-
-    `joins_named_nodes`: a person named other nodes to join. `returns`: just now, so that this also
-    counts for a farm that it has left. `founds_farm`: it has to have a farm of its own, whoever
-    finds it. `copied_from`: the node whose data folder this one has a copy of. `temporary`: it
-    never votes, and is forgotten when it has left.
-    """
-
-    node: NodeId
-    name: str
-    farm_name: str
-    public_key: bytes
-    joins_named_nodes: bool
-    returns: bool = False
-    founds_farm: bool = False
-    copied_from: NodeId | None = None
-    temporary: bool = False
 
 
 class ForeignNode(Struct, frozen=True):
@@ -108,7 +71,6 @@ class Membership:
     ) -> None:
         self._identity = identity
         self._host = host
-        self._folder = folder
         self._replica = replica
         self._reads = reads
         self._address_book = address_book
@@ -116,7 +78,6 @@ class Membership:
         self._refused: dict[NodeId, float] = {}
         self._networks = NearbyNetworks(())
         self._cards: tuple[NetworkCard, ...] = ()
-        self._machine = MachineTraits()
         self._affiliation = FarmAffiliation(folder)
         self._requested_farm = ""  # the name of the farm that a person told this node to join
         self._locked_name = ""
@@ -127,12 +88,11 @@ class Membership:
         self.last_seen_s: dict[NodeId, float] = {}  # when absent nodes were last connected
         self.foreign_nodes: dict[NodeId, ForeignNode] = {}
         self.locked_farms: set[FarmId] = set()  # others that were open when they were met
-        self.incompatible_nodes: dict[
-            NodeId, ForeignNode
-        ] = {}  # their versions cannot talk to this one
+        self.incompatible_nodes: dict[NodeId, ForeignNode] = {}  # by their versions
         self._invited_by: frozenset[FarmId] = frozenset()
         self.is_outside = False  # of a locked farm's network
         self.transport: Transport
+        self.on_node_gone: Callable[[], None]  # a machine is on, but its node does not run
         self.allows_caller: Callable[[str], bool] = lambda _: False  # by the farm's settings
 
     # --- the farm's identity
@@ -158,6 +118,9 @@ class Membership:
         """Remember, over restarts, not to join this farm again unless asked. Blocks."""
         self._affiliation.record_farm_left(self.farm_info.farms.keys())
 
+    def _farms_left(self) -> Set[FarmId]:
+        return self._affiliation.farms_to_avoid(self.farm_info.farms.keys())
+
     def _farms(self) -> tuple[FarmId, ...]:
         """Return the ids of this node's farm, also of one whose data it has lost."""
         lost = self._affiliation.farms_to_rejoin(self.farm_info.farms.keys())
@@ -180,10 +143,8 @@ class Membership:
         return node in self.farm_info.nodes or (
             _farm_card(self.greeting()).may_change_farm
             and not self._identity.founds_farm
-            and not self._affiliation.farms_to_avoid(self.farm_info.farms.keys())
-            and is_trusted_network(
-                self._networks.fingerprint_for(address), self._trusted_networks()
-            )
+            and not self._farms_left()
+            and self._is_trusted(address)
         )
 
     def on_event(self, event: Event) -> None:
@@ -239,19 +200,17 @@ class Membership:
 
     def rejection_reason(self, greeting: Greeting, address: str) -> str | None:
         """Return why a node is rejected; None if it is accepted."""
-        avoided = self._affiliation.farms_to_avoid(self.farm_info.farms.keys())
-        if not self._identity.returns and (avoided - self._invited_by) & set(greeting.farms):
+        avoided = self._farms_left() - self._invited_by
+        if not self._identity.returns and avoided & set(greeting.farms):
             return "This node has left that farm."
-        is_trusted = is_trusted_network(
-            self._networks.fingerprint_for(address), self._trusted_networks()
-        ) or (greeting.temporary and self.allows_caller(address))  # it has no farm to accept
+        is_allowed = greeting.temporary and self.allows_caller(address)  # it has no farm to accept
         ours, theirs = _farm_card(self.greeting()), _farm_card(greeting)
         if self._identity.founds_farm and not ours.farms:  # it will have one in a moment
             ours = structs.replace(ours, farms=frozenset({self._identity.node}))
         if relation_between(
             ours,
             theirs,
-            on_trusted_network=is_trusted,
+            on_trusted_network=is_allowed or self._is_trusted(address),
             requested_by_person=self._identity.joins_named_nodes and ours.may_change_farm,
         ) is (FarmRelation.FOREIGN):
             return f"This is another farm, “{self.farm_name}”."
@@ -274,9 +233,10 @@ class Membership:
             return False  # an older leader would make it a voter
         return theirs is None or theirs.feature >= self.farm_info.level or self._replica.unused
 
-    def _trusted_networks(self) -> frozenset[str]:
-        """Return where new nodes may join; a node without a farm trusts its present networks."""
-        return frozenset(self.farm_info.trusted_networks) or self._networks.fingerprints()
+    def _is_trusted(self, address: str) -> bool:
+        """Return whether new nodes may join from there; without a farm, from present networks."""
+        trusted = frozenset(self.farm_info.trusted_networks) or self._networks.fingerprints()
+        return is_trusted_network(self._networks.fingerprint_for(address), trusted)
 
     # --- events of the transport
 
@@ -319,7 +279,7 @@ class Membership:
 
     def on_join_refused(self, greeting: Greeting) -> None:
         """Take over the name of the farm that this node was told to join, unless it has its own."""
-        if self._affiliation.farms_to_avoid(self.farm_info.farms.keys()) & set(greeting.farms):
+        if self._farms_left() & set(greeting.farms):
             return
         if (
             self._identity.farm_name == DEFAULT_FARM_NAME != greeting.farm != self.farm_name
@@ -368,7 +328,7 @@ class Membership:
     def on_connection_refused(self, node: NodeId) -> None:
         """Record that the node's machine refused a connection."""
         self._refused[node] = clock.steady_s()
-        self.report_health()
+        self.on_node_gone()
 
     def on_node_announced(self, sighting: DiscoveredNode) -> None:
         """Record an address from discovery."""
@@ -379,20 +339,8 @@ class Membership:
 
     # --- regular tasks
 
-    async def run(self) -> None:
-        """Report this node's health and choose its connections, until cancelled."""
-        while True:
-            with suppress(OSError):  # keep the last known values
-                await self.refresh_networks()
-                interfaces = await asyncio.to_thread(networks.interfaces)
-                self._machine = await asyncio.to_thread(machine_facts, self._folder, interfaces)
-            self._forget_temporary_nodes()
-            for _ in range(ROUNDS_PER_LOOK):
-                self.report_health()
-                self.choose_connections()
-                await clock.aligned_sleep(HEALTH_INTERVAL_S)
-
-    def _forget_temporary_nodes(self) -> None:
+    def forget_temporary_nodes(self) -> None:
+        """Forget the temporary nodes that have left."""
         connected, before_s = self.transport.connected(), clock.steady_s() - TEMPORARY_KEPT_S
         for node, seen_s in list(self.last_seen_s.items()):
             if seen_s < before_s and node not in connected and self.is_temporary(node):
@@ -405,54 +353,6 @@ class Membership:
         self._networks = await asyncio.to_thread(networks.find_nearby_networks)
         self._cards = await asyncio.to_thread(wake_on_lan.own_cards, self._host)
         return self._networks
-
-    def report_health(self) -> None:
-        """Tell the consensus core how fit this node is."""
-        self._replica.step(
-            e.Health(
-                weight=NEVER_VOTES
-                if self.is_outside or self._identity.temporary
-                else voter_weight(self._machine),
-                wired=bool(self._machine.wired),
-                slow_disk=self._replica.disk_is_slow,
-                slow_event_loop=self._replica.event_loop_delay_s > LATE_LOOP_S,
-                fast_failover=self._machine.wired is not False or self._other_voter_is_gone(),
-                rtt_s=self._max_rtt_s(),
-                isolated=not self.transport.connected(),
-            )
-        )
-
-    def _other_voter_is_gone(self) -> bool:
-        """Return whether no node runs on the machine of the other of two voters."""
-        nodes = {node_id_of(v) for v in self._replica.status.voters} - {self._identity.node}
-        return bool(nodes) and all(self.refuses_connections(node) for node in nodes)
-
-    def _max_rtt_s(self) -> float:
-        near = self.transport.connected() - self.transport.relay.outside
-        permanent = (node for node in near if not self.is_temporary(node))
-        peers = map(self.transport.peer, permanent)
-        return max((peer.rtt_s or 0.0 for peer in peers if peer is not None), default=0.0)
-
-    def choose_connections(self) -> None:
-        """Connect with all nodes; in a large farm, most members need only voters and the leader."""
-        status = self._replica.status
-        known = self._address_book.nodes()  # has temporary nodes if discovery has found them
-        ignored = 0 if self._identity.temporary else sum(map(self.is_temporary, known))
-        is_small = len(known) - ignored < FULL_MESH_BELOW_NODES
-        if (
-            is_small
-            or status.leader is None
-            or status.role in (e.MemberRole.LEADER, e.MemberRole.NON_MEMBER)
-        ):
-            self.transport.set_wanted_peers(None)
-        elif self._identity.temporary:  # any member may have to fetch its results
-            neighbours = [*filter(self.is_temporary, sorted(self.transport.connected()))]
-            wanted = {*self.farm_info.nodes, status.leader, *neighbours[:TEMPORARY_NEIGHBOURS]}
-            self.transport.set_wanted_peers(frozenset(wanted))
-        else:
-            voters = {node_id_of(voter) for voter in status.voters}
-            self.transport.set_wanted_peers(frozenset(voters | {status.leader}))
-        self.transport.set_urgent(urgent=status.leader is None)
 
 
 def _farm_card(greeting: Greeting) -> FarmIdentityCard:

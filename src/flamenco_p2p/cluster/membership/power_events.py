@@ -35,55 +35,42 @@ PowerCallback = Callable[[], Awaitable[None]]
 WakeCallback = Callable[[float], Awaitable[None]]
 
 
-class PowerEvents:
-    """Reports when the machine goes to sleep, shuts down and wakes up."""
+async def watch_power(
+    on_sleep: PowerCallback, on_wake: WakeCallback, on_shutdown: PowerCallback
+) -> None:
+    """Call the callbacks until cancelled. They must not raise.
 
-    def __init__(self, warning_command: Sequence[str] | None = None) -> None:
-        """`warning_command`: warns and delays; None: this system's command, if it has one."""
-        self._warning_command = warning_command
+    The machine waits for `on_sleep` and `on_shutdown`, a few seconds at most. `on_wake` gets
+    the seconds that it slept. Where no warning exists, only `on_wake` is called.
+    """
+    async with asyncio.TaskGroup() as group:
+        woken = asyncio.Event()
+        group.create_task(_watch_clocks(on_wake, woken))
+        group.create_task(_watch_warnings({"sleep": on_sleep, "shutdown": on_shutdown}, woken))
 
-    async def run(
-        self, on_sleep: PowerCallback, on_wake: WakeCallback, on_shutdown: PowerCallback
-    ) -> None:
-        """Call the callbacks until cancelled. They must not raise.
 
-        The machine waits for `on_sleep` and `on_shutdown`, a few seconds at most. `on_wake` gets
-        the seconds that it slept. Where no warning exists, only `on_wake` is called.
-        """
-        async with asyncio.TaskGroup() as group:
-            woken = asyncio.Event()
-            group.create_task(self._watch_clocks(on_wake, woken))
-            group.create_task(self._watch_warnings(on_sleep, on_shutdown, woken))
+async def _watch_clocks(on_wake: WakeCallback, woken: asyncio.Event) -> None:
+    before_s = clock.suspended_s()
+    while True:
+        await clock.aligned_sleep(CLOCK_POLL_S)
+        now_s = clock.suspended_s()
+        if now_s - before_s > MIN_SLEEP_S:
+            log.info("this machine slept for %.0f s", now_s - before_s)
+            woken.set()
+            await on_wake(now_s - before_s)
+        before_s = now_s
 
-    async def _watch_clocks(self, on_wake: WakeCallback, woken: asyncio.Event) -> None:
-        before_s = clock.suspended_s()
-        while True:
-            await clock.aligned_sleep(CLOCK_POLL_S)
-            now_s = clock.suspended_s()
-            if now_s - before_s > MIN_SLEEP_S:
-                log.info("this machine slept for %.0f s", now_s - before_s)
-                woken.set()
-                await on_wake(now_s - before_s)
-            before_s = now_s
 
-    async def _watch_warnings(
-        self, on_sleep: PowerCallback, on_shutdown: PowerCallback, woken: asyncio.Event
-    ) -> None:
-        warning_command = self._warning_command
-        if warning_command is None:
-            warning_command = await asyncio.to_thread(_warning_command)
-        failures = 0
-        while warning_command and failures < MAX_FAILED_WARNINGS:
-            woken.clear()
-            warning = await _wait_for_warning(
-                warning_command, {"sleep": on_sleep, "shutdown": on_shutdown}
-            )
-            failures = 0 if warning else failures + 1
-            # The machine goes now, or the sleep or shutdown was cancelled.
-            with suppress(TimeoutError):
-                async with asyncio.timeout(RETRY_S):
-                    await woken.wait()
-        log.info("this system does not warn before it sleeps")
+async def _watch_warnings(callbacks: dict[str, PowerCallback], woken: asyncio.Event) -> None:
+    warning_command = await asyncio.to_thread(_warning_command)
+    failures = 0
+    while warning_command and failures < MAX_FAILED_WARNINGS:
+        woken.clear()
+        warning = await _wait_for_warning(warning_command, callbacks)
+        failures = 0 if warning else failures + 1
+        # The machine goes now, or the sleep or shutdown was cancelled.
+        await clock.wait_for(woken, RETRY_S)
+    log.info("this system does not warn before it sleeps")
 
 
 async def _wait_for_warning(

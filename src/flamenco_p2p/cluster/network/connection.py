@@ -17,6 +17,7 @@ import aiohttp
 from aiohttp import web
 
 from flamenco_p2p import clock
+from flamenco_p2p.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import (
     Address,
     CloseCode,
@@ -140,10 +141,7 @@ class Connection:
             return False
         self._heard.clear()
         self.send_heartbeat(clock.steady_s(), wanted=True, answer=True)
-        with suppress(TimeoutError):
-            async with asyncio.timeout(within_s):
-                await self._heard.wait()
-        return self._heard.is_set() and not self._ended.is_set()
+        return await clock.wait_for(self._heard, within_s) and not self._ended.is_set()
 
     def close(self, code: CloseCode, reason: str = "") -> None:
         """Close the connection with a message to the peer."""
@@ -160,14 +158,8 @@ class Connection:
         Call `close_socket` afterwards.
         """
         try:
-            async with asyncio.TaskGroup() as group:
-                tasks = (
-                    group.create_task(self._send()),
-                    group.create_task(self._receive(on_frame)),
-                )
+            async with background(self._send(), self._receive(on_frame)):
                 await self._ended.wait()
-                for task in tasks:
-                    task.cancel()
         finally:
             self._ended.set()
             self._heard.set()

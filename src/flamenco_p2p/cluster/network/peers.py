@@ -22,11 +22,10 @@ NEIGHBOURS = 4
 class PeerInfo(Struct, frozen=True, kw_only=True):
     """A connected node.
 
-    `url`: of its API, empty if its port is unknown. `since_s`: steady seconds. `rtt_s`: None until
-    measured. `address`, `port`: where it is; 0: relayed.
-    `applied`, `disk_full`: its applied index and whether it
-    cannot save changes, as it last reported them. `clock_ahead_s`: how far its clock is ahead of
-    this machine's; None: unknown. `relayed`: `url` is a port of this machine that leads to it.
+    `url`: of its API, empty if its port is unknown. `rtt_s`: None until measured. `address`,
+    `port`: where it is; 0: relayed. `applied`, `disk_full`: its applied index and whether it cannot
+    save changes, as it last reported them. `clock_ahead_s`: how far its clock is ahead of this
+    machine's; None: unknown. `relayed`: `url` is a port of this machine that leads to it.
     """
 
     node: NodeId
@@ -35,7 +34,6 @@ class PeerInfo(Struct, frozen=True, kw_only=True):
     version: str
     feature: int
     rtt_s: float | None
-    since_s: float
     address: str
     port: int = 0
     applied: int = 0
@@ -193,7 +191,6 @@ def _peer_info(connection: Connection) -> PeerInfo:
         version=peer_greeting.version,
         feature=peer_greeting.feature,
         rtt_s=connection.rtt_s,
-        since_s=connection.since_s,
         address=connection.address.host,
         applied=connection.applied,
         disk_full=connection.disk_full,

@@ -7,7 +7,6 @@ import logging
 import math
 import random
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Final
 
 import aiohttp
@@ -237,9 +236,7 @@ class Transport:
                 group.create_task(self._dial(session, target))
             due_s = self._next_check_s()
             self._wake.clear()
-            with suppress(TimeoutError):
-                async with asyncio.timeout(None if due_s == math.inf else due_s - now_s):
-                    await self._wake.wait()
+            await clock.wait_for(self._wake, None if due_s == math.inf else due_s - now_s)
 
     def _next_check_s(self) -> float:
         """Return when there is something to do, unless this node is woken before."""

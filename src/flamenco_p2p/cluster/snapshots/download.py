@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Final
 
 import aiohttp
-from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.lines import lines_of
+from flamenco_p2p.cluster.snapshots.server import ServedSnapshot
 from flamenco_p2p.disk import flush_open, replace
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import NodeId, format_id
@@ -38,14 +38,6 @@ class DownloadFailed(TemporarilyUnavailable):
     """The snapshot was not downloaded; the part that has arrived is kept for the next try."""
 
 
-class DownloadedSnapshot(Struct, frozen=True):
-    """A complete snapshot on this node's disk. `sha256` in hex."""
-
-    path: Path
-    sha256: str
-    index: int
-
-
 async def download_snapshot(
     url: str,
     node: NodeId,
@@ -54,7 +46,7 @@ async def download_snapshot(
     gid: bytes,
     *,
     stall_timeout_s: float = STALL_TIMEOUT_S,
-) -> DownloadedSnapshot:
+) -> ServedSnapshot:
     """Download a snapshot of generation `gid` at or above `min_index` into a folder.
 
     `url`: of the API of the node that has it. `node`: this one, which must be connected with it.
@@ -168,7 +160,7 @@ class _Download:
             self._part.delete()
         self._part = _PartialFile(self._folder / f"{sha256}.part") if sha256 else None
 
-    def finish(self) -> DownloadedSnapshot:
+    def finish(self) -> ServedSnapshot:
         """Check the complete file and make it durable. Raises `DownloadFailed`."""
         part, self._part = self._part, None
         if part is None:
@@ -176,7 +168,7 @@ class _Download:
         if part.digest.hexdigest() != part.sha256:
             part.delete()
             raise DownloadFailed("The farm's data was damaged during the download.")
-        return DownloadedSnapshot(part.finalize(), part.sha256, self._index)
+        return ServedSnapshot(part.finalize(), part.sha256, self._index)
 
     def close(self) -> None:
         """Close the file; it stays for the next try."""

@@ -63,10 +63,7 @@ async def running(discovery: MdnsDiscovery | BroadcastDiscovery | Discovery) -> 
     async with asyncio.TaskGroup() as group:
         task = group.create_task(discovery.run())
         yield
-        if isinstance(discovery, Discovery):
-            await discovery.close()
-        else:
-            task.cancel()
+        task.cancel()
 
 
 async def test_two_nodes_find_each_other_by_mdns() -> None:
@@ -218,10 +215,6 @@ async def test_a_node_is_found_by_mdns_and_broadcast(free_port: int) -> None:
             await found_by_anna.wait_for(lambda s, by=by: s.node == bert.node and s.by == by)  # type: ignore[misc]
             await found_by_bert.wait_for(lambda s, by=by: s.node == anna.node and s.by == by)  # type: ignore[misc]
         assert first.interfaces[0].address == "127.0.0.1"
-
-
-async def test_discovery_can_be_closed_before_it_runs() -> None:
-    await Discovery(announcement("anna"), Listener()).close()
 
 
 async def test_discovery_waits_for_a_network_interface(

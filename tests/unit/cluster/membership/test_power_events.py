@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -12,8 +12,9 @@ import psutil
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.background import background
 from flamenco_p2p.cluster.membership import power_events
-from flamenco_p2p.cluster.membership.power_events import PowerEvents, machine_facts, parse_warning
+from flamenco_p2p.cluster.membership.power_events import machine_facts, parse_warning, watch_power
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 
 TIMEOUT_S = 60.0
@@ -56,16 +57,16 @@ def fake_monitor(*lines: str) -> list[str]:
 
 
 @asynccontextmanager
-async def running(power_events_: PowerEvents, events: EventLog) -> AsyncIterator[None]:
-    async with asyncio.TaskGroup() as group:
-        task = group.create_task(power_events_.run(events.sleep, events.wake, events.shutdown))
-        yield
-        task.cancel()
+async def running(warning_command: Sequence[str], events: EventLog) -> AsyncIterator[None]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(power_events, "_warning_command", lambda: warning_command)
+        async with background(watch_power(events.sleep, events.wake, events.shutdown)):
+            yield
 
 
 async def test_sleep_is_reported_before_the_machine_sleeps() -> None:
     events = EventLog()
-    async with running(PowerEvents(fake_monitor("Monitoring signals", AWAKE, SLEEP)), events):
+    async with running(fake_monitor("Monitoring signals", AWAKE, SLEEP), events):
         await events.wait_for("sleep")
 
 
@@ -95,7 +96,7 @@ async def test_sleep_is_reported_again_after_waking(
     monkeypatch.setattr(clock, "suspended_s", lambda: slept_s)
     monkeypatch.setattr(power_events, "CLOCK_POLL_S", 0.01)
     events = EventLog()
-    async with running(PowerEvents(fake_monitor(SLEEP)), events):
+    async with running(fake_monitor(SLEEP), events):
         await events.wait_for("sleep")
         slept_s = 3600.0
         await events.wait_for("sleep", "woke after 3600 s", "sleep")
@@ -106,7 +107,7 @@ async def test_waking_is_noticed_without_warnings(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(clock, "suspended_s", lambda: next(times, 99.0))
     monkeypatch.setattr(power_events, "CLOCK_POLL_S", 0.001)
     events = EventLog()
-    async with running(PowerEvents(warning_command=()), events):
+    async with running((), events):
         await events.wait_for("woke after 89 s")
     assert events.recorded == ["woke after 89 s"]
 
@@ -118,8 +119,13 @@ async def test_a_system_without_warnings_is_not_retried_for_ever(
     monkeypatch.setattr(power_events, "RETRY_S", 0.0)
     monkeypatch.setattr(power_events, "MAX_FAILED_WARNINGS", 2)
     events = EventLog()
+    monkeypatch.setattr(power_events, "_warning_command", lambda: command)
+    callbacks: dict[str, power_events.PowerCallback] = {
+        "sleep": events.sleep,
+        "shutdown": events.shutdown,
+    }
     with caplog.at_level("INFO"):
-        await PowerEvents(command)._watch_warnings(events.sleep, events.shutdown, asyncio.Event())
+        await power_events._watch_warnings(callbacks, asyncio.Event())
     assert "this system does not warn before it sleeps" in caplog.text
     assert events.recorded == []
 

@@ -1,0 +1,111 @@
+"""Regular tasks of a member: report how fit it is, and choose whom to stay connected with."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from flamenco_p2p import clock, networks
+from flamenco_p2p.cluster.membership.identity import NodeIdentity
+from flamenco_p2p.cluster.membership.membership import Membership
+from flamenco_p2p.cluster.membership.power_events import machine_facts
+from flamenco_p2p.cluster.replication.replica import Replica
+from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.raft import effects as e
+from flamenco_p2p.raft.types import NEVER_VOTES, node_id_of
+from flamenco_p2p.rules.cluster.voter_weight import MachineTraits, voter_weight
+
+HEALTH_INTERVAL_S = 2.0
+ROUNDS_PER_LOOK = 5  # networks, disk and power supply change seldom
+FULL_MESH_BELOW_NODES = 32
+LATE_LOOP_S = 0.2
+TEMPORARY_NEIGHBOURS = 8
+
+
+class Upkeep:
+    """Keeps the consensus core and the transport up to date with this node's situation."""
+
+    def __init__(
+        self,
+        identity: NodeIdentity,
+        replica: Replica,
+        membership: Membership,
+        folder: Path,
+        known_nodes: Callable[[], Sequence[NodeId]],
+    ) -> None:
+        self._identity = identity
+        self._replica = replica
+        self._membership = membership
+        self._transport = membership.transport
+        self._folder = folder
+        self._known_nodes = known_nodes
+        self._machine = MachineTraits()
+
+    async def run(self) -> None:
+        """Report this node's health and choose its connections, until cancelled."""
+        while True:
+            with suppress(OSError):  # keep the last known values
+                await self._membership.refresh_networks()
+                interfaces = await asyncio.to_thread(networks.interfaces)
+                self._machine = await asyncio.to_thread(machine_facts, self._folder, interfaces)
+            self._membership.forget_temporary_nodes()
+            for _ in range(ROUNDS_PER_LOOK):
+                self.report_health()
+                self.choose_connections()
+                await clock.aligned_sleep(HEALTH_INTERVAL_S)
+
+    def report_health(self) -> None:
+        """Tell the consensus core how fit this node is."""
+        self._replica.step(
+            e.Health(
+                weight=NEVER_VOTES
+                if self._membership.is_outside or self._identity.temporary
+                else voter_weight(self._machine),
+                wired=bool(self._machine.wired),
+                slow_disk=self._replica.disk_is_slow,
+                slow_event_loop=self._replica.event_loop_delay_s > LATE_LOOP_S,
+                fast_failover=self._machine.wired is not False or self._other_voter_is_gone(),
+                rtt_s=self._max_rtt_s(),
+                isolated=not self._transport.connected(),
+            )
+        )
+
+    def _other_voter_is_gone(self) -> bool:
+        """Return whether no node runs on the machine of the other of two voters."""
+        nodes = {node_id_of(v) for v in self._replica.status.voters} - {self._identity.node}
+        return bool(nodes) and all(self._membership.refuses_connections(node) for node in nodes)
+
+    def _max_rtt_s(self) -> float:
+        near = self._transport.connected() - self._transport.relay.outside
+        permanent = (node for node in near if not self._membership.is_temporary(node))
+        peers = map(self._transport.peer, permanent)
+        return max((peer.rtt_s or 0.0 for peer in peers if peer is not None), default=0.0)
+
+    def choose_connections(self) -> None:
+        """Connect with all nodes; in a large farm, most members need only voters and the leader."""
+        status = self._replica.status
+        known = self._known_nodes()  # has temporary nodes if discovery has found them
+        ignored = 0 if self._identity.temporary else sum(map(self._membership.is_temporary, known))
+        is_small = len(known) - ignored < FULL_MESH_BELOW_NODES
+        if (
+            is_small
+            or status.leader is None
+            or status.role in (e.MemberRole.LEADER, e.MemberRole.NON_MEMBER)
+        ):
+            self._transport.set_wanted_peers(None)
+        elif self._identity.temporary:  # any member may have to fetch its results
+            neighbours = [
+                *filter(self._membership.is_temporary, sorted(self._transport.connected()))
+            ]
+            wanted = {
+                *self._membership.farm_info.nodes,
+                status.leader,
+                *neighbours[:TEMPORARY_NEIGHBOURS],
+            }
+            self._transport.set_wanted_peers(frozenset(wanted))
+        else:
+            voters = {node_id_of(voter) for voter in status.voters}
+            self._transport.set_wanted_peers(frozenset(voters | {status.leader}))
+        self._transport.set_urgent(urgent=status.leader is None)
