@@ -300,18 +300,7 @@ def _merge(
             warnings.append(warning.strip())
             continue
         try:
-            converted = _convert(getattr(config, key), value, SEPARATORS.get(key, os.pathsep))
-            _check_addresses(key, converted)
-            least, most = BOUNDS.get(key, (converted, converted))
-            if not least <= converted <= most:
-                raise ValueError(f"it has to be from {least} to {most}")
-            if key in CHOICES and (converted := converted.lower()) not in CHOICES[key]:
-                raise ValueError(f"it has to be one of: {', '.join(CHOICES[key])}")
-            if key in DURATIONS:
-                parse_duration(converted)
-            if key in NEVER_EMPTY:
-                converted = normalize_name(converted) or getattr(Config(), key)
-            config = structs.replace(config, **{key: converted})
+            config = structs.replace(config, **{key: _checked(key, getattr(config, key), value)})
         except ValueError as error:
             restrictions = _safe_values_for(key, safe_values)
             all_restrictions |= restrictions
@@ -322,12 +311,21 @@ def _merge(
     return structs.replace(config, **all_restrictions)
 
 
-def _check_addresses(key: str, value: Any) -> None:
-    """Raise `ValueError` with a reason for an invalid address in a setting."""
+def _checked(key: str, old: Any, written: Any) -> Any:
+    """Return the value of a setting. Raises `ValueError` with a reason."""
+    value = _convert(old, written, SEPARATORS.get(key, os.pathsep))
     for text in value if key == "join" else ():
         parse_host(text)
     if key == "warning_url" and value and not _HTTP_URL.fullmatch(value):
         raise ValueError("it has to be an address like http://HOST/PATH")
+    least, most = BOUNDS.get(key, (value, value))
+    if not least <= value <= most:
+        raise ValueError(f"it has to be from {least} to {most}")
+    if key in CHOICES and (value := value.lower()) not in CHOICES[key]:
+        raise ValueError(f"it has to be one of: {', '.join(CHOICES[key])}")
+    if key in DURATIONS:
+        parse_duration(value)
+    return (normalize_name(value) or getattr(Config(), key)) if key in NEVER_EMPTY else value
 
 
 def _safe_values_for(key: str, safe_values: Mapping[str, Any]) -> dict[str, Any]:

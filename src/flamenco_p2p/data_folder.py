@@ -166,7 +166,7 @@ class DataFolder:
         Raises `InternalError` if the file exists but cannot be read.
         """
         path = self.path / NODE_FILE
-        machine = _hash_of(name)[:32] if (name := machine_id()) else ""
+        machine = hashlib.sha256(name.encode()).hexdigest()[:32] if (name := machine_id()) else ""
         known = _read_node_file(path)
         if known is None:
             known = self._write_node_file(_new_node_file(), machine)
@@ -368,7 +368,3 @@ def _refuse_foreign_owner(path: Path) -> None:
 
 def _real(path: Path) -> str:
     return os.path.realpath(path)  # as text: `Path` may change the name of a network share
-
-
-def _hash_of(text: str) -> str:
-    return hashlib.sha256(text.encode()).hexdigest()

@@ -15,6 +15,7 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import IO, Final
 
@@ -26,9 +27,8 @@ log = logging.getLogger(__name__)
 
 SQLITE_SUFFIXES = ("-wal", "-shm")
 PIECE_BYTES: Final = 1024 * 1024
-WRITTEN_AT_ONCE: Final = (
-    256 * 1024
-)  # with 1 MiB, Linux needs four times the processor time (6.18, ext4)
+# With 1 MiB, Linux needs four times the processor time (6.18, ext4).
+WRITTEN_AT_ONCE: Final = 256 * 1024
 BUSY_PAUSES_S: Final = (0.05, 0.1, 0.2, 0.4)
 """How long to wait for a program that has a file open, if the file cannot be renamed meanwhile."""
 
@@ -52,9 +52,8 @@ _DATA_LOST: Final = _DISK_UNUSABLE | _error_numbers(
 _BUSY: Final = _error_numbers(
     "EBUSY", "EACCES", "EPERM", "ETXTBSY", "EAGAIN", "EDEADLK", "ESTALE", "ETIMEDOUT", "EINTR"
 )
-_LOCKED: Final = _error_numbers("EAGAIN", "EWOULDBLOCK", "EACCES", "EDEADLK", "EDEADLOCK") | {
-    0
-}  # 0: Wine
+_LOCKED: Final = _error_numbers("EAGAIN", "EWOULDBLOCK", "EACCES", "EDEADLK", "EDEADLOCK") | {0}
+"""Another process has the lock. Wine says 0."""
 
 
 # --- content
@@ -188,7 +187,7 @@ def rename_if_free(source: str | Path, target: str | Path) -> bool:
             return True
     except FileExistsError:
         return False
-    _rename(source, target, _create_by_copy)
+    _rename(source, target, partial(_copy_into_place, mode_flag=os.O_EXCL))
     return True
 
 
@@ -231,10 +230,6 @@ def _replace_by_copy(source: str | Path, target: str | Path) -> None:
         os.replace(source, target)
         return
     _copy_into_place(source, target, os.O_TRUNC)
-
-
-def _create_by_copy(source: str | Path, target: str | Path) -> None:
-    _copy_into_place(source, target, os.O_EXCL)
 
 
 def _copy_into_place(source: str | Path, target: str | Path, mode_flag: int) -> None:

@@ -38,7 +38,7 @@ from flamenco_p2p.cluster.snapshots.schedule import SnapshotSchedule
 from flamenco_p2p.cluster.snapshots.server import SnapshotServer
 from flamenco_p2p.cluster.snapshots.store import SnapshotStore
 from flamenco_p2p.cluster.status import ClusterStatus
-from flamenco_p2p.config import Config, parse_host
+from flamenco_p2p.config import ALL_INTERFACES, Config, parse_host
 from flamenco_p2p.data_folder import DataFolder, Identity
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.errors import FarmError, InternalError, NodeRestarting, ProgramTooOld
@@ -196,8 +196,7 @@ class ClusterService:
     ) -> AsyncIterator[None]:
         """Take part while the context lasts, then leave in order. Serve the API before."""
         self._manager_role, self._receive_ephemeral_state = manager_role, receive_ephemeral_state
-        serves_all = self._config.host in ("", "0.0.0.0", "::")  # noqa: S104 -- compared
-        host = "127.0.0.1" if serves_all else self._config.host
+        host = "127.0.0.1" if self._config.host in ALL_INTERFACES else self._config.host
         self.transport.relay.own_address = Address(host, self._port())
         self.status.url = f"http://{host}:{self._port()}"
         for node in self._address_book.nodes():

@@ -10,12 +10,12 @@ from __future__ import annotations
 import asyncio
 import logging
 import socket
-import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Final
 
 from flamenco_p2p import clock, networks
+from flamenco_p2p.datagrams import Address, RateLimit, listen, udp_socket
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
 from flamenco_p2p.rules.cluster.node_urls import node_urls, urls_for_caller
 from flamenco_p2p.wire.cluster import ssdp
@@ -26,8 +26,6 @@ CHECK_INTERVAL_S: Final = 5.0
 ALIVE_INTERVAL_S: Final = float(ssdp.MAX_AGE_S)
 MAX_SEARCHES_PER_S: Final = 100  # a worker sends one
 MULTICAST_TTL: Final = 2  # the number of networks that a datagram may cross
-
-Address = tuple[str, int]
 
 
 class SsdpResponder:
@@ -58,7 +56,7 @@ class SsdpResponder:
         self._joined: dict[str, Interface] = {}
         self._urls: tuple[str, ...] = ()
         self._next_alive_s = 0.0
-        self._current_second, self._answered = 0, 0
+        self._search_limit = RateLimit(MAX_SEARCHES_PER_S)
         self.problem = ""
         """Why workers cannot find the farm, as a sentence; empty if there is no problem."""
 
@@ -105,11 +103,11 @@ class SsdpResponder:
         self._update_memberships({each.address: each for each in interfaces if not each.is_ipv6})
 
     async def _open(self) -> None:
-        self._socket = _shared_socket()
-        transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(
-            lambda: _SearchProtocol(self._answer_search), sock=self._socket
-        )
-        self._transport, self._joined, self._next_alive_s = transport, {}, 0.0
+        hear_own = socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 1
+        reach = socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, MULTICAST_TTL
+        self._socket = udp_socket(ssdp.PORT, hear_own, reach)
+        self._transport = await listen(self._socket, self._answer_search)
+        self._joined, self._next_alive_s = {}, 0.0
 
     def _update_memberships(self, interfaces: Mapping[str, Interface]) -> None:
         """Join the group on exactly these interfaces, and announce the manager there."""
@@ -164,49 +162,19 @@ class SsdpResponder:
             return
         for address in self._joined:
             with suppress(OSError):  # the interface may just have gone
-                interface_address = socket.inet_aton(address)
-                self._socket.setsockopt(
-                    socket.IPPROTO_IP, socket.IP_MULTICAST_IF, interface_address
-                )
+                packed = socket.inet_aton(address)
+                self._socket.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, packed)
                 self._transport.sendto(datagram, (ssdp.GROUP, ssdp.PORT))
 
     def _answer_search(self, datagram: bytes, caller: Address) -> None:
         """Answer a search at once: workers use the first address that works."""
         if self._transport is None or not ssdp.is_search(datagram) or not self._may_call(caller[0]):
             return
-        if (second := int(clock.steady_s())) != self._current_second:
-            self._current_second, self._answered = second, 0
-        self._answered += 1
-        if self._answered > MAX_SEARCHES_PER_S:
+        if not self._search_limit.allows():
             return
         now = clock.utc_datetime(clock.now_ms())
         for url in urls_for_caller(caller[0], self._urls, self._joined.values()):
             self._transport.sendto(ssdp.search_response(url, self._software, now), caller)
-
-
-class _SearchProtocol(asyncio.DatagramProtocol):
-    def __init__(self, on_datagram: Callable[[bytes, Address], None]) -> None:
-        self._answer_search = on_datagram
-
-    def datagram_received(self, data: bytes, addr: tuple[str | object, int]) -> None:
-        self._answer_search(data, (str(addr[0]), addr[1]))
-
-
-def _shared_socket() -> socket.socket:
-    """Return a socket on SSDP's port that other programs can share. Raises `OSError`."""
-    shared = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    try:
-        shared.setblocking(False)
-        shared.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        if sys.platform not in ("linux", "win32"):
-            shared.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-        shared.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 1)
-        shared.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, MULTICAST_TTL)
-        shared.bind(("", ssdp.PORT))
-    except OSError:
-        shared.close()
-        raise
-    return shared
 
 
 def _set_membership(shared: socket.socket, option: int, address: str) -> None:

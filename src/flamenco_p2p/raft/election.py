@@ -95,12 +95,8 @@ class Election:
         if (s.member_id not in voters and s.log.voters_index <= s.commit_index) or s.leaving:
             self.restart_timer()
             return
-        s.election_role, s.leader, self._is_pre_vote, self._votes = (
-            ElectionRole.CANDIDATE,
-            None,
-            pre_vote,
-            set(),
-        )
+        s.election_role, s.leader = ElectionRole.CANDIDATE, None
+        self._is_pre_vote, self._votes = pre_vote, set()
         self.restart_timer()
         if not pre_vote:
             s.update_hard_state(term=s.term + 1, voted_for=s.member_id)

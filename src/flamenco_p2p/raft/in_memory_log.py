@@ -73,13 +73,13 @@ def voters_in(entry: Entry) -> tuple[MemberId, ...]:
 
 
 def _extend_segments(segments: tuple[Segment, ...], entry: Entry) -> tuple[Segment, ...]:
+    run = Segment(entry.generation_id, entry.term, entry.index, entry.index)
     if segments and (segments[-1].generation_id, segments[-1].term) == (
-        entry.generation_id,
-        entry.term,
+        run.generation_id,
+        run.term,
     ):
-        last = segments[-1]
-        return (*segments[:-1], Segment(last.generation_id, last.term, last.first, entry.index))
-    return (*segments, Segment(entry.generation_id, entry.term, entry.index, entry.index))
+        return (*segments[:-1], Segment(run.generation_id, run.term, segments[-1].first, run.last))
+    return (*segments, run)
 
 
 class EntryOrigin(NamedTuple):

@@ -85,18 +85,12 @@ class KnownGenerations:
         if gid == s.generation_id:
             return message.sender
         self._seen[gid] = KnownGeneration(s.now, message.sender, beacon)
-        leader = s.leader
-        if leader is not None and not s.is_leader and self._should_report(gid):
+        is_due = s.now - self._reported.get(gid, float("-inf")) >= REPORT_INTERVAL_S
+        if s.leader is not None and not s.is_leader and is_due:
+            self._reported[gid] = s.now
             report = BeaconReport(node_id_of(message.sender), message.sender, beacon)
-            s.send(leader, report, skip_log_sync=True)
+            s.send(s.leader, report, skip_log_sync=True)
         return None
-
-    def _should_report(self, gid: GenerationId) -> bool:
-        now = self._state.now
-        if now - self._reported.get(gid, float("-inf")) < REPORT_INTERVAL_S:
-            return False
-        self._reported[gid] = now
-        return True
 
     def on_beacon_report(self, report: BeaconReport) -> None:
         """Keep a beacon that a member has reported."""

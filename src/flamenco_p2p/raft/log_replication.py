@@ -216,10 +216,8 @@ class LogReplication:
         s = self._state
         if peer.silence_s(s.now) > RESEND_S and s.now - peer.last_sent > RESEND_S:
             peer.clear_in_flight()
-            peer.next_index, peer.probing = (
-                peer.match_index + 1 if peer.match_index else peer.next_index,
-                True,
-            )
+            peer.next_index = peer.match_index + 1 if peer.match_index else peer.next_index
+            peer.probing = True
         sent = False
         while peer.can_send() and peer.next_index <= s.log.last_index:
             if peer.next_index < s.log.first_index:
@@ -300,12 +298,8 @@ class LogReplication:
                 del self.followers[other]
         peer = self.followers.get(mid)
         if peer is None:
-            peer = FollowerProgress(
-                mid,
-                min(request.last, s.log.last_index) + 1,
-                reachable_since=s.now,
-            )
-            self.followers[mid] = peer
+            next_index = min(request.last, s.log.last_index) + 1
+            peer = self.followers[mid] = FollowerProgress(mid, next_index, reachable_since=s.now)
         peer.record_contact(s.now)
         peer.weight, peer.zone, peer.leaving = request.weight, request.zone, request.leaving
         peer.knows_calm = request.knows_calm

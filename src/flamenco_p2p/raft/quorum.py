@@ -98,7 +98,7 @@ class Quorum:
         s = self._state
         self.update_missing_voters()
         if self._transfer_target is not None:
-            self._continue_leader_transfer()
+            self._continue_leader_transfer(*self._transfer_target)
             return
         if s.sealed or not s.is_ready_for_changes:
             return
@@ -141,15 +141,8 @@ class Quorum:
         """Update which voters of the parent generation were not heard since this node leads."""
         s = self._state
         origin = s.log.snapshot.origin
-        s.missing_voters = (
-            ()
-            if origin.complete
-            else tuple(
-                mid
-                for mid in origin.parent_voters
-                if node_id_of(mid) not in self._replication.seen_nodes
-            )
-        )
+        voters, seen = () if origin.complete else origin.parent_voters, self._replication.seen_nodes
+        s.missing_voters = tuple(mid for mid in voters if node_id_of(mid) not in seen)
 
     # --- handing over leadership
 
@@ -178,12 +171,10 @@ class Quorum:
         s = self._state
         s.transferring_leadership = True
         self._transfer_target = (to, s.now + LEADER_TRANSFER_TIMEOUT_S)
-        self._continue_leader_transfer()
+        self._continue_leader_transfer(*self._transfer_target)
 
-    def _continue_leader_transfer(self) -> None:
+    def _continue_leader_transfer(self, to: MemberId, deadline: float) -> None:
         s = self._state
-        assert self._transfer_target is not None  # noqa: S101 -- the caller checks it
-        to, deadline = self._transfer_target
         peer = self._replication.followers.get(to)
         if peer is None or peer.leaving or s.now > deadline:
             s.transferring_leadership, self._transfer_target = False, None

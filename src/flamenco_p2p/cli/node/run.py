@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from flamenco_p2p import __version__, clock, networks
 from flamenco_p2p.autostart.windows import continue_without_window
+from flamenco_p2p.background import background
 from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, EXIT_INTERRUPTED, find_farm_error
 from flamenco_p2p.cli.node import supervisor
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
@@ -242,13 +243,11 @@ async def _run_node(
             print_line(line)
         if open_page:
             await asyncio.to_thread(click.launch, node.url)
-        async with asyncio.TaskGroup() as group:
-            introduction = group.create_task(_introduce(config, node))
+        async with background(_introduce(config, node)) as group:
             stop_requests = [group.create_task(each.wait()) for each in (stop, node.stop_requested)]
-            await asyncio.wait(
-                [*stop_requests, *_own_ends(node)], return_when=asyncio.FIRST_COMPLETED
-            )
-            for each in (introduction, *stop_requests):
+            ends = [*stop_requests, *_own_ends(node)]
+            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+            for each in stop_requests:
                 each.cancel()
         if node.fatal_error.done():
             return node.fatal_error.result()
@@ -319,10 +318,6 @@ async def _introduce(config: Config, node: RunningNode) -> None:
     host = "" if config.temporary else config.host  # nobody joins a temporary node
     line = farm_line(node.cluster.view(), node.cluster.other_nodes(), config.join, host)
     print_line(f"  farm             {line}")
-    await _print_programs(node)
-
-
-async def _print_programs(node: RunningNode) -> None:
     if node.worker is None:
         print_line("  programs         not needed: this machine does not render")
     else:

@@ -11,12 +11,12 @@ import errno
 import ipaddress
 import logging
 import socket
-import sys
 from collections.abc import Callable
 from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.discovery.problem_log import ProblemLog
+from flamenco_p2p.datagrams import Address, RateLimit, listen, udp_socket
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.wire.cluster.announcements import (
     LARGEST_DATAGRAM,
@@ -36,8 +36,6 @@ ASKING_ROUNDS: Final = 3  # the first of those ask for an answer
 MAX_RECEIVED_PER_S: Final = 200
 MAX_ANSWERED_PER_S: Final = 20
 
-Address = tuple[str, int]
-
 
 class BroadcastDiscovery:
     """Announces this node and reports others until `run` is cancelled."""
@@ -52,8 +50,8 @@ class BroadcastDiscovery:
         self._sent = 0
         self._listener: asyncio.DatagramTransport | None = None
         self._sender: asyncio.DatagramTransport | None = None
-        self._receive_limit = _RateLimit(MAX_RECEIVED_PER_S)
-        self._answer_limit = _RateLimit(MAX_ANSWERED_PER_S)
+        self._receive_limit = RateLimit(MAX_RECEIVED_PER_S)
+        self._answer_limit = RateLimit(MAX_ANSWERED_PER_S)
         self._problem_log = ProblemLog(log, "Broadcasts do not work")
 
     def announce(self, announcement: Announcement, interfaces: tuple[Interface, ...]) -> None:
@@ -82,92 +80,39 @@ class BroadcastDiscovery:
         """Open the sockets that are closed; one of the two is better than none."""
         try:
             if self._sender is None or self._sender.is_closing():
-                self._sender = await self._endpoint(_broadcast_socket(0))
+                self._sender = await self._endpoint(0)
             if self._listener is None or self._listener.is_closing():
-                self._listener = await self._endpoint(_broadcast_socket(self._port))
+                self._listener = await self._endpoint(self._port)
         except OSError as error:
             self._problem_log.report(error)
 
-    async def _endpoint(self, bound: socket.socket) -> asyncio.DatagramTransport:
-        loop = asyncio.get_running_loop()
-        receiver = _DatagramReceiver(self._on_datagram, self._problem_log)
-        transport, _ = await loop.create_datagram_endpoint(lambda: receiver, sock=bound)
-        return transport
+    async def _endpoint(self, port: int) -> asyncio.DatagramTransport:
+        bound = udp_socket(port, (socket.SOL_SOCKET, socket.SO_BROADCAST, 1))
+        return await listen(bound, self._on_datagram, self._on_error)
+
+    def _on_error(self, error: Exception) -> None:
+        # Connection refused: the node that was answered is gone.
+        if isinstance(error, OSError) and error.errno not in (errno.ECONNREFUSED, errno.ECONNRESET):
+            self._problem_log.report(error)
 
     def _broadcast(self, announcement: Announcement) -> None:
         if self._sender is None:
             return
         data = to_datagram(announcement, asks=self._sent < ASKING_ROUNDS)
-        for broadcast_address in sorted(
-            {each.broadcast for each in self._interfaces if each.broadcast}
-        ):
-            self._sender.sendto(data, (broadcast_address, self._port))
+        for address in sorted({each.broadcast for each in self._interfaces if each.broadcast}):
+            self._sender.sendto(data, (address, self._port))
         self._sent += 1
 
     def _on_datagram(self, data: bytes, address: Address) -> None:
-        now_s = clock.steady_s()
         own, host = self._announcement, address[0]
-        if own is None or len(data) > LARGEST_DATAGRAM or not self._receive_limit.allows(now_s):
+        if own is None or len(data) > LARGEST_DATAGRAM or not self._receive_limit.allows():
             return
-        if not any(_is_on_network(host, each) for each in self._interfaces):
+        if not any(ipaddress.ip_address(host) in each.network for each in self._interfaces):
             return
         decoded = from_datagram(data)
         if decoded is None or decoded[0].life == own.life:
             return
         announcement, asks = decoded
         self._on_sighting(discovered_node(announcement, host, "broadcast"))
-        if asks and self._sender is not None and self._answer_limit.allows(now_s):
+        if asks and self._sender is not None and self._answer_limit.allows():
             self._sender.sendto(to_datagram(own, asks=False), address)
-
-
-class _DatagramReceiver(asyncio.DatagramProtocol):
-    def __init__(
-        self, on_datagram: Callable[[bytes, Address], None], problem_log: ProblemLog
-    ) -> None:
-        self._on_datagram = on_datagram
-        self._problem_log = problem_log
-
-    def datagram_received(self, data: bytes, addr: tuple[str | object, int]) -> None:
-        self._on_datagram(data, (str(addr[0]), addr[1]))
-
-    def error_received(self, exc: Exception) -> None:
-        # Connection refused: the node that was answered is gone.
-        if isinstance(exc, OSError) and exc.errno not in (errno.ECONNREFUSED, errno.ECONNRESET):
-            self._problem_log.report(exc)
-
-
-class _RateLimit:
-    """Allows a limited number of calls per second."""
-
-    def __init__(self, most: int) -> None:
-        self._most = most
-        self._second = 0
-        self._count = 0
-
-    def allows(self, now_s: float) -> bool:
-        if int(now_s) != self._second:
-            self._second, self._count = int(now_s), 0
-        self._count += 1
-        return self._count <= self._most
-
-
-def _is_on_network(host: str, interface: Interface) -> bool:
-    return ipaddress.ip_address(host) in interface.network
-
-
-def _broadcast_socket(port: int) -> socket.socket:
-    """Return a socket for broadcasts. Raises `OSError`."""
-    bound = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    try:
-        bound.setblocking(False)
-        bound.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-        if port:
-            # On Linux SO_REUSEADDR is enough and lets the nodes of different users share the port.
-            bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            if sys.platform not in ("linux", "win32"):
-                bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-        bound.bind(("", port))
-    except OSError:
-        bound.close()
-        raise
-    return bound

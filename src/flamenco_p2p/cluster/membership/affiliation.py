@@ -37,7 +37,8 @@ class FarmAffiliation:
 
     def record_farm_left(self, known: AbstractSet[FarmId]) -> None:
         """Remember not to join this farm again unless asked. Blocks."""
-        self._write(LEFT_FARMS, self._left | known)
+        text = "".join(f"{farm.hex()}\n" for farm in sorted(self._left | known))
+        (self._folder / LEFT_FARMS).write_text(text, encoding="ascii")
 
     def _read(self, name: str) -> frozenset[FarmId]:
         try:
@@ -45,7 +46,3 @@ class FarmAffiliation:
             return frozenset(FarmId(bytes.fromhex(line)) for line in peers)
         except (OSError, ValueError):
             return frozenset()
-
-    def _write(self, name: str, farms: frozenset[FarmId]) -> None:
-        text = "".join(f"{farm.hex()}\n" for farm in sorted(farms))
-        (self._folder / name).write_text(text, encoding="ascii")

@@ -45,11 +45,6 @@ class Departure:
         """Check whether the farm has let this node go."""
         self._status_changed.set()
 
-    @property
-    def _has_left(self) -> bool:
-        """Whether the farm no longer needs this node."""
-        return self._replica.status.has_left
-
     async def leave(self, within_s: float) -> None:
         """Hand over this node's roles, so that the others do not wait for it."""
         if not self._connected() or self._replica.too_old is not None:
@@ -57,7 +52,7 @@ class Departure:
         self._replica.step(e.LeaveRequested())
         with suppress(TimeoutError):
             async with asyncio.timeout(within_s):
-                while not self._has_left:
+                while not self._replica.status.has_left:
                     self._status_changed.clear()
                     await self._status_changed.wait()
 
@@ -78,7 +73,7 @@ class Departure:
         alone = len(self._membership.farm_info.nodes) <= 1
         try:
             await self.leave(LEAVE_TIMEOUT_S)
-            if not alone and not self._has_left:
+            if not alone and not self._replica.status.has_left:
                 raise TemporarilyUnavailable(
                     "Some changes are only on this machine, and the others cannot copy them now.",
                     remedy="Turn them on, then try again; or remove those that no longer exist: "

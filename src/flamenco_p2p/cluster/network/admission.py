@@ -136,42 +136,30 @@ class PeerAdmission:
             gossip=self._targets.gossip_sample(self._peers.reachable_nodes()),
         )
 
-    def _check_peer(self, own_greeting: Greeting, peer_greeting: Greeting, remote: str) -> None:
-        if peer_greeting.node == self._own:
-            if peer_greeting.boot == self._run_id:
-                raise HandshakeFailed(
-                    CloseCode.SELF_CONNECTION, "This is the same node.", peer_greeting
-                )
-            if (own_greeting.age_ms, own_greeting.boot) < (
-                peer_greeting.age_ms,
-                peer_greeting.boot,
-            ):
+    def _check_peer(self, own: Greeting, peer: Greeting, remote: str) -> None:
+        if peer.node == self._own:
+            if peer.boot == self._run_id:
+                raise HandshakeFailed(CloseCode.SELF_CONNECTION, "This is the same node.", peer)
+            if (own.age_ms, own.boot) < (peer.age_ms, peer.boot):
                 self._listener.on_duplicate_id(self._own)
+            raise HandshakeFailed(CloseCode.DUPLICATE_NODE, "Two nodes have the same id.", peer)
+        if not is_compatible(own, peer):
+            newer, older = ("this", "that") if own.oldest > peer.protocol else ("that", "this")
+            why = f"The program of {newer} node is too new for {older} node's"
             raise HandshakeFailed(
-                CloseCode.DUPLICATE_NODE, "Two nodes have the same id.", peer_greeting
+                CloseCode.INCOMPATIBLE_VERSION, f"{why}; update the older one.", peer
             )
-        if not is_compatible(own_greeting, peer_greeting):
-            newer, older = (
-                ("this", "that")
-                if own_greeting.oldest > peer_greeting.protocol
-                else ("that", "this")
-            )
-            reason = (
-                f"The program of {newer} node is too new for {older} node's; update the older one."
-            )
-            raise HandshakeFailed(CloseCode.INCOMPATIBLE_VERSION, reason, peer_greeting)
-        if (rejection := self._membership.rejection_reason(peer_greeting, remote)) is not None:
-            raise HandshakeFailed(CloseCode.OTHER_FARM, rejection, peer_greeting)
+        if (rejection := self._membership.rejection_reason(peer, remote)) is not None:
+            raise HandshakeFailed(CloseCode.OTHER_FARM, rejection, peer)
 
     async def _check_duplicate_id(self, other: Connection, peer_greeting: Greeting) -> None:
         """Reject a second node with the same id; a restarted node replaces its old connection."""
         if await other.responds(DUPLICATE_PROBE_S):
             age_ms = other.peer_greeting.age_ms + int((clock.steady_s() - other.since_s) * 1000)
+            why = "An older node has the same id."
             if peer_greeting.age_ms < age_ms:
-                raise HandshakeFailed(
-                    CloseCode.DUPLICATE_NODE, "An older node has the same id.", peer_greeting
-                )
-            other.close(CloseCode.DUPLICATE_NODE, "An older node has the same id.")
+                raise HandshakeFailed(CloseCode.DUPLICATE_NODE, why, peer_greeting)
+            other.close(CloseCode.DUPLICATE_NODE, why)
         else:
             other.abort()
         self._peers.remove(other)

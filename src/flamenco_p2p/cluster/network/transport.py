@@ -325,10 +325,7 @@ class Transport:
 
     def _on_disconnected(self, connection: Connection) -> None:
         now_s = clock.steady_s()
-        if (
-            connection.close_reason is not None
-            and connection.close_reason.code == CloseCode.DUPLICATE_NODE
-        ):
+        if (reason := connection.close_reason) and reason.code == CloseCode.DUPLICATE_NODE:
             self._listener.on_duplicate_id(self._node)
         if self._peers.remove(connection):
             lasted = now_s - connection.since_s > MIN_STABLE_CONNECTION_S

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 
+from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.raft.types import Entry, GenerationId, SnapshotMetadata
@@ -26,7 +27,7 @@ class AppliedTables:
         self._spawn = spawn
         self._generation_id: GenerationId | None = None  # of the newest applied entry
         self._log_end = 0  # last index of the log at the start
-        self._waiters: list[tuple[int, asyncio.Future[None]]] = []
+        self._waiters: dict[asyncio.Event, int] = {}
         self._is_reloading = False
         self._pending_reloads = 0
         self._deferred: list[Event] = []
@@ -73,24 +74,19 @@ class AppliedTables:
     def _advance_to(self, index: int) -> None:
         """Set the index; it can also fall when the tables are replaced."""
         self.index = index
-        for waited_index, reached in self._waiters:
-            if waited_index <= index and not reached.done():
-                reached.set_result(None)
+        for reached, waited_index in self._waiters.items():
+            if waited_index <= index:
+                reached.set()
 
     async def wait(self, index: int, timeout_s: float) -> bool:
         """Wait until an index is applied; return False after the time-out."""
         if self.index >= index:
             return True
-        reached: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._waiters.append((index, reached))
+        self._waiters[reached := asyncio.Event()] = index
         try:
-            async with asyncio.timeout(timeout_s):
-                await reached
-        except TimeoutError:
-            return False
+            return await clock.wait_for(reached, timeout_s)
         finally:
-            self._waiters = [waiter for waiter in self._waiters if waiter[1] is not reached]
-        return True
+            del self._waiters[reached]
 
     @property
     def is_replaying_log(self) -> bool:

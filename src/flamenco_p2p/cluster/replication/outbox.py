@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import deque
 from typing import Protocol
 
 from flamenco_p2p.farm.ids import NodeId
@@ -29,7 +28,7 @@ class Outbox:
     def __init__(self, sender: RaftMessageSender) -> None:
         self._sender = sender
         self._requested_token = self._persisted_token = 0
-        self._held: deque[e.Send] = deque()
+        self._held: list[e.Send] = []
         self._member_id: MemberId | None = None
 
     def on_write_requested(self, write: e.Persist | e.InstallSnapshot) -> None:
@@ -44,9 +43,8 @@ class Outbox:
         Drop messages of an earlier member id of this node: it may have ended with this write.
         """
         self._persisted_token = token
-        waiting = len(self._held)
-        for _ in range(waiting):
-            send = self._held.popleft()
+        held, self._held = self._held, []
+        for send in held:
             if self._member_id in (None, send.envelope.sender):
                 self.send(send)
 
@@ -60,13 +58,8 @@ class Outbox:
         if send.after > self._persisted_token:
             self._held.append(send)
             return
-        self._sender.send(
-            send.to,
-            m.encode(send.envelope),
-            droppable=isinstance(
-                send.envelope.body, m.AppendEntries | m.SnapshotOffer | m.RowChunk
-            ),
-        )
+        droppable = isinstance(send.envelope.body, m.AppendEntries | m.SnapshotOffer | m.RowChunk)
+        self._sender.send(send.to, m.encode(send.envelope), droppable=droppable)
 
     def broadcast(self, broadcast: e.Broadcast) -> None:
         """Send a message to all nodes at once; it claims nothing durable."""

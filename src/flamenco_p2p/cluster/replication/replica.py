@@ -7,6 +7,7 @@ import logging
 import random
 import secrets
 from collections.abc import Coroutine
+from contextlib import suppress
 from pathlib import Path
 from typing import assert_never
 
@@ -371,10 +372,8 @@ class Replica:
 
     def _on_writer_thread(self, result: WriteResult) -> None:
         """Pass the writer's results to the event loop."""
-        try:
+        with suppress(RuntimeError):  # the loop is closed, so nobody waits for results
             self._loop.call_soon_threadsafe(self._on_written, result)
-        except RuntimeError:  # the loop is closed, so nobody waits for results
-            return
 
     def _on_written(self, result: WriteResult) -> None:
         if result.error is not None:

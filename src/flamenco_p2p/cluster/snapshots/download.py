@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import logging
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -107,7 +106,7 @@ class _Download:
         """Download the rest; return what interrupted it, if anything. Raises `DownloadFailed`."""
         headers = {NODE_HEADER: self._node}
         if self._part is not None:
-            headers["Range"] = f"bytes={self._part.size}-"
+            headers["Range"] = f"bytes={self._part.file.tell()}-"
             headers["If-Range"] = f'"{self._part.sha256}"'
         try:
             async with self._lines.request(
@@ -181,33 +180,20 @@ class _PartialFile:
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self.size = 0
-        self.digest = hashlib.sha256()
+        self.sha256 = path.stem
         self.file = path.open("a+b")
         self.file.seek(0)
-        while chunk := self.file.read(CHUNK_BYTES):
-            self.update_digest(chunk)
-
-    @property
-    def sha256(self) -> str:
-        """The digest of the complete file, in hex."""
-        return self.path.stem
+        self.digest = hashlib.file_digest(self.file, "sha256")
 
     def write(self, chunk: bytes) -> None:
         """Append a chunk."""
         self.file.write(chunk)
-        self.update_digest(chunk)
-
-    def update_digest(self, chunk: bytes) -> None:
-        """Add a chunk to the digest and the size."""
         self.digest.update(chunk)
-        self.size += len(chunk)
 
     def delete(self) -> None:
         """Delete the file."""
         self.file.close()
-        with suppress(FileNotFoundError):
-            self.path.unlink()
+        self.path.unlink(missing_ok=True)
 
     def finalize(self) -> Path:
         """Make the complete file durable under its final name; return its path."""
