@@ -56,8 +56,7 @@ def unlock(*, yes: bool) -> None:
     if not _access()["locked"]:
         print_line("The farm is not locked.")
         return
-    if not yes:
-        confirm("Let everybody on the network run programs on all machines? All links end.")
+    confirm("Let everybody on the network run programs on all machines? All links end.", yes=yes)
     call_farm(FarmClient.unlock)
     print_line("The farm is unlocked.")
 
@@ -109,8 +108,7 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
                 f"{_machine(old)} is let in already. If the new one replaces it, remove the old "
                 f"key: flamenco-p2p remove {short_id(old['id'])}"
             )
-    if not yes:
-        confirm(f"Admit {_applicant(one)}?")
+    confirm(f"Admit {_applicant(one)}?", yes=yes)
     call_farm(FarmClient.admit, one["id"])
     print_line(f"“{one['name']}” is admitted.")
 
@@ -201,8 +199,7 @@ def remove(*, machine: str, yes: bool) -> None:
     """
     state = _locked_access()
     one = _find(machine, [*state["machines"], *state["workers"]], "admitted machine", _machine)
-    if not yes:
-        confirm(f"Remove {_machine(one)} for good?")
+    confirm(f"Remove {_machine(one)} for good?", yes=yes)
     if "node" not in one:
         call_farm(FarmClient.delete_worker, one["id"])
         print_line(f"“{one['name']}” is removed. If it has a link, revoke that, too.")

@@ -80,8 +80,7 @@ def forget(*, node: str, yes: bool, lose_results: bool) -> None:
     code for that. A machine that leaves the farm or is set up anew is removed by itself.
     """
     gone = call_farm(find_node, node)
-    if not yes:
-        confirm(f"Remove {label(gone)} from the farm?")
+    confirm(f"Remove {label(gone)} from the farm?", yes=yes)
     try:
         call_farm(FarmClient.forget_machine, gone["id"], lose_results=lose_results)
     except FarmSaid as error:

@@ -90,9 +90,10 @@ def _print_coloured(text: str) -> None:
     click.echo(shown + _RESET_COLOUR if len(parts) > 1 else shown, nl=False)
 
 
-def confirm(question: str) -> None:
-    """Ask for confirmation; exit unless the answer is yes."""
-    click.confirm(escape_controls(question), abort=True, err=True)
+def confirm(question: str, *, yes: bool = False) -> None:
+    """Ask for confirmation; exit unless the answer is yes. `yes`: it is given already."""
+    if not yes:
+        click.confirm(escape_controls(question), abort=True, err=True)
 
 
 def can_ask(*, quiet: bool) -> bool:

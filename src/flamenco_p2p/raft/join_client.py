@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from flamenco_p2p.raft.effects import FetchSnapshot, RowsRead, SnapshotFetched
+from flamenco_p2p.raft.follower import SNAPSHOT_FETCH_TIMEOUT_S
 from flamenco_p2p.raft.generation_order import is_descendant
 from flamenco_p2p.raft.known_generations import KnownGeneration, KnownGenerations
 from flamenco_p2p.raft.leadership import Leadership
@@ -36,7 +37,6 @@ from flamenco_p2p.raft.types import (
 JOIN_DELAY_S = 1.5
 REQUEST_RETRY_S = 0.4
 STALL_TIMEOUT_S = 2.5
-SNAPSHOT_FETCH_TIMEOUT_S = 3600.0  # the driver reports stalled downloads itself
 UNSEAL_DELAY_S = 3.0
 MERGE_TIMEOUT_S = 15.0
 MAX_FAILED_JOINS = 4
@@ -177,7 +177,8 @@ class JoinClient:
 
     def _send_join_request(self) -> None:
         s = self._state
-        assert self._target_leader is not None  # noqa: S101 -- set by _start_join
+        if self._target_leader is None or self._accepted is not None:
+            return
         self._last_request = s.now
         request = JoinRequest(
             self._target, s.generation_id, s.log.segments, s.log.last_index, self._ticket
@@ -195,15 +196,11 @@ class JoinClient:
             self._join_progress_at = max(self._join_progress_at, self._transfer.last_progress)
             if self._transfer.done:
                 self._transfer = None
-                self._retry_join_request()
+                self._send_join_request()
         elif s.now - self._last_request > REQUEST_RETRY_S:
-            self._retry_join_request()
+            self._send_join_request()
         if s.now - self._join_progress_at > STALL_TIMEOUT_S:
             self._abort_join()
-
-    def _retry_join_request(self) -> None:
-        if self._accepted is None:
-            self._send_join_request()
 
     def _abort_join(self) -> None:
         """Stop joining and take part in the own generation again."""

@@ -87,7 +87,7 @@ class Quorum:
             silent = max((v for v in voters if v not in alive), key=self._replication.silence_s)
             change = voter_selection.drop_silent_voter(voters, alive, silent)
             if change is not None:
-                self._change_voters(change.voters)
+                self._change_voters(change)
                 return True
         timeout = STEP_DOWN_WITH_HALF_S if half else STEP_DOWN_S
         return s.now - self._replication.last_quorum_contact() <= timeout
@@ -107,7 +107,7 @@ class Quorum:
             return
         change = voter_selection.next_voter_change(own, voters, others)
         if change is not None:
-            self._change_voters(change.voters)
+            self._change_voters(change)
         elif (better := voter_selection.better_leader(own, voters, others)) is not None:
             self._start_leader_transfer(better)
 

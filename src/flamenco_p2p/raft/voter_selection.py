@@ -21,6 +21,8 @@ BETTER_LEADER_S = 60.0
 SLOW_LEADER_REPLACED_S = 5.0  # a leader with a slow disk is replaced sooner
 FIVE_VOTERS_FROM_NODES = 7
 
+Voters = tuple[MemberId, ...]
+
 
 class VoterCandidate(NamedTuple):
     """A member as the leader knows it. `reachable_s`: since its last long silence."""
@@ -50,12 +52,6 @@ class VoterCandidate(NamedTuple):
         return 0 if self.slow_disk else self.weight
 
 
-class VoterChange(NamedTuple):
-    """The new voters, with one added or removed."""
-
-    voters: tuple[MemberId, ...]
-
-
 def majority(count: int) -> int:
     """Return how many of `count` voters are a majority."""
     return count // 2 + 1
@@ -77,17 +73,17 @@ def majority_value(values: Iterable[float], count: int) -> float:
 
 def drop_silent_voter(
     voters: Sequence[MemberId], alive: set[MemberId], longest_silent: MemberId
-) -> VoterChange | None:
+) -> Voters | None:
     """Remove the longest silent voter if exactly half of an even set is alive."""
     if len(voters) % 2 or len(alive) * 2 != len(voters):
         return None
-    return VoterChange(tuple(v for v in voters if v != longest_silent))
+    return tuple(v for v in voters if v != longest_silent)
 
 
 def next_voter_change(
     leader: VoterCandidate, voters: Sequence[MemberId], others: Sequence[VoterCandidate]
-) -> VoterChange | None:
-    """Return the next change that improves the set of voters, if any.
+) -> Voters | None:
+    """Return a better set of voters, with one added or removed, if there is any.
 
     The members that answer are always a majority of the new set.
     """
@@ -95,13 +91,13 @@ def next_voter_change(
     if change is None:
         return None
     answering = {c.member_id for c in (leader, *others) if c.silence_s < VOTER_SILENT_S}
-    alive = len(answering & set(change.voters))
-    return change if alive >= majority(len(change.voters)) else None
+    alive = len(answering & set(change))
+    return change if alive >= majority(len(change)) else None
 
 
 def _preferred_change(
     leader: VoterCandidate, voters: Sequence[MemberId], others: Sequence[VoterCandidate]
-) -> VoterChange | None:
+) -> Voters | None:
     known = {c.member_id: c for c in (leader, *others)}
     removed = _voter_to_remove(leader, voters, known)
     awake = [
@@ -119,23 +115,24 @@ def _preferred_change(
         leaves_in_order = removed in known and known[removed].leaving and known[removed].alive
         if leaves_in_order and candidates and len(voters) <= 2:
             # keep it until another node has a copy
-            return VoterChange((*voters, candidates[0].member_id))
-        return VoterChange(tuple(v for v in voters if v != removed))
+            return (*voters, candidates[0].member_id)
+        return tuple(v for v in voters if v != removed)
     if len(voters) < wanted:
         patience = 0.0 if len(voters) < 2 else STABLE_BEFORE_VOTING_S
         ready = [c for c in candidates if c.reachable_s >= patience]
         suitable = [c for c in ready if c.score > 0] or (ready if len(voters) < 2 else [])
-        return VoterChange((*voters, suitable[0].member_id)) if suitable else None
+        return (*voters, suitable[0].member_id) if suitable else None
+    followers = [known[v] for v in voters if v != leader.member_id and v in known]
+    if not followers:
+        return None
     if len(voters) > wanted:
-        worst = min(
-            (known[v] for v in voters if v != leader.member_id and v in known),
-            key=lambda c: (c.present, c.score, c.member_id),
-            default=None,
-        )
-        return (
-            None if worst is None else VoterChange(tuple(v for v in voters if v != worst.member_id))
-        )
-    return _better_voter_change(leader, voters, known, candidates)
+        worst = min(followers, key=lambda c: (c.present, c.score, c.member_id))
+        return tuple(v for v in voters if v != worst.member_id)
+    # Add a member that has long been better than the worst voter, which is removed next.
+    best, worst_score = next(iter(candidates), None), min(c.score for c in followers)
+    if best is not None and best.score > worst_score and best.reachable_s >= BETTER_VOTER_S:
+        return (*voters, best.member_id)
+    return None
 
 
 def _voter_to_remove(
@@ -151,19 +148,15 @@ def _voter_to_remove(
         if node_id_of(voter) in nodes:
             return voter  # an older member id of a node that joined again
         nodes.add(node_id_of(voter))
-    dead = [
-        v
-        for v in voters
-        if v != leader.member_id and (v not in known or known[v].silence_s > VOTER_DEAD_S)
-    ]
-    leaving = [v for v in voters if v != leader.member_id and v in known and known[v].leaving]
+    followers = [v for v in voters if v != leader.member_id]
+    dead = [v for v in followers if v not in known or known[v].silence_s > VOTER_DEAD_S]
+    leaving = [v for v in followers if v in known and known[v].leaving]
     return next(iter((*dead, *leaving)), None)
 
 
 def _is_eligible(candidate: VoterCandidate, voters: Sequence[MemberId]) -> bool:
     return (
-        candidate.member_id not in voters
-        and node_id_of(candidate.member_id) not in {node_id_of(v) for v in voters}
+        node_id_of(candidate.member_id) not in {node_id_of(v) for v in voters}
         and candidate.present
         and candidate.caught_up
         and not candidate.leaving
@@ -175,26 +168,6 @@ def _preference(
 ) -> tuple[int, bool, MemberId]:
     zones = {known[v].zone for v in voters if v in known}
     return candidate.score, candidate.zone not in zones, candidate.member_id
-
-
-def _better_voter_change(
-    leader: VoterCandidate,
-    voters: Sequence[MemberId],
-    known: dict[MemberId, VoterCandidate],
-    candidates: Sequence[VoterCandidate],
-) -> VoterChange | None:
-    """Add a member that has long been better than the worst voter, which is removed next."""
-    worst = min(
-        (known[v] for v in voters if v != leader.member_id and v in known),
-        key=lambda c: c.score,
-        default=None,
-    )
-    if worst is None or not candidates:
-        return None
-    best = candidates[0]
-    if best.score > worst.score and best.reachable_s >= BETTER_VOTER_S:
-        return VoterChange((*voters, best.member_id))
-    return None
 
 
 def better_leader(

@@ -44,7 +44,7 @@ def candidate(
 def voters_after(leader: VoterCandidate, voters: str, *others: VoterCandidate) -> str | None:
     """Return the names of the voters after the next change."""
     change = next_voter_change(leader, mids(voters), others)
-    return None if change is None else " ".join(name_of(v) for v in change.voters)
+    return None if change is None else " ".join(name_of(v) for v in change)
 
 
 @st.composite
@@ -104,9 +104,9 @@ def test_a_change_is_by_exactly_one_voter(
     leader, voters, others = farm
     change = next_voter_change(leader, voters, others)
     if change is not None:
-        assert len(set(voters) ^ set(change.voters)) == 1
-        assert len(set(change.voters)) == len(change.voters)
-        assert leader.member_id in change.voters
+        assert len(set(voters) ^ set(change)) == 1
+        assert len(set(change)) == len(change)
+        assert leader.member_id in change
 
 
 @given(farms_with_quorum())
@@ -115,7 +115,7 @@ def test_a_change_never_leaves_voters_without_a_living_majority(
 ) -> None:
     leader, voters, others = farm
     change = next_voter_change(leader, voters, others)
-    assert change is None or has_living_majority(change.voters, leader, others)
+    assert change is None or has_living_majority(change, leader, others)
 
 
 @given(farms_with_quorum())
@@ -126,7 +126,7 @@ def test_a_change_is_never_undone_at_once(
     change = next_voter_change(leader, voters, others)
     if change is None:
         return
-    again = next_voter_change(leader, change.voters, others)
+    again = next_voter_change(leader, change, others)
     assert again is None or set(again.voters) != set(voters)
 
 
@@ -139,7 +139,7 @@ def test_changes_come_to_an_end(
         change = next_voter_change(leader, voters, others)
         if change is None:
             return
-        voters = change.voters
+        voters = change
     raise AssertionError("the voters never stop changing")
 
 
@@ -149,7 +149,7 @@ def test_only_reachable_nodes_that_stay_become_voters(
 ) -> None:
     leader, voters, others = farm
     change = next_voter_change(leader, voters, others)
-    for new in set(change.voters) - set(voters) if change is not None else ():
+    for new in set(change) - set(voters) if change is not None else ():
         (candidate_,) = [c for c in others if c.member_id == new]
         assert candidate_.alive
         assert candidate_.caught_up
@@ -193,7 +193,7 @@ def test_with_exactly_half_alive_one_silent_voter_is_removed(
 ) -> None:
     silent = [v for v in mids(voters) if v not in mids(alive)]
     change = drop_silent_voter(mids(voters), set(mids(alive)), silent[0])
-    assert (change and change.voters) == (None if left is None else mids(left))
+    assert change == (None if left is None else mids(left))
 
 
 @pytest.mark.parametrize(
@@ -260,7 +260,7 @@ def test_the_older_of_two_member_ids_is_removed() -> None:
     voters = (mid("anna"), old, mid("carl"), new)
     change = next_voter_change(candidate("anna"), voters, others)
     assert change is not None
-    assert change.voters == (mid("anna"), mid("carl"), new)
+    assert change == (mid("anna"), mid("carl"), new)
 
 
 def test_a_better_machine_becomes_a_voter_after_ten_minutes() -> None:

@@ -61,8 +61,7 @@ def import_(*, folder: Path, yes: bool, only_check: bool, as_json: bool) -> None
         if is_imported := not plan.is_empty and not only_check:
             if not yes and as_json and not can_ask(quiet=False):
                 raise Refused("Nobody can confirm the import.", remedy="Add --yes, or --check.")
-            if not yes:
-                confirm("Import this?")
+            confirm("Import this?", yes=yes)
             _copy_scripts(plan)
             refused = asyncio.run(_Import(members, database).run(plan))
     if as_json:

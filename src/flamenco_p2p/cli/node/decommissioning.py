@@ -57,8 +57,7 @@ def leave(*, yes: bool, lose_results: bool) -> None:
     machine itself.
     """
     node, token = _local_node("remove")
-    if not yes:
-        confirm("Remove this machine from the farm?")
+    confirm("Remove this machine from the farm?", yes=yes)
     try:
         name = call_node(node, FarmClient.cluster)["farm"]
         call_node(node, FarmClient.leave, token, lose_results=lose_results)
@@ -102,8 +101,7 @@ def uninstall(*, yes: bool, lose_results: bool) -> None:
     print_line("Your scenes, your other files and all delivered frames stay.")
     if (target.data_dir / NODE_FILE).exists() and (warning := _last_copy_warning(target.data_dir)):
         print_line(warning)
-    if not yes:
-        confirm("Remove flamenco-p2p from this machine?")
+    confirm("Remove flamenco-p2p from this machine?", yes=yes)
     has_node = (target.data_dir / NODE_FILE).exists()
     folder = _leave_and_stop(target, lose_results=lose_results) if has_node else None
     switch.switch_off()  # only now, as leaving may be refused

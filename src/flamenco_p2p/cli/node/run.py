@@ -81,11 +81,10 @@ def as_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
         raise click.UsageError("Use either --once or --no-worker: only a worker can do a task.")
     settings["worker"] = False if settings.pop("no_worker") else None
     settings["discovery"] = False if settings.pop("no_discovery") else None
-    settings["once"] = settings["once"] or None
+    for key in ("once", "solo", "join"):
+        settings[key] = settings[key] or None
     if not settings.get("temporary"):
         settings.pop("temporary", None)
-    settings["solo"] = settings["solo"] or None
-    settings["join"] = settings["join"] or None
     return settings
 
 

@@ -155,8 +155,7 @@ def _request_text(worker: AnyJson) -> str:
 
 def _delete(name: str, *, yes: bool, as_json: bool) -> None:
     worker = call_farm(find_worker, name)
-    if not yes:
-        confirm(f"Delete {label(worker)}?")
+    confirm(f"Delete {label(worker)}?", yes=yes)
     call_farm(FarmClient.delete_worker, worker["id"])
     if as_json:
         print_json({"id": worker["id"], "was_deleted": True})

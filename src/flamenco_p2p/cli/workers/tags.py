@@ -78,8 +78,7 @@ def delete(*, tag: str, yes: bool, as_json: bool) -> None:
     Jobs with this tag stay with the machines that had it.
     """
     tag_data = call_farm(find_tag, tag)
-    if not yes:
-        confirm(f"Delete the tag “{tag_data['name']}”?")
+    confirm(f"Delete the tag “{tag_data['name']}”?", yes=yes)
     call_farm(FarmClient.delete_tag, tag_data["id"])
     if as_json:
         print_json({"id": tag_data["id"], "was_deleted": True})

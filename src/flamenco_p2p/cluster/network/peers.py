@@ -172,12 +172,8 @@ class PeerConnections:
             self._best_connection(node).enqueue(data, droppable=True)
 
     def _best_connection(self, node: NodeId) -> Connection:
-        connections = self._peers[node]
-        return (
-            connections[0]
-            if len(connections) == 1
-            else max(connections, key=lambda each: each.heard_s)
-        )
+        first, *others = connections = self._peers[node]
+        return max(connections, key=lambda each: each.heard_s) if others else first
 
 
 def _peer_info(connection: Connection) -> PeerInfo:

@@ -111,10 +111,8 @@ def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
         if (folder / mark).exists():
             _quarantine_databases(folder)
             (folder / mark).unlink()
-    distrust_reason, quarantined_before = (
-        _read_mark(folder / WRITE_FAILED_MARK),
-        _quarantined(folder),
-    )
+    distrust_reason = _read_mark(folder / WRITE_FAILED_MARK)
+    quarantined_before = _quarantined(folder)
     emptied = all(_is_empty(folder / name) for name in (RAFT_DB, FARM_DB))
     if distrust_reason is not None:
         _quarantine_if_damaged(folder / FARM_DB)
@@ -352,11 +350,8 @@ def rebuild_tables(
         raise DamagedDatabase(damage)
     _quarantine(folder / FARM_DB, DamagedDatabase(damage))
     state = FarmState(folder / FARM_DB)
-    if (
-        snapshot_needed
-        and (restored := _restore_from_snapshot(folder, raft_log, state)) is not None
-    ):
-        state = restored
+    if snapshot_needed:
+        state = _restore_from_snapshot(folder, raft_log, state) or state
     try:
         while state.applied_index < index:
             entries = raft_log.read(state.applied_index + 1, REPLAY_BATCH_BYTES)

@@ -22,16 +22,16 @@ class RowSpool:
         self._folder = folder
         self._transfer: int | None = None
         self._file: IO[bytes] | None = None
-        self._chunk_ends: list[int] = []
+        self._offsets: list[int] = []  # where each chunk begins, and where the last one ends
 
     def fill(self, transfer: int, db: sqlite3.Connection, known_index: int) -> None:
         """Collect the rows changed after `known_index`; forget those of an earlier transfer."""
         self.close()
         self._file = tempfile.TemporaryFile(dir=self._folder)  # noqa: SIM115 -- closed by `close`
-        self._chunk_ends = []
+        self._offsets = [0]
         for chunk in collect_changes(db, known_index):
             self._file.write(chunk)
-            self._chunk_ends.append(self._file.tell())
+            self._offsets.append(self._file.tell())
         self._transfer = transfer
 
     def read_chunk(self, transfer: int, number: int) -> tuple[bytes, bool] | None:
@@ -39,19 +39,13 @@ class RowSpool:
 
         Return None if another transfer has begun since.
         """
-        if (
-            self._file is None
-            or transfer != self._transfer
-            or number >= max(1, len(self._chunk_ends))
-        ):
+        count = len(self._offsets) - 1
+        if self._file is None or transfer != self._transfer or number >= max(1, count):
             return None
-        if not self._chunk_ends:
+        if not count:
             return b"", True
-        start = self._chunk_ends[number - 1] if number else 0
-        self._file.seek(start)
-        return self._file.read(self._chunk_ends[number] - start), number == len(
-            self._chunk_ends
-        ) - 1
+        start = self._file.seek(self._offsets[number])
+        return self._file.read(self._offsets[number + 1] - start), number == count - 1
 
     def close(self) -> None:
         """Forget the rows."""
