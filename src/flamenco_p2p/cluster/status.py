@@ -43,7 +43,6 @@ class ClusterStatus:
         self._started = asyncio.Event()
         self._began_s = clock.steady_s()
         self.is_manager = False
-        self.wait_applied, self.read_index = replica.wait_applied, replica.read_index
         self.url = ""
         self.is_announced = True
         self.why_locked_out: Callable[[], str] = str
@@ -144,6 +143,14 @@ class ClusterStatus:
         return any(transport.is_peer(node, address) for node in transport.connected())
 
     # --- this node's copy of the data
+
+    async def wait_applied(self, index: int, timeout_s: float) -> bool:
+        """See `Cluster.wait_applied`."""
+        return await self._replica.wait_applied(index, timeout_s)
+
+    async def read_index(self, timeout_s: float) -> int | None:
+        """See `Cluster.read_index`; only the manager can say."""
+        return await self._replica.read_index(timeout_s)
 
     def is_fresh(self) -> bool:
         """See `Cluster.is_fresh`."""

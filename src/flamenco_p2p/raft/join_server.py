@@ -5,6 +5,8 @@ It adds their rows to its log and accepts them once these rows are committed.
 
 from __future__ import annotations
 
+from functools import partial
+
 from msgspec import Struct
 
 from flamenco_p2p.raft.effects import PrepareRows, RowsPrepared
@@ -128,14 +130,10 @@ class JoinServer:
                 and incoming.number == event.number
                 and self._can_accept(incoming.rows.target)
             ):
-                self._propose_rows(sender, incoming, event.payload)
+                kind = EntryKind.SETUP if incoming.rows.unused else EntryKind.WORK
+                on_committed = partial(self._on_rows_committed, sender, incoming)
+                self._leadership.append_protocol_entry(kind, event.payload, on_committed)
                 return
-
-    def _propose_rows(self, sender: MemberId, incoming: IncomingTransfer, payload: bytes) -> None:
-        kind = EntryKind.SETUP if incoming.rows.unused else EntryKind.WORK
-        self._leadership.append_protocol_entry(
-            kind, payload, lambda: self._on_rows_committed(sender, incoming)
-        )
 
     def _on_rows_committed(self, sender: MemberId, incoming: IncomingTransfer) -> None:
         rows = incoming.rows

@@ -136,16 +136,12 @@ class LogReplication:
         """Whether heartbeats are rare, because nothing happens."""
         return self._heartbeats.is_calm
 
-    def on_busy(self) -> None:
-        """Return to frequent heartbeats, because something happens."""
-        self._heartbeats.on_busy()
-
     def on_connection_changed(self, node: NodeId, *, connected: bool) -> None:
         """Record whether a node is connected, and return to frequent heartbeats.
 
         A newcomer waits for a beacon, which goes out with them.
         """
-        self.on_busy()
+        self._heartbeats.on_busy()
         for peer in self.followers.values():
             if node_id_of(peer.member_id) == node:
                 peer.disconnected_since = float("inf") if connected else self._state.now

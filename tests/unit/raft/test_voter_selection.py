@@ -127,7 +127,7 @@ def test_a_change_is_never_undone_at_once(
     if change is None:
         return
     again = next_voter_change(leader, change, others)
-    assert again is None or set(again.voters) != set(voters)
+    assert again is None or set(again) != set(voters)
 
 
 @given(farms_with_quorum())

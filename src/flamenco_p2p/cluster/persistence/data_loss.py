@@ -59,7 +59,8 @@ class DataLossNotice:
     def load(self) -> None:
         """Read the notice; delete it once it is resolved or the damaged files are gone. Blocks."""
         try:
-            if self._is_resolved or _age_s(self._notice) > DAYS_KEPT * 86_400:
+            age_s = clock.now_ms() / 1000 - self._notice.stat().st_mtime
+            if self._is_resolved or age_s > DAYS_KEPT * 86_400:
                 self._notice.unlink()
             self.problem = self._notice.read_text("utf-8", "replace").strip()
         except OSError:
@@ -74,10 +75,6 @@ class DataLossNotice:
     def resolve(self) -> None:
         """Delete the notice soon, because another machine gives this one the farm's data."""
         self._is_resolved = True
-
-
-def _age_s(file: Path) -> float:
-    return clock.now_ms() / 1000 - file.stat().st_mtime
 
 
 def _local_time(milliseconds: int) -> str:

@@ -165,13 +165,10 @@ async def run_command(
         outcome = f"The command ended with status {status}"
         failure = NothingDone if status == _EXIT_TRY_LATER else DeliveryFailed
     lines = output.decode("utf-8", "replace").splitlines()[-_KEPT_LINES:]
-    await asyncio.to_thread(_save_output, data_dir / "logs" / _log_name(name), lines)
+    log_name = "provider.txt" if name == PROVIDER else f"hook-{name}.txt"
+    await asyncio.to_thread(_save_output, data_dir / "logs" / log_name, lines)
     last = next(filter(None, map(normalize_name, reversed(lines))), "")[:_MAX_QUOTED]
     raise failure(f"{outcome}: “{last}”." if last else f"{outcome}.")
-
-
-def _log_name(name: str) -> str:
-    return "provider.txt" if name == PROVIDER else f"hook-{name}.txt"
 
 
 def _save_output(path: Path, lines: list[str]) -> None:

@@ -196,9 +196,8 @@ class HookRunner:
         except ResultsPending:
             tries.due_s = clock.steady_s() + _RESULTS_POLL_S
             return
-        if (
-            tried := rules.with_tried(progress, event)
-        ).jobs != progress.jobs or self._saved is None:
+        tried = rules.with_tried(progress, event)
+        if tried.jobs != progress.jobs or self._saved is None:
             progress = await self._save(tried)
         try:
             await self._receive(message)
