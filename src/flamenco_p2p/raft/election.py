@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from flamenco_p2p.raft.messages import Envelope, TimeoutNow, VoteRequest, VoteResponse
 from flamenco_p2p.raft.state import ElectionRole, State
-from flamenco_p2p.raft.types import MemberId, node_id_of
+from flamenco_p2p.raft.types import MemberId
 from flamenco_p2p.raft.voter_selection import majority
 
 ELECTION_TIMEOUT_S = (0.6, 1.2)
@@ -95,12 +95,8 @@ class Election:
         if (s.member_id not in voters and s.log.voters_index <= s.commit_index) or s.leaving:
             self.restart_timer()
             return
-        s.election_role, s.leader, self._is_pre_vote, self._votes = (
-            ElectionRole.CANDIDATE,
-            None,
-            pre_vote,
-            set(),
-        )
+        s.election_role, s.leader = ElectionRole.CANDIDATE, None
+        self._is_pre_vote, self._votes = pre_vote, set()
         self.restart_timer()
         if not pre_vote:
             s.update_hard_state(term=s.term + 1, voted_for=s.member_id)
@@ -108,7 +104,7 @@ class Election:
         for voter in voters:
             if voter != s.member_id:
                 request = VoteRequest(term, s.log_position(), pre_vote, force)
-                s.send(node_id_of(voter), request, member_id=voter, skip_log_sync=pre_vote)
+                s.send(voter, request, skip_log_sync=pre_vote)
         self.count_own_vote()
 
     def count_own_vote(self) -> None:
@@ -145,7 +141,7 @@ class Election:
             response = VoteResponse(
                 request.term if granted else s.term, pre_vote=True, granted=granted
             )
-            s.send(node_id_of(sender), response, member_id=sender, skip_log_sync=True)
+            s.send(sender, response, skip_log_sync=True)
             return
         if request.term > s.term:
             s.become_follower(request.term)
@@ -158,11 +154,7 @@ class Election:
         if granted:
             s.update_hard_state(voted_for=sender)
             self.restart_timer()
-        s.send(
-            node_id_of(sender),
-            VoteResponse(s.term, pre_vote=False, granted=granted),
-            member_id=sender,
-        )
+        s.send(sender, VoteResponse(s.term, pre_vote=False, granted=granted))
 
     def _has_live_leader(self, term: int) -> bool:
         """Return whether the leader was heard lately, so that no election is needed."""

@@ -5,6 +5,8 @@ It adds their rows to its log and accepts them once these rows are committed.
 
 from __future__ import annotations
 
+from functools import partial
+
 from msgspec import Struct
 
 from flamenco_p2p.raft.effects import PrepareRows, RowsPrepared
@@ -84,7 +86,7 @@ class JoinServer:
         if request.last <= known:
             self._accept_join(message.sender, common, request.last, request.ticket)
         else:
-            s.send(node_id_of(message.sender), JoinRowsNeeded(known), member_id=message.sender)
+            s.send(message.sender, JoinRowsNeeded(known))
 
     def _accept_join(self, to: MemberId, common: int, last: int, ticket: int) -> None:
         s = self._state
@@ -92,14 +94,14 @@ class JoinServer:
         response = JoinAccepted(
             mid, s.hard_state.lineage, s.term, common, last, s.commit_index, ticket
         )
-        s.send(node_id_of(to), response, member_id=to)
+        s.send(to, response)
 
     def on_merge_request(self, message: Envelope, request: MergeRequest) -> None:
         """Ask a sealed leader for the rows of its generation."""
         s = self._state
         if self._can_accept(request.target) and request.generation != s.generation_id:
             known = self._known_index(request.generation, self._common_index(request.segments))
-            s.send(node_id_of(message.sender), JoinRowsNeeded(known), member_id=message.sender)
+            s.send(message.sender, JoinRowsNeeded(known))
 
     # --- rows
 
@@ -128,14 +130,10 @@ class JoinServer:
                 and incoming.number == event.number
                 and self._can_accept(incoming.rows.target)
             ):
-                self._propose_rows(sender, incoming, event.payload)
+                kind = EntryKind.SETUP if incoming.rows.unused else EntryKind.WORK
+                on_committed = partial(self._on_rows_committed, sender, incoming)
+                self._leadership.append_protocol_entry(kind, event.payload, on_committed)
                 return
-
-    def _propose_rows(self, sender: MemberId, incoming: IncomingTransfer, payload: bytes) -> None:
-        kind = EntryKind.SETUP if incoming.rows.unused else EntryKind.WORK
-        self._leadership.append_protocol_entry(
-            kind, payload, lambda: self._on_rows_committed(sender, incoming)
-        )
 
     def _on_rows_committed(self, sender: MemberId, incoming: IncomingTransfer) -> None:
         rows = incoming.rows
@@ -157,7 +155,7 @@ class JoinServer:
         A sealed leader sends a join request of its own.
         """
         s = self._state
-        s.send(node_id_of(sender), RowChunkCommitted(rows.transfer, rows.number), member_id=sender)
+        s.send(sender, RowChunkCommitted(rows.transfer, rows.number))
         if rows.final and not rows.sealed:
             self._accept_join(sender, self._common_index(rows.segments), rows.last, rows.ticket)
 

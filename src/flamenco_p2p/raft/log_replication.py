@@ -136,16 +136,12 @@ class LogReplication:
         """Whether heartbeats are rare, because nothing happens."""
         return self._heartbeats.is_calm
 
-    def on_busy(self) -> None:
-        """Return to frequent heartbeats, because something happens."""
-        self._heartbeats.on_busy()
-
     def on_connection_changed(self, node: NodeId, *, connected: bool) -> None:
         """Record whether a node is connected, and return to frequent heartbeats.
 
         A newcomer waits for a beacon, which goes out with them.
         """
-        self.on_busy()
+        self._heartbeats.on_busy()
         for peer in self.followers.values():
             if node_id_of(peer.member_id) == node:
                 peer.disconnected_since = float("inf") if connected else self._state.now
@@ -216,10 +212,8 @@ class LogReplication:
         s = self._state
         if peer.silence_s(s.now) > RESEND_S and s.now - peer.last_sent > RESEND_S:
             peer.clear_in_flight()
-            peer.next_index, peer.probing = (
-                peer.match_index + 1 if peer.match_index else peer.next_index,
-                True,
-            )
+            peer.next_index = peer.match_index + 1 if peer.match_index else peer.next_index
+            peer.probing = True
         sent = False
         while peer.can_send() and peer.next_index <= s.log.last_index:
             if peer.next_index < s.log.first_index:
@@ -253,7 +247,7 @@ class LogReplication:
             self.live_count(),
             self.is_calm,
         )
-        s.send(node_id_of(peer.member_id), append, member_id=peer.member_id, skip_log_sync=True)
+        s.send(peer.member_id, append, skip_log_sync=True)
         peer.record_message(s.now)
         if entries:
             peer.record_sent(entries[-1].index, sum(len(e.payload) for e in entries))
@@ -261,22 +255,13 @@ class LogReplication:
     def _offer_snapshot(self, peer: FollowerProgress) -> None:
         s = self._state
         if s.now - peer.last_snapshot_offer >= SNAPSHOT_OFFER_S:
-            peer.last_snapshot_offer = s.now
-            peer.record_message(s.now)
-            s.send(
-                node_id_of(peer.member_id),
-                SnapshotOffer(s.applied_index, self.heartbeat_round),
-                member_id=peer.member_id,
-                skip_log_sync=True,
-            )
+            peer.last_snapshot_offer, index = s.now, s.applied_index
         elif s.now - peer.last_sent >= HEARTBEAT_S:
-            peer.record_message(s.now)
-            s.send(
-                node_id_of(peer.member_id),
-                SnapshotOffer(0, self.heartbeat_round),
-                member_id=peer.member_id,
-                skip_log_sync=True,
-            )
+            index = 0  # only a heartbeat
+        else:
+            return
+        peer.record_message(s.now)
+        s.send(peer.member_id, SnapshotOffer(index, self.heartbeat_round), skip_log_sync=True)
 
     def on_log_read(self, event: LogEntriesRead) -> None:
         """Send entries that were read from the disk."""
@@ -309,12 +294,8 @@ class LogReplication:
                 del self.followers[other]
         peer = self.followers.get(mid)
         if peer is None:
-            peer = FollowerProgress(
-                mid,
-                min(request.last, s.log.last_index) + 1,
-                reachable_since=s.now,
-            )
-            self.followers[mid] = peer
+            next_index = min(request.last, s.log.last_index) + 1
+            peer = self.followers[mid] = FollowerProgress(mid, next_index, reachable_since=s.now)
         peer.record_contact(s.now)
         peer.weight, peer.zone, peer.leaving = request.weight, request.zone, request.leaving
         peer.knows_calm = request.knows_calm

@@ -87,7 +87,7 @@ class Quorum:
             silent = max((v for v in voters if v not in alive), key=self._replication.silence_s)
             change = voter_selection.drop_silent_voter(voters, alive, silent)
             if change is not None:
-                self._change_voters(change.voters)
+                self._change_voters(change)
                 return True
         timeout = STEP_DOWN_WITH_HALF_S if half else STEP_DOWN_S
         return s.now - self._replication.last_quorum_contact() <= timeout
@@ -98,7 +98,7 @@ class Quorum:
         s = self._state
         self.update_missing_voters()
         if self._transfer_target is not None:
-            self._continue_leader_transfer()
+            self._continue_leader_transfer(*self._transfer_target)
             return
         if s.sealed or not s.is_ready_for_changes:
             return
@@ -107,7 +107,7 @@ class Quorum:
             return
         change = voter_selection.next_voter_change(own, voters, others)
         if change is not None:
-            self._change_voters(change.voters)
+            self._change_voters(change)
         elif (better := voter_selection.better_leader(own, voters, others)) is not None:
             self._start_leader_transfer(better)
 
@@ -141,15 +141,8 @@ class Quorum:
         """Update which voters of the parent generation were not heard since this node leads."""
         s = self._state
         origin = s.log.snapshot.origin
-        s.missing_voters = (
-            ()
-            if origin.complete
-            else tuple(
-                mid
-                for mid in origin.parent_voters
-                if node_id_of(mid) not in self._replication.seen_nodes
-            )
-        )
+        voters, seen = () if origin.complete else origin.parent_voters, self._replication.seen_nodes
+        s.missing_voters = tuple(mid for mid in voters if node_id_of(mid) not in seen)
 
     # --- handing over leadership
 
@@ -178,17 +171,15 @@ class Quorum:
         s = self._state
         s.transferring_leadership = True
         self._transfer_target = (to, s.now + LEADER_TRANSFER_TIMEOUT_S)
-        self._continue_leader_transfer()
+        self._continue_leader_transfer(*self._transfer_target)
 
-    def _continue_leader_transfer(self) -> None:
+    def _continue_leader_transfer(self, to: MemberId, deadline: float) -> None:
         s = self._state
-        assert self._transfer_target is not None  # noqa: S101 -- the caller checks it
-        to, deadline = self._transfer_target
         peer = self._replication.followers.get(to)
         if peer is None or peer.leaving or s.now > deadline:
             s.transferring_leadership, self._transfer_target = False, None
         elif peer.match_index == s.log.last_index:
-            s.send(node_id_of(to), TimeoutNow(), member_id=to)
+            s.send(to, TimeoutNow())
         else:
             self._replication.replicate_to(peer)
 
@@ -207,7 +198,7 @@ class Quorum:
             self._review_voters()
         elif s.log.voters_index <= s.commit_index:
             self._replication.remove(sender)
-            s.send(node_id_of(sender), LeaveAccepted(), member_id=sender)
+            s.send(sender, LeaveAccepted())
 
     def require_rejoin(self, message: Envelope) -> bool:
         """Make a removed member with a higher term join again; return whether this is one."""
@@ -217,6 +208,6 @@ class Quorum:
             and message.sender not in s.log.voters
             and s.log.voters_index <= s.commit_index
         ):
-            s.send(node_id_of(message.sender), RejoinRequired(), member_id=message.sender)
+            s.send(message.sender, RejoinRequired())
             return True
         return False

@@ -9,7 +9,7 @@ import signal
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Thread
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from flamenco_p2p import __version__, clock, networks
 from flamenco_p2p.autostart.windows import continue_without_window
+from flamenco_p2p.background import background
 from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, EXIT_INTERRUPTED, find_farm_error
 from flamenco_p2p.cli.node import supervisor
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
@@ -28,7 +29,7 @@ from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
 from flamenco_p2p.cli.node.temporary_start import check_temporary
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
-from flamenco_p2p.config import ALL_INTERFACES, Config, load_config, parse_host, write_template
+from flamenco_p2p.config import ALL_INTERFACES, Config, load_config, write_template
 from flamenco_p2p.data_folder import DataFolder, read_address
 from flamenco_p2p.farm.errors import Conflict, FarmError, NodeRestarting, Refused
 from flamenco_p2p.farm.software import UpdateOrder
@@ -69,18 +70,6 @@ class RestartLimit:
         return self._failed_starts < MAX_FAILED_STARTS
 
 
-def check_hosts(
-    _context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]
-) -> tuple[str, ...]:
-    """Return the hosts of `--join`. Raises `BadParameter` if one is invalid."""
-    for host in hosts:
-        try:
-            parse_host(host)
-        except ValueError as error:
-            raise click.BadParameter(f"{error}.") from None
-    return hosts
-
-
 def as_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
     """Convert the node's flags to settings; flags that were not given are None or missing."""
     settings = dict(flags)
@@ -92,11 +81,10 @@ def as_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
         raise click.UsageError("Use either --once or --no-worker: only a worker can do a task.")
     settings["worker"] = False if settings.pop("no_worker") else None
     settings["discovery"] = False if settings.pop("no_discovery") else None
-    settings["once"] = settings["once"] or None
+    for key in ("once", "solo", "join"):
+        settings[key] = settings[key] or None
     if not settings.get("temporary"):
         settings.pop("temporary", None)
-    settings["solo"] = settings["solo"] or None
-    settings["join"] = settings["join"] or None
     return settings
 
 
@@ -254,13 +242,11 @@ async def _run_node(
             print_line(line)
         if open_page:
             await asyncio.to_thread(click.launch, node.url)
-        async with asyncio.TaskGroup() as group:
-            introduction = group.create_task(_introduce(config, node))
+        async with background(_introduce(config, node)) as group:
             stop_requests = [group.create_task(each.wait()) for each in (stop, node.stop_requested)]
-            await asyncio.wait(
-                [*stop_requests, *_own_ends(node)], return_when=asyncio.FIRST_COMPLETED
-            )
-            for each in (introduction, *stop_requests):
+            ends = [*stop_requests, *_own_ends(node)]
+            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+            for each in stop_requests:
                 each.cancel()
         if node.fatal_error.done():
             return node.fatal_error.result()
@@ -331,10 +317,6 @@ async def _introduce(config: Config, node: RunningNode) -> None:
     host = "" if config.temporary else config.host  # nobody joins a temporary node
     line = farm_line(node.cluster.view(), node.cluster.other_nodes(), config.join, host)
     print_line(f"  farm             {line}")
-    await _print_programs(node)
-
-
-async def _print_programs(node: RunningNode) -> None:
     if node.worker is None:
         print_line("  programs         not needed: this machine does not render")
     else:
@@ -379,8 +361,6 @@ def end_with_input() -> None:
 def _force_exit() -> None:
     """Kill all child processes and exit. Acknowledged changes are on disk already."""
     for child in psutil.Process().children(recursive=True):
-        try:
+        with suppress(psutil.Error):
             child.kill()
-        except psutil.Error:
-            continue
     os._exit(EXIT_INTERRUPTED)

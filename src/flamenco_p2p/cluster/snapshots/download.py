@@ -5,15 +5,14 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import logging
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 import aiohttp
-from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.lines import lines_of
+from flamenco_p2p.cluster.snapshots.server import ServedSnapshot
 from flamenco_p2p.disk import flush_open, replace
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import NodeId, format_id
@@ -38,14 +37,6 @@ class DownloadFailed(TemporarilyUnavailable):
     """The snapshot was not downloaded; the part that has arrived is kept for the next try."""
 
 
-class DownloadedSnapshot(Struct, frozen=True):
-    """A complete snapshot on this node's disk. `sha256` in hex."""
-
-    path: Path
-    sha256: str
-    index: int
-
-
 async def download_snapshot(
     url: str,
     node: NodeId,
@@ -54,7 +45,7 @@ async def download_snapshot(
     gid: bytes,
     *,
     stall_timeout_s: float = STALL_TIMEOUT_S,
-) -> DownloadedSnapshot:
+) -> ServedSnapshot:
     """Download a snapshot of generation `gid` at or above `min_index` into a folder.
 
     `url`: of the API of the node that has it. `node`: this one, which must be connected with it.
@@ -115,7 +106,7 @@ class _Download:
         """Download the rest; return what interrupted it, if anything. Raises `DownloadFailed`."""
         headers = {NODE_HEADER: self._node}
         if self._part is not None:
-            headers["Range"] = f"bytes={self._part.size}-"
+            headers["Range"] = f"bytes={self._part.file.tell()}-"
             headers["If-Range"] = f'"{self._part.sha256}"'
         try:
             async with self._lines.request(
@@ -168,7 +159,7 @@ class _Download:
             self._part.delete()
         self._part = _PartialFile(self._folder / f"{sha256}.part") if sha256 else None
 
-    def finish(self) -> DownloadedSnapshot:
+    def finish(self) -> ServedSnapshot:
         """Check the complete file and make it durable. Raises `DownloadFailed`."""
         part, self._part = self._part, None
         if part is None:
@@ -176,7 +167,7 @@ class _Download:
         if part.digest.hexdigest() != part.sha256:
             part.delete()
             raise DownloadFailed("The farm's data was damaged during the download.")
-        return DownloadedSnapshot(part.finalize(), part.sha256, self._index)
+        return ServedSnapshot(part.finalize(), part.sha256, self._index)
 
     def close(self) -> None:
         """Close the file; it stays for the next try."""
@@ -189,33 +180,20 @@ class _PartialFile:
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self.size = 0
-        self.digest = hashlib.sha256()
+        self.sha256 = path.stem
         self.file = path.open("a+b")
         self.file.seek(0)
-        while chunk := self.file.read(CHUNK_BYTES):
-            self.update_digest(chunk)
-
-    @property
-    def sha256(self) -> str:
-        """The digest of the complete file, in hex."""
-        return self.path.stem
+        self.digest = hashlib.file_digest(self.file, "sha256")
 
     def write(self, chunk: bytes) -> None:
         """Append a chunk."""
         self.file.write(chunk)
-        self.update_digest(chunk)
-
-    def update_digest(self, chunk: bytes) -> None:
-        """Add a chunk to the digest and the size."""
         self.digest.update(chunk)
-        self.size += len(chunk)
 
     def delete(self) -> None:
         """Delete the file."""
         self.file.close()
-        with suppress(FileNotFoundError):
-            self.path.unlink()
+        self.path.unlink(missing_ok=True)
 
     def finalize(self) -> Path:
         """Make the complete file durable under its final name; return its path."""
