@@ -20,8 +20,8 @@ FARM = queries("farm")
 
 def load_metadata(db: sqlite3.Connection) -> SnapshotMetadata:
     """Return the history. Raises `msgspec.ValidationError` if it is missing."""
-    index = _meta_value(db, "applied_index") or 0
-    history = _meta_value(db, "history")
+    index = meta_value(db, "applied_index") or 0
+    history = meta_value(db, "history")
     if history is None:
         if index:
             raise msgspec.ValidationError("the history of its entries is missing")
@@ -44,6 +44,7 @@ def _with_index(base: SnapshotMetadata, index: int) -> SnapshotMetadata:
     return replace(base, index=index, segments=(*base.segments[:-1], newest))
 
 
-def _meta_value(db: sqlite3.Connection, key: str) -> Any:
+def meta_value(db: sqlite3.Connection, key: str) -> Any:
+    """Return a value of the table `meta`; None if it has none."""
     row = db.execute(FARM["get_meta"], (key,)).fetchone()
     return row[0] if row else None

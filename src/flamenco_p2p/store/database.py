@@ -252,7 +252,13 @@ def damage_in_text(path: Path) -> str | None:
 
 @cache
 def queries(noun: str) -> Mapping[str, str]:
-    """Return the named queries of `sql/<noun>.sql`: each follows a line `-- name: some_name`."""
+    """Return the named queries of `sql/<noun>.sql`: each follows a line `-- name: some_name`.
+
+    What several queries share follows `-- part: some_part`, and stands for `@some_part`.
+    """
     text = (HERE / "sql" / f"{noun}.sql").read_text(encoding="utf-8")
-    parts = re.split(r"^-- name: (\w+)\n", text, flags=re.MULTILINE)
-    return MappingProxyType(dict(zip(parts[1::2], parts[2::2], strict=True)))
+    _, *pieces = re.split(r"^-- (name|part): (\w+)\n", text, flags=re.MULTILINE)
+    found: dict[str, dict[str, str]] = {"name": {}, "part": {}}
+    for kind, name, sql in zip(pieces[::3], pieces[1::3], pieces[2::3], strict=True):
+        found[kind][name] = re.sub(r"@(\w+)", lambda use: found["part"][use[1]], sql)
+    return MappingProxyType(found["name"])

@@ -14,7 +14,9 @@ from typing import Any, assert_never
 
 from msgspec import Struct
 
+from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import errors
+from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import AnyDecision, Envelope
 from flamenco_p2p.farm.errors import InternalError, Refused
 from flamenco_p2p.farm.events import Event
@@ -23,7 +25,7 @@ from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
 from flamenco_p2p.raft.types import Entry, EntryKind, SnapshotMetadata
-from flamenco_p2p.store.applied_state import load_metadata, save_metadata
+from flamenco_p2p.store.applied_state import load_metadata, meta_value, save_metadata
 from flamenco_p2p.store.apply import (
     batches,
     conditions,
@@ -44,16 +46,59 @@ from flamenco_p2p.wire.cluster.decisions import decode_batch
 FARM = queries("farm")
 
 HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
-    **jobs.HANDLERS,
-    **conditions.HANDLERS,
-    **requeueing.HANDLERS,
-    **tasks.HANDLERS,
-    **files.HANDLERS,
-    **batches.HANDLERS,
-    **second_attempts.HANDLERS,
-    **workers.HANDLERS,
-    **tables.HANDLERS,
-    **farm.HANDLERS,
+    jd.BeginJob: jobs.begin_job,
+    jd.AddTasks: jobs.add_tasks,
+    jd.CompleteJob: jobs.complete_job,
+    jd.AbandonJob: jobs.abandon_job,
+    jd.RemoveJob: jobs.remove_job,
+    jd.RequestDeletion: jobs.request_deletion,
+    jd.BinJob: jobs.bin_job,
+    jd.SetDesiredState: jobs.set_desired,
+    jd.SetPriority: jobs.set_priority,
+    jd.SetJobTag: jobs.set_job_tag,
+    jd.AddDeviceNeed: jobs.add_device_need,
+    jd.SetOverrides: jobs.set_overrides,
+    jd.DismissFailure: jobs.dismiss_failure,
+    jd.FailJob: jobs.fail_job,
+    jd.ClearBlock: jobs.clear_block,
+    jd.SetConditions: conditions.set_conditions,
+    jd.ChooseBlender: requeueing.choose_blender,
+    jd.RequeueJob: requeueing.requeue_job,
+    jd.RequeueTasks: requeueing.requeue_tasks,
+    jd.ExtendJob: requeueing.extend_job,
+    jd.AssignTask: tasks.assign_task,
+    jd.CompleteTask: tasks.complete_task,
+    jd.FailTask: tasks.fail_task,
+    jd.SetTaskOutcome: tasks.settle_task,
+    jd.CancelTasks: tasks.cancel_tasks,
+    jd.HandBackTasks: tasks.hand_back_tasks,
+    jd.RecordResults: files.record_results,
+    jd.UpdateFileLocations: files.hold_files,
+    jd.RequeueLostResults: files.lose_results,
+    jd.RestoreLostResults: files.reclaim_results,
+    jd.CompleteWithResults: batches.complete_with_results,
+    jd.UseSecondAttempt: second_attempts.use_second_attempt,
+    d.RegisterWorker: workers.register_worker,
+    d.SignOnWorker: workers.sign_on_worker,
+    d.SetWorkerStatus: workers.set_worker_status,
+    d.SignOffWorker: workers.sign_off_worker,
+    d.RequestWorkerStatus: workers.request_worker_status,
+    d.SetWorkerTags: workers.set_worker_tags,
+    d.SetSleepSchedule: workers.set_sleep_schedule,
+    d.SaveTag: workers.save_tag,
+    d.RemoveTag: workers.remove_tag,
+    d.RemoveWorker: workers.remove_worker,
+    d.MergeRows: tables.merge_rows,
+    d.CreateFarm: farm.found_farm,
+    d.AcceptFarmMerge: farm.found_farm,
+    d.AdmitNode: farm.admit_node,
+    d.AddTrustedNetwork: farm.add_trusted_network,
+    d.RaiseLevel: farm.raise_farm_level,
+    d.CheckConsistency: farm.check_state,
+    d.ChangeSettings: farm.change_settings,
+    d.ChangeAccess: farm.change_access,
+    d.SaveHookProgress: farm.save_hook_progress,
+    d.ForgetRequests: farm.forget_requests,
 }
 
 
@@ -76,11 +121,10 @@ class FarmState:
         self.db = open_database(path, "farm", durable=False)
         try:
             self._base = load_metadata(self.db)
-            row = self.db.execute(FARM["get_meta"], ("last_hlc",)).fetchone()
+            self.last_hlc: int = meta_value(self.db, "last_hlc") or 0
         except BaseException:
             self.db.close()
             raise
-        self.last_hlc: int = row[0] if row else 0
         self._work = UnitOfWork(self.db)
         self.hash_requested = False
 
@@ -169,7 +213,7 @@ class FarmState:
         self._work.begin_decision(entry.index, node, envelope)
         assignment, refusal = None, None
         try:
-            assignment = self._call_handler(envelope.decision)
+            assignment = HANDLERS[type(envelope.decision)](self._work, envelope.decision)
             if (work := self._work).has_effect:
                 write_line(self.db, work.mod, work.stamp, work.time, envelope, work.level)
         except Refused as refused:
@@ -187,9 +231,6 @@ class FarmState:
             # Whatever was chosen this time, the worker gets the same answer as the first time.
             assignment = tasks.newest_assignment(self._work, decision.worker)
         return DecisionResult(entry.index, assignment, refusal)
-
-    def _call_handler(self, decision: AnyDecision) -> Assignment | None:
-        return HANDLERS[type(decision)](self._work, decision)
 
     def _save_answer(
         self, entry: Entry, request: RequestId, hlc: int, refusal: Refused | None

@@ -19,7 +19,7 @@ from flamenco_p2p.rules.journal import (
     journal_action,
 )
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.reader import Reads, query
 from flamenco_p2p.store.rows import JobRow
 
 JOURNAL = queries("journal")
@@ -93,34 +93,28 @@ class JournalQuery(Struct, frozen=True, kw_only=True):
         )
 
 
-class Journal:
-    """Reads from this node's copy of the farm's data."""
+class Journal(Reads):
+    """The entries of the journal."""
 
-    def __init__(self, reads: FarmReads) -> None:
-        self._reads = reads
-
-    async def lines(self, query: JournalQuery) -> list[JournalEntry]:
+    @query
+    def lines(self, db: sqlite3.Connection, query: JournalQuery) -> list[JournalEntry]:
         """Return a page of entries, newest first. Raises `Refused` if `after` is gone."""
-        return await self._reads.ask(lambda db: _found(db, query))
-
-
-def _found(db: sqlite3.Connection, query: JournalQuery) -> list[JournalEntry]:
-    before = (_LATEST if query.until_ms is None else (query.until_ms + 1) << 16, b"")
-    if query.after is not None:
-        position = db.execute(JOURNAL["place_of"], (query.after,)).fetchone()
-        if position is None:
-            raise Refused(
-                "The journal entry before this page no longer exists.",
-                remedy="Begin with the first page again.",
-            )
-        before = (position[0], query.after)
-    entries: list[JournalEntry] = []
-    for entry in _lines(db, before):
-        if entry.at_ms < query.since_ms or len(entries) == query.limit:
-            break
-        if query.matches(entry):
-            entries.append(entry)
-    return entries
+        before = (_LATEST if query.until_ms is None else (query.until_ms + 1) << 16, b"")
+        if query.after is not None:
+            position = db.execute(JOURNAL["place_of"], (query.after,)).fetchone()
+            if position is None:
+                raise Refused(
+                    "The journal entry before this page no longer exists.",
+                    remedy="Begin with the first page again.",
+                )
+            before = (position[0], query.after)
+        entries: list[JournalEntry] = []
+        for entry in _lines(db, before):
+            if entry.at_ms < query.since_ms or len(entries) == query.limit:
+                break
+            if query.matches(entry):
+                entries.append(entry)
+        return entries
 
 
 def _lines(db: sqlite3.Connection, before: tuple[int, bytes]) -> Iterator[JournalEntry]:

@@ -44,11 +44,6 @@ def format_overrides(overrides: Overrides) -> str:
     return msgspec.json.encode(overrides).decode() if overrides else ""
 
 
-def parse_overrides(text: str) -> Overrides:
-    """Return what `format_overrides` has written."""
-    return _overrides.decode(text) if text else {}
-
-
 def format_warnings(warnings: tuple[str, ...]) -> str:
     """Return the stored form of a job's warnings; "" for none."""
     return msgspec.json.encode(warnings).decode() if warnings else ""
@@ -79,7 +74,7 @@ class JobRow:
         self.tag_stamp: bytes = tag_stamp
         self.binned = bool(binned)
         self.binned_stamp: bytes = binned_stamp
-        self.overrides = parse_overrides(overrides)
+        self.overrides = _overrides.decode(overrides) if overrides else {}
         self.overrides_stamp: bytes = overrides_stamp
         self.complete = bool(complete)
         self.delete_requested_ms: int | None = deletion
@@ -164,71 +159,42 @@ class JobRow:
         )  # fmt: skip
 
 
-class TaskRow:
-    """A task's row, for the only writing thread."""
+class TaskRow(msgspec.Struct, eq=False):
+    """A task's row, for the only writing thread; from `name` to `failed_at` as in `for_apply`."""
 
-    __slots__ = (
-        "_tally_key",
-        "activity",
-        "attempt",
-        "before",
-        "done",
-        "epoch",
-        "failed_at",
-        "job",
-        "last_status",
-        "lost",
-        "name",
-        "no",
-        "priority",
-        "since",
-        "state",
-        "steps",
-        "stopped",
-        "stopped_as",
-        "touched_ms",
-        "type",
-        "unmet",
-        "updated_ms",
-        "worker",
-    )  # fmt: skip
+    job: JobRow
+    no: int
+    name: str
+    type: str
+    priority: int
+    steps: int
+    since: int
+    epoch: int
+    state: TaskState
+    done: bytes | None
+    lost: int
+    stopped: int
+    stopped_as: TaskState
+    worker: WorkerId | None
+    attempt: AttemptId | None
+    activity: str
+    updated_ms: int
+    touched_ms: int | None
+    before: int
+    unmet: int
+    failed_at: int
+    last_status: TaskStatus = TaskStatus.QUEUED
+    _tally_key: str = ""
 
-    def __init__(self, job: JobRow, no: int, columns: tuple[Any, ...]) -> None:
-        self.job = job
-        self.no = no
-        self.name: str
-        self.type: str
-        self.priority: int
-        self.steps: int
-        self.since: int
-        self.epoch: int
-        self.done: bytes | None
-        self.lost: int
-        self.stopped: int
-        self.worker: WorkerId | None
-        self.attempt: AttemptId | None
-        self.activity: str
-        self.updated_ms: int
-        self.touched_ms: int | None
-        self.before: int
-        self.unmet: int
-        self.failed_at: int
-        (
-            self.name, self.type, self.priority, self.steps, self.since, self.epoch, state,
-            self.done, self.lost, self.stopped, stopped_as, self.worker, self.attempt,
-            self.activity, self.updated_ms, self.touched_ms, self.before, self.unmet,
-            self.failed_at, _,
-        ) = columns  # fmt: skip
-        self.stopped_as = TaskState(stopped_as)
-        self.state = TaskState(state)
-        self._tally_key = self.tally_key()
-        self.last_status = self.status(job.status)
+    def __post_init__(self) -> None:
+        self.state, self.stopped_as = TaskState(self.state), TaskState(self.stopped_as)
+        self._tally_key, self.last_status = self.tally_key(), self.status(self.job.status)
 
     @classmethod
     def load(cls, db: sqlite3.Connection, job: JobRow, no: int) -> TaskRow | None:
         """Return the task's row, or None."""
         columns = db.execute(TASKS["for_apply"], (job.id, no)).fetchone()
-        return None if columns is None else cls(job, no, columns)
+        return None if columns is None else cls(job, no, *columns)
 
     @property
     def key(self) -> TaskKey:

@@ -39,7 +39,7 @@ SCANS_ALLOWED = {
     "reads.uses_of": "once for a job that is deleted; there are thousands, not millions",
     "failures.needing_attention": "once, when a node starts",
     "jobs.failed_before": "once for a job that is completed, as above",
-    "reads.jobs_alive": "only jobs that have not ended, by a partial index",
+    "jobs.unfinished": "only jobs that have not ended, by a partial index",
     "files.holders_of_inputs": "a row per job and node that has its files, by a partial index",
     "files.travelling": "jobs, not tasks; there are thousands, not millions",
     "files.lost": "only requeued tasks, by a partial index",

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.files import TaskResult
@@ -58,8 +55,3 @@ def _still_wanted(
         return None
     is_known = work.db.execute(TASKS["attempt"], (*task.key, result.attempt)).fetchone()
     return None if is_known or task.before else (task, result)
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    jd.CompleteWithResults: complete_with_results,
-}

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
 from msgspec import structs
 
 from flamenco_p2p.farm import job_decisions as jd
@@ -33,10 +30,7 @@ def set_conditions(work: UnitOfWork, decision: jd.SetConditions) -> None:
         before, **{name: value for name, value in values.items() if value is not None}
     )
     work.db.execute(QUEUE["set_conditions"], (*format_conditions(job.conditions), *stamps, job.id))
-    if job.complete and job.conditions != before:
-        work.mark_changed(job, refresh_tasks=True)
-    else:
-        work.record_unchanged(job)
+    work.save_job(job, is_change=job.complete and job.conditions != before, refresh_tasks=True)
 
 
 def pause_waiting_jobs(work: UnitOfWork, removed: JobRow) -> None:
@@ -48,6 +42,3 @@ def pause_waiting_jobs(work: UnitOfWork, removed: JobRow) -> None:
         job.desired, job.activity = DesiredState.PAUSED, AWAITED_JOB_DELETED
         job.desired_stamp = work.derived_stamp(job.desired_stamp)
         work.mark_changed(job, refresh_tasks=True)
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {jd.SetConditions: set_conditions}

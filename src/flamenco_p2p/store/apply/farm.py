@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable
-from typing import Any
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.errors import Conflict, ProgramTooOld, Refused
@@ -107,17 +105,3 @@ def forget_requests(work: UnitOfWork, decision: d.ForgetRequests) -> None:
     if work.fair_failures:
         work.db.execute(WORKERS["forget_temporary"], (decision.before >> 16, TEMPORARY_MARK))
         work.forget_rows()
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    d.CreateFarm: found_farm,
-    d.AcceptFarmMerge: found_farm,
-    d.AdmitNode: admit_node,
-    d.AddTrustedNetwork: add_trusted_network,
-    d.RaiseLevel: raise_farm_level,
-    d.CheckConsistency: check_state,
-    d.ChangeSettings: change_settings,
-    d.ChangeAccess: change_access,
-    d.SaveHookProgress: save_hook_progress,
-    d.ForgetRequests: forget_requests,
-}

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict, Refused
@@ -145,11 +144,3 @@ def reclaim_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> None:
     work.save_task(task)
     work.release_dependents(task)
     update_undelivered(work, task)
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    jd.RecordResults: record_results,
-    jd.UpdateFileLocations: hold_files,
-    jd.RequeueLostResults: lose_results,
-    jd.RestoreLostResults: reclaim_results,
-}

@@ -5,9 +5,6 @@ Each function checks first, and refuses before it has changed anything.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
 import msgspec
 
 from flamenco_p2p.farm import job_decisions as jd
@@ -236,9 +233,7 @@ def set_desired(work: UnitOfWork, decision: jd.SetDesiredState) -> None:
             job.since = max(job.since, work.place_ms)  # another branch may have marked it as failed
     if is_change:
         job.activity = decision.activity
-        work.mark_changed(job, refresh_tasks=True)
-    else:
-        work.record_unchanged(job)
+    work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
 def set_priority(work: UnitOfWork, decision: jd.SetPriority) -> None:
@@ -249,10 +244,7 @@ def set_priority(work: UnitOfWork, decision: jd.SetPriority) -> None:
     job.priority_stamp = (
         work.derived_stamp(job.priority_stamp) if decision.by_itself else work.stamp
     )
-    if is_change:
-        work.mark_changed(job, refresh_tasks=False)
-    else:
-        work.record_unchanged(job)
+    work.save_job(job, is_change=is_change, refresh_tasks=False)
 
 
 def set_job_tag(work: UnitOfWork, decision: jd.SetJobTag) -> None:
@@ -260,10 +252,7 @@ def set_job_tag(work: UnitOfWork, decision: jd.SetJobTag) -> None:
     job = work.job(decision.job)
     is_change = work.has_changed(job.tag, decision.tag)
     job.tag, job.tag_stamp = decision.tag, work.stamp
-    if is_change:
-        work.mark_changed(job, refresh_tasks=True)
-    else:
-        work.record_unchanged(job)
+    work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
 def set_overrides(work: UnitOfWork, decision: jd.SetOverrides) -> None:
@@ -271,10 +260,7 @@ def set_overrides(work: UnitOfWork, decision: jd.SetOverrides) -> None:
     job = work.job(decision.job)
     is_change = work.has_changed(job.overrides, decision.overrides)
     job.overrides, job.overrides_stamp = decision.overrides, work.stamp
-    if is_change:
-        work.mark_changed(job, refresh_tasks=False)
-    else:
-        work.record_unchanged(job)
+    work.save_job(job, is_change=is_change, refresh_tasks=False)
 
 
 def add_device_need(work: UnitOfWork, decision: jd.AddDeviceNeed) -> None:
@@ -294,10 +280,7 @@ def dismiss_failure(work: UnitOfWork, decision: jd.DismissFailure) -> None:
     job = work.job(decision.job)
     is_change = job.dismissed < job.epoch
     job.dismissed = job.epoch
-    if is_change:
-        work.mark_changed(job, refresh_tasks=True)
-    else:
-        work.record_unchanged(job)
+    work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
 def fail_job(work: UnitOfWork, decision: jd.FailJob) -> None:
@@ -311,9 +294,7 @@ def fail_job(work: UnitOfWork, decision: jd.FailJob) -> None:
     work.mark_failed(job)
     if is_change:
         job.activity = decision.activity
-        work.mark_changed(job, refresh_tasks=True)
-    else:
-        work.record_unchanged(job)
+    work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
 def clear_block(work: UnitOfWork, decision: jd.ClearBlock) -> None:
@@ -323,26 +304,4 @@ def clear_block(work: UnitOfWork, decision: jd.ClearBlock) -> None:
     blocked = work.db.execute(JOBS["is_blocked"], (*key, job.requeued)).fetchone()
     is_change = work.has_changed(blocked, None)
     work.db.execute(JOBS["insert_block"], (*key, work.mod, job.epoch, False, work.stamp))
-    if is_change:
-        work.mark_changed(job, refresh_tasks=True)
-    else:
-        work.record_unchanged(job)
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    jd.BeginJob: begin_job,
-    jd.AddTasks: add_tasks,
-    jd.CompleteJob: complete_job,
-    jd.AbandonJob: abandon_job,
-    jd.RemoveJob: remove_job,
-    jd.RequestDeletion: request_deletion,
-    jd.BinJob: bin_job,
-    jd.SetDesiredState: set_desired,
-    jd.SetPriority: set_priority,
-    jd.SetJobTag: set_job_tag,
-    jd.AddDeviceNeed: add_device_need,
-    jd.SetOverrides: set_overrides,
-    jd.DismissFailure: dismiss_failure,
-    jd.FailJob: fail_job,
-    jd.ClearBlock: clear_block,
-}
+    work.save_job(job, is_change=is_change, refresh_tasks=True)

@@ -5,8 +5,7 @@ Each function checks first, and refuses before it has changed anything.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import Any
+from collections.abc import Iterable
 
 from msgspec import structs
 
@@ -235,11 +234,3 @@ def _add_dependencies(work: UnitOfWork, job: JobRow, no: int, predecessors: list
             new_count += 1
     work.write_task(task)
     return new_count > 0
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    jd.ChooseBlender: choose_blender,
-    jd.RequeueJob: requeue_job,
-    jd.RequeueTasks: requeue_tasks,
-    jd.ExtendJob: extend_job,
-}

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import TaskKey
@@ -56,8 +53,3 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
         epoch = work.job(key.job).epoch
         block = (key.job, decision.blocked, task.type, work.mod, epoch, True, work.stamp)
         work.db.execute(JOBS["insert_block"], block)
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    jd.UseSecondAttempt: use_second_attempt,
-}

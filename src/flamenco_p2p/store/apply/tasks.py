@@ -5,9 +5,6 @@ The manager may have chosen from an outdated view, so every node checks the choi
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused
@@ -286,13 +283,3 @@ def return_tasks(
         work.save_task(task)
     if attempt is None:
         work.db.execute(TASKS["end_attempts_of_worker"], (work.mod, work.now_ms, worker))
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
-    jd.AssignTask: assign_task,
-    jd.CompleteTask: complete_task,
-    jd.FailTask: fail_task,
-    jd.SetTaskOutcome: settle_task,
-    jd.CancelTasks: cancel_tasks,
-    jd.HandBackTasks: hand_back_tasks,
-}

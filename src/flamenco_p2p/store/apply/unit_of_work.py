@@ -147,6 +147,13 @@ class UnitOfWork:
         job.mod = self.mod
         self._unsaved[job.id] = job
 
+    def save_job(self, job: JobRow, *, is_change: bool, refresh_tasks: bool) -> None:
+        """Save a job after a decision that may only have confirmed its values."""
+        if is_change:
+            self.mark_changed(job, refresh_tasks=refresh_tasks)
+        else:
+            self.record_unchanged(job)
+
     def mark_failed(self, job: JobRow) -> None:
         """Mark the job as failed, until somebody starts it again."""
         job.given_up = max(job.given_up, job.since, self.time_or_epoch(job.epoch))

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
 from msgspec import UNSET, structs
 
 from flamenco_p2p.farm import decisions as d
@@ -177,17 +174,3 @@ def remove_tag(work: UnitOfWork, decision: d.RemoveTag) -> None:
         raise Unknown("There is no such tag.", remedy="Look at the list of tags.")
     work.db.execute(WORKERS["remove_tag"], (work.mod, work.now_ms, decision.tag))
     work.emit(TagChanged(tag=Tag(id=decision.tag, name=stored[0]), removed=True))
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    d.RegisterWorker: register_worker,
-    d.SignOnWorker: sign_on_worker,
-    d.SetWorkerStatus: set_worker_status,
-    d.SignOffWorker: sign_off_worker,
-    d.RequestWorkerStatus: request_worker_status,
-    d.SetWorkerTags: set_worker_tags,
-    d.SetSleepSchedule: set_sleep_schedule,
-    d.SaveTag: save_tag,
-    d.RemoveTag: remove_tag,
-    d.RemoveWorker: remove_worker,
-}

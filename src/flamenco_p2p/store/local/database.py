@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from pathlib import Path
 from threading import Lock
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from flamenco_p2p.store.database import is_damage, open_database, open_reader
 from flamenco_p2p.store.quarantine import move_to_quarantine
@@ -52,6 +52,10 @@ class LocalDatabase:
             self._db = None
             self._db = self._replace_damaged(damage)
             return act(self._db)
+
+    def rows(self, statement: str, *values: object) -> list[Any]:
+        """Run one statement; return its rows."""
+        return self.run(lambda db: db.execute(statement, values).fetchall())
 
     def run_without_flush(self, act: Callable[[sqlite3.Connection], object]) -> None:
         """Call `act` as `run` does. Its changes survive a crash, but perhaps no power failure."""

@@ -49,16 +49,13 @@ class OutputFolders:
 
     def folder(self, folder_id: str) -> Path | None:
         """Return the folder with an id, if it is on this machine."""
-        row = self._first("folder_of", folder_id)
-        return None if row is None else Path(row[0])
+        rows = self._database.rows(SQL["folder_of"], folder_id)
+        return Path(rows[0][0]) if rows else None
 
     def mount_point(self, folder_id: str) -> Path | None:
         """Return where the disk of a folder was mounted when it was added, if known."""
-        row = self._first("disk_of", folder_id)
-        return Path(row[0]) if row and row[0] else None
-
-    def _first(self, query: str, *values: object) -> Any:
-        return self._database.run(lambda db: db.execute(SQL[query], values).fetchone())
+        rows = self._database.rows(SQL["disk_of"], folder_id)
+        return Path(rows[0][0]) if rows and rows[0][0] else None
 
     def claim_folder(self, folder_id: str, job: JobId) -> Path | None:
         """Return the folder for a job's results; None if the id is unknown or another job's.
@@ -83,9 +80,7 @@ class OutputFolders:
 
     def deliveries_in(self, folder: Path) -> Mapping[str, frozenset[Blob]]:
         """Return the files that this node has delivered into a folder, by their paths there."""
-        rows = self._database.run(
-            lambda db: db.execute(SQL["deliveries_in"], (_text(folder),)).fetchall()
-        )
+        rows = self._database.rows(SQL["deliveries_in"], _text(folder))
         found: dict[str, set[Blob]] = {}
         for path, sha, size in rows:
             found.setdefault(path, set()).add(Blob(sha, size))
@@ -106,15 +101,12 @@ class OutputFolders:
 
     def lost_folders(self) -> dict[JobId, Path]:
         """Return the folders that jobs have lost of late, except forgotten ones."""
-        since_ms = clock.now_ms() - LOST_FOR_MS
-        rows = self._database.run(
-            lambda db: db.execute(SQL["lost_folders"], (since_ms,)).fetchall()
-        )
+        rows = self._database.rows(SQL["lost_folders"], clock.now_ms() - LOST_FOR_MS)
         return {JobId(bytes.fromhex(job)): Path(folder) for job, folder in rows}
 
     def forget_lost_folder(self, job: JobId) -> None:
         """Forget that a job has lost a folder: somebody has all its results."""
-        self._database.run(lambda db: db.execute(SQL["forget_lost_folder"], (job.hex(),)))
+        self._database.rows(SQL["forget_lost_folder"], job.hex())
 
     def unrecorded(self, folder: Path, paths: Sequence[str]) -> set[str]:
         """Return those of these paths in a folder to which this node has delivered nothing."""
@@ -125,9 +117,8 @@ class OutputFolders:
 
     def forget_missing_files(self, jobs: Set[JobId]) -> None:
         """Forget files that people have deleted or moved, except in the folders of these jobs."""
-        run, since_ms = self._database.run, clock.now_ms() - LOST_FOR_MS
-        run(lambda db: db.execute(SQL["forget_old_lost_folders"], (since_ms,)))
-        homes = run(lambda db: db.execute(SQL["folders_and_disks"]).fetchall())
+        self._database.rows(SQL["forget_old_lost_folders"], clock.now_ms() - LOST_FOR_MS)
+        homes = self._database.rows(SQL["folders_and_disks"])
         used = {folder for folder, _, job in homes if job in jobs}
         for folder, disk in {folder: disk for folder, disk, _ in homes}.items():
             if folder not in used:
@@ -135,7 +126,7 @@ class OutputFolders:
                     self._forget_missing_in(folder, Path(disk) if disk else None)
 
     def _forget_missing_in(self, folder: str, disk: Path | None) -> None:
-        rows = self._database.run(lambda db: db.execute(SQL["paths_in"], (folder,)).fetchall())
+        rows = self._database.rows(SQL["paths_in"], folder)
         missing = [(folder, path) for (path,) in rows if not Path(folder, path).exists()]
         if missing and (disk is None or disk.is_mount()):
             self._database.run(lambda db: db.executemany(SQL["forget_delivery"], missing))
@@ -174,20 +165,15 @@ class JobDeliveries:
 
     def is_used(self, folder: Path, start: str = "") -> bool:
         """Return whether this node has delivered a file whose path in a folder starts like this."""
-        place = (_text(folder), start, self.owner)
-        row = self._database.run(lambda db: db.execute(SQL["is_used"], place).fetchone())
-        return bool(row[0])
+        return bool(self._database.rows(SQL["is_used"], _text(folder), start, self.owner)[0][0])
 
     def is_of_others(self, folder: Path, path: str) -> bool:
         """Return whether this node has delivered something to a path for other jobs."""
-        place = (_text(folder), path, self.owner)
-        row = self._database.run(lambda db: db.execute(SQL["is_of_others"], place).fetchone())
-        return bool(row[0])
+        return bool(self._database.rows(SQL["is_of_others"], _text(folder), path, self.owner)[0][0])
 
     def with_other_names(self, folder: Path) -> list[tuple[str, Blob]]:
         """Return the files in a folder that may have got another name than their own."""
-        place = (_text(folder), self.owner)
-        rows = self._database.run(lambda db: db.execute(SQL["other_names"], place).fetchall())
+        rows = self._database.rows(SQL["other_names"], _text(folder), self.owner)
         return [(path, Blob(sha, size)) for path, sha, size in rows]
 
     def begin_delivery(self, folder: Path, path: str, blob: Blob) -> None:
@@ -207,8 +193,7 @@ class JobDeliveries:
 
     def delivered(self, folder: Path, path: str) -> frozenset[Blob]:
         """Return the files that this node may have left at a path only for this job."""
-        place = (_text(folder), path, self.owner)
-        rows = self._database.run(lambda db: db.execute(SQL["delivered"], place).fetchall())
+        rows = self._database.rows(SQL["delivered"], _text(folder), path, self.owner)
         return frozenset(Blob(sha, size) for sha, size in rows)
 
 

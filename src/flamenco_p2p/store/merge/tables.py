@@ -8,7 +8,7 @@ the payload and not on the size of its jobs, except when many tasks depend on th
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Final
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.errors import Conflict, Refused
@@ -60,11 +60,6 @@ def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
             work.db.execute(FARM["set_meta"], ("events_merged_index", work.mod))
             work.db.execute(FARM["set_meta"], ("events_merged_ms", work.now_ms))
     merge.update_derived()
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    d.MergeRows: merge_rows,
-}
 
 
 class _Statements:

@@ -12,80 +12,70 @@ from flamenco_p2p.rules.errors.groups import normalize_message
 from flamenco_p2p.rules.jobs.retry_policy import FailedTry
 from flamenco_p2p.rules.workers.trials import FailureInARow
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.reader import Reads, query
 
 FAILURES = queries("failures")
 
 _MOST: Final = 200  # more tell nothing new
 
 
-class FailureReads:
-    """Reads from this node's copy of the farm's data."""
+class FailureReads(Reads):
+    """The failed attempts of tasks and workers."""
 
-    def __init__(self, reads: FarmReads) -> None:
-        self._reads = reads
-
-    async def needing_attention(self) -> dict[JobId, int]:
+    @query
+    def needing_attention(self, db: sqlite3.Connection) -> dict[JobId, int]:
         """Return the failed jobs that nobody has dismissed, with the time of their last change."""
+        return {JobId(job): ms for job, ms in db.execute(FAILURES["needing_attention"])}
 
-        def question(db: sqlite3.Connection) -> dict[JobId, int]:
-            return {JobId(job): ms for job, ms in db.execute(FAILURES["needing_attention"])}
-
-        return await self._reads.ask(question)
-
-    async def tries(self, task: Task) -> tuple[FailedTry, ...]:
+    @query
+    def tries(self, db: sqlite3.Connection, task: Task) -> tuple[FailedTry, ...]:
         """Return the failed tries of a task since it was last queued, oldest first."""
         key = (*task.key, task.epoch)
-        return await self._reads.ask(lambda db: _tries(db.execute(FAILURES["tries"], key)))
+        return _tries(db.execute(FAILURES["tries"], key))
 
-    async def tries_if_none_succeeded(
-        self, job: Job, task_type: str
+    @query
+    def tries_if_none_succeeded(
+        self, db: sqlite3.Connection, job: Job, task_type: str
     ) -> tuple[FailedTry, ...] | None:
         """Return the failed tries of all tasks of a type; None if one is completed."""
+        if (
+            job.tally.done
+            and db.execute(FAILURES["any_done"], (job.id, task_type, None)).fetchone()
+        ):
+            return None
+        return _tries(db.execute(FAILURES["tries_of_type"], (job.id, task_type, _MOST)))
 
-        def question(db: sqlite3.Connection) -> tuple[FailedTry, ...] | None:
-            if (
-                job.tally.done
-                and db.execute(FAILURES["any_done"], (job.id, task_type, None)).fetchone()
-            ):
-                return None
-            return _tries(db.execute(FAILURES["tries_of_type"], (job.id, task_type, _MOST)))
-
-        return await self._reads.ask(question)
-
-    async def done_by_others(self, job: JobId, worker: WorkerId, task_type: str) -> int:
+    @query
+    def done_by_others(
+        self, db: sqlite3.Connection, job: JobId, worker: WorkerId, task_type: str
+    ) -> int:
         """Return how many tasks others have completed that a worker had failed.
 
         0 if it has completed such a task of this job itself.
         """
+        (count,) = db.execute(FAILURES["done_by_others"], (job, worker, task_type)).fetchone()
+        own = count and db.execute(FAILURES["any_done"], (job, task_type, worker)).fetchone()
+        return 0 if own else int(count)
 
-        def question(db: sqlite3.Connection) -> int:
-            (count,) = db.execute(FAILURES["done_by_others"], (job, worker, task_type)).fetchone()
-            own = count and db.execute(FAILURES["any_done"], (job, task_type, worker)).fetchone()
-            return 0 if own else int(count)
-
-        return await self._reads.ask(question)
-
-    async def in_a_row(self, worker: WorkerId, since_ms: int) -> tuple[FailureInARow, ...]:
+    @query
+    def in_a_row(
+        self, db: sqlite3.Connection, worker: WorkerId, since_ms: int
+    ) -> tuple[FailureInARow, ...]:
         """Return what a worker has failed since its last success, the latest first.
 
         `since_ms`: earlier failures do not count.
         """
-
-        def question(db: sqlite3.Connection) -> tuple[FailureInARow, ...]:
-            success = db.execute(FAILURES["last_success_ms"], (worker, since_ms)).fetchone()
-            after_ms = since_ms if success is None else success[0]
-            return tuple(
-                FailureInARow(
-                    task=TaskKey(JobId(job), no), ended_ms=ended, message=message,
-                    done_by_others=bool(done), is_shared=bool(shared),
-                )
-                for job, no, ended, message, done, shared in db.execute(
-                    FAILURES["in_a_row"], (worker, after_ms, _MOST)
-                )
-            )  # fmt: skip
-
-        return await self._reads.ask(question)
+        success = db.execute(FAILURES["last_success_ms"], (worker, since_ms)).fetchone()
+        after_ms = since_ms if success is None else success[0]
+        return tuple(
+            FailureInARow(
+                task=TaskKey(JobId(job), no), ended_ms=ended, message=message,
+                done_by_others=bool(done), is_shared=bool(shared),
+            )
+            for job, no, ended, message, done, shared in db.execute(
+                FAILURES["in_a_row"], (worker, after_ms, _MOST)
+            )
+        )  # fmt: skip
 
 
 def _tries(rows: Iterable[tuple[int, bytes, str]]) -> tuple[FailedTry, ...]:

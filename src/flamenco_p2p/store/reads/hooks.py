@@ -17,11 +17,10 @@ from flamenco_p2p.farm.hooks import (
     Position,
 )
 from flamenco_p2p.rules.hooks import Lineage, after_index
-from flamenco_p2p.store.applied_state import load_metadata
+from flamenco_p2p.store.applied_state import load_metadata, meta_value
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.journal import job_end_id
 
-FARM = queries("farm")
 HOOKS = queries("hooks")
 
 _EVENTS_BY_DEED: Final = {
@@ -63,14 +62,8 @@ def log_state(db: sqlite3.Connection) -> LogState:
     """Return how far the tables are."""
     base = load_metadata(db)
     lineage = tuple((one.generation_id.hex(), one.fork_index) for one in base.lineage)
-    return LogState(
-        base.index, lineage, _meta(db, "events_merged_index"), _meta(db, "events_merged_ms")
-    )
-
-
-def _meta(db: sqlite3.Connection, key: str) -> int:
-    row = db.execute(FARM["get_meta"], (key,)).fetchone()
-    return 0 if row is None else int(row[0])
+    merged = (meta_value(db, key) or 0 for key in ("events_merged_index", "events_merged_ms"))
+    return LogState(base.index, lineage, *merged)
 
 
 def progress_text(db: sqlite3.Connection, hook: str) -> str:
@@ -103,7 +96,7 @@ def next_events(
         if event in events and at_ms >= progress.since_ms and position > delivered[job]:
             found[job].append(Happening(position, event, job, 0))
     # A merge may bring the attempts of a job later than its row.
-    merged_index = _meta(db, "events_merged_index")
+    merged_index = meta_value(db, "events_merged_index") or 0
     after = 0 if merged_index > progress.scanned else progress.scanned
     changed = (job.hex() for (job,) in db.execute(HOOKS["changed_jobs"], (after,)))
     wanted = {"events": msgspec.json.encode([*events]).decode(), "since_ms": progress.since_ms}

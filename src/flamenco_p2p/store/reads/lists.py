@@ -19,7 +19,7 @@ from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.task_status import count_by_status, task_states_for
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.reader import Reads, query
 from flamenco_p2p.store.rows import JobRow
 
 LISTS = queries("lists")
@@ -79,107 +79,93 @@ class ListedTask(Struct, frozen=True, gc=False):
     status: TaskStatus
 
 
-class Lists:
-    """Reads from this node's copy of the farm's data."""
+class Lists(Reads):
+    """Pages and counts of jobs and tasks."""
 
-    def __init__(self, reads: FarmReads) -> None:
-        self._reads = reads
-
-    async def job_ids(self, query: JobQuery) -> tuple[list[JobId], int]:
+    @query
+    def job_ids(self, db: sqlite3.Connection, query: JobQuery) -> tuple[list[JobId], int]:
         """Return a page of matching jobs, and how many match in all.
 
         Raises `Refused` if the job before the page no longer exists.
         """
-        return await self._reads.ask(lambda db: _job_ids(db, query))
+        statuses = msgspec.json.encode(query.statuses).decode() if query.statuses else None
+        parameters = {
+            "binned": query.binned, "statuses": statuses, "type": query.type, "tag": query.tag,
+        }  # fmt: skip
+        rows = db.execute(LISTS["jobs"], parameters).fetchall()
+        if query.search:
+            text = query.search.casefold()
+            rows = [row for row in rows if _matches_text(text, *row[3:])]
+        keys = sorted(_key(query.order, *row[:3]) for row in rows)
+        if query.order is JobOrder.NEWEST:
+            keys.reverse()
+        total = len(keys)
+        if query.after is not None:
+            last = _key_of(db, query.order, query.after)
+            newest_first = query.order is JobOrder.NEWEST
+            keys = [key for key in keys if (key < last if newest_first else key > last)]
+        return [key[-1] for key in keys[: query.limit]], total
 
-    async def jobs(self, ids: Sequence[JobId]) -> list[Job]:
+    @query
+    def jobs(self, db: sqlite3.Connection, ids: Sequence[JobId]) -> list[Job]:
         """Return those of these jobs that still exist, in this order."""
+        rows = (JobRow.load(db, job) for job in ids)
+        return [row.record() for row in rows if row is not None and row.complete]
 
-        def question(db: sqlite3.Connection) -> list[Job]:
-            rows = (JobRow.load(db, job) for job in ids)
-            return [row.record() for row in rows if row is not None and row.complete]
-
-        return await self._reads.ask(question)
-
-    async def job_counts(self) -> dict[JobStatus, int]:
+    @query
+    def job_counts(self, db: sqlite3.Connection) -> dict[JobStatus, int]:
         """Return the number of jobs by status."""
-        rows = await self._reads.ask(lambda db: db.execute(LISTS["count_jobs"]).fetchall())
+        rows = db.execute(LISTS["count_jobs"]).fetchall()
         return {JobStatus(status): count for status, count in rows}
 
-    async def unchanged_since(self, last_ms: int, *, with_unended: bool) -> list[JobId]:
+    @query
+    def unchanged_since(
+        self, db: sqlite3.Connection, last_ms: int, *, with_unended: bool
+    ) -> list[JobId]:
         """Return the jobs that have not changed since then and are not to be deleted yet."""
-        rows = await self._reads.ask(
-            lambda db: db.execute(LISTS["updated_jobs"], (last_ms,)).fetchall()
-        )
+        rows = db.execute(LISTS["updated_jobs"], (last_ms,)).fetchall()
         return [JobId(id_) for id_, status in rows if with_unended or status in ENDED_STATUSES]
 
-    async def binned_before(self, hlc: int) -> list[JobId]:
+    @query
+    def binned_before(self, db: sqlite3.Connection, hlc: int) -> list[JobId]:
         """Return the jobs that were in the bin before then."""
-        rows = await self._reads.ask(
-            lambda db: db.execute(LISTS["binned_before"], (hlc.to_bytes(8, "big"),)).fetchall()
-        )
+        rows = db.execute(LISTS["binned_before"], (hlc.to_bytes(8, "big"),)).fetchall()
         return [JobId(id_) for (id_,) in rows]
 
-    async def tasks(self, job_id: JobId, query: TaskQuery, limit: int) -> list[ListedTask]:
+    @query
+    def tasks(
+        self, db: sqlite3.Connection, job_id: JobId, query: TaskQuery, limit: int
+    ) -> list[ListedTask]:
         """Return a page of matching tasks."""
+        if (job := _complete(db, job_id)) is None:
+            return []
+        statuses = {
+            condition: status
+            for status in TaskStatus
+            for condition in _conditions((status,), job.status)
+        }
+        parameters = _filter(job, query) | {"after": query.after, "limit": limit}
+        rows = db.execute(LISTS["newest_tasks" if query.newest else "tasks"], parameters)
+        return [
+            ListedTask(no, name, type_, priority, steps, worker, updated, statuses[condition])
+            for no, name, type_, priority, steps, worker, updated, condition in rows
+        ]
 
-        def question(db: sqlite3.Connection) -> list[ListedTask]:
-            if (job := _complete(db, job_id)) is None:
-                return []
-            statuses = {
-                condition: status
-                for status in TaskStatus
-                for condition in _conditions((status,), job.status)
-            }
-            parameters = _filter(job, query) | {"after": query.after, "limit": limit}
-            rows = db.execute(LISTS["newest_tasks" if query.newest else "tasks"], parameters)
-            return [
-                ListedTask(no, name, type_, priority, steps, worker, updated, statuses[condition])
-                for no, name, type_, priority, steps, worker, updated, condition in rows
-            ]
-
-        return await self._reads.ask(question)
-
-    async def count_tasks(self, job_id: JobId, query: TaskQuery) -> int:
+    @query
+    def count_tasks(self, db: sqlite3.Connection, job_id: JobId, query: TaskQuery) -> int:
         """Return how many tasks match, on all pages."""
+        if (job := _complete(db, job_id)) is None:
+            return 0
+        if not (query.statuses or query.type or query.worker or query.search):
+            return job.tally["total"]
+        (count,) = db.execute(LISTS["count_tasks"], _filter(job, query)).fetchone()
+        return int(count)
 
-        def question(db: sqlite3.Connection) -> int:
-            if (job := _complete(db, job_id)) is None:
-                return 0
-            if not (query.statuses or query.type or query.worker or query.search):
-                return job.tally["total"]
-            (count,) = db.execute(LISTS["count_tasks"], _filter(job, query)).fetchone()
-            return int(count)
-
-        return await self._reads.ask(question)
-
-    async def task_counts(self, job: Job) -> dict[TaskStatus, int]:
+    @query
+    def task_counts(self, db: sqlite3.Connection, job: Job) -> dict[TaskStatus, int]:
         """Return the number of a job's tasks by status."""
-
-        def question(db: sqlite3.Connection) -> int:
-            return int(db.execute(LISTS["count_soft_failed"], (job.id,)).fetchone()[0])
-
-        return count_by_status(job.tally, await self._reads.ask(question), job.status)
-
-
-def _job_ids(db: sqlite3.Connection, query: JobQuery) -> tuple[list[JobId], int]:
-    statuses = msgspec.json.encode(query.statuses).decode() if query.statuses else None
-    parameters = {
-        "binned": query.binned, "statuses": statuses, "type": query.type, "tag": query.tag,
-    }  # fmt: skip
-    rows = db.execute(LISTS["jobs"], parameters).fetchall()
-    if query.search:
-        text = query.search.casefold()
-        rows = [row for row in rows if _matches_text(text, *row[3:])]
-    keys = sorted(_key(query.order, *row[:3]) for row in rows)
-    if query.order is JobOrder.NEWEST:
-        keys.reverse()
-    total = len(keys)
-    if query.after is not None:
-        last = _key_of(db, query.order, query.after)
-        newest_first = query.order is JobOrder.NEWEST
-        keys = [key for key in keys if (key < last if newest_first else key > last)]
-    return [key[-1] for key in keys[: query.limit]], total
+        (soft_failed,) = db.execute(LISTS["count_soft_failed"], (job.id,)).fetchone()
+        return count_by_status(job.tally, soft_failed, job.status)
 
 
 _Key = tuple[int, int, JobId]

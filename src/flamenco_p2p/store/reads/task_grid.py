@@ -9,7 +9,7 @@ from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.jobs.task_status import task_status
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.reader import Reads, query
 from flamenco_p2p.store.rows import JobRow
 from flamenco_p2p.wire.jobs.completion_message import read_completion
 from flamenco_p2p.wire.jobs.task_grid import TaskCell, short_worker_id
@@ -17,59 +17,37 @@ from flamenco_p2p.wire.jobs.task_grid import TaskCell, short_worker_id
 CELLS = queries("cells")
 
 
-class TaskSummaries:
-    """Reads from this node's copy of the farm's data."""
+class TaskSummaries(Reads):
+    """The cells of tasks."""
 
-    def __init__(self, reads: FarmReads) -> None:
-        self._reads = reads
-
-    async def page(
-        self, job: JobId, *, after: int = 0, limit: int, since: int = -1
+    @query
+    def page(
+        self, db: sqlite3.Connection, job: JobId, *, after: int = 0, limit: int, since: int = -1
     ) -> list[TaskCell]:
         """Return a page of tasks in order; `since`: only those changed after that log entry."""
-        parameters = {"job": job, "after": after, "limit": limit, "since": since}
+        row = JobRow.load(db, job)
+        return [] if row is None else _cells(db, row, after, limit, since)
 
-        def question(db: sqlite3.Connection) -> list[TaskCell]:
-            row = JobRow.load(db, job)
-            return (
-                []
-                if row is None
-                else [_summary(row, *columns) for columns in _query(db, parameters)]
-            )
-
-        return await self._reads.ask(question)
-
-    async def by_number(self, job: JobId, numbers: list[int]) -> list[TaskCell]:
+    @query
+    def by_number(self, db: sqlite3.Connection, job: JobId, numbers: list[int]) -> list[TaskCell]:
         """Return those of the tasks with these numbers that exist."""
+        if (row := JobRow.load(db, job)) is None:
+            return []
+        return [cell for no in numbers for cell in _cells(db, row, no - 1, 1, -1) if cell.no == no]
 
-        def question(db: sqlite3.Connection) -> list[TaskCell]:
-            if (row := JobRow.load(db, job)) is None:
-                return []
-            summaries = []
-            for no in numbers:
-                parameters = {"job": job, "after": no - 1, "limit": 1, "since": -1}
-                summaries += [
-                    cell
-                    for cell in (_summary(row, *c) for c in _query(db, parameters))
-                    if cell.no == no
-                ]
-            return summaries
-
-        return await self._reads.ask(question)
-
-    async def jobs_since(self, index: int) -> tuple[list[JobId], list[JobId]]:
+    @query
+    def jobs_since(self, db: sqlite3.Connection, index: int) -> tuple[list[JobId], list[JobId]]:
         """Return the jobs that have changed after a log entry, and those deleted since."""
-
-        def question(db: sqlite3.Connection) -> tuple[list[JobId], list[JobId]]:
-            changed = [JobId(id_) for (id_,) in db.execute(CELLS["jobs_since"], (index,))]
-            gone = [JobId(id_) for (id_,) in db.execute(CELLS["removed_since"], (index,))]
-            return changed, gone
-
-        return await self._reads.ask(question)
+        changed = [JobId(id_) for (id_,) in db.execute(CELLS["jobs_since"], (index,))]
+        gone = [JobId(id_) for (id_,) in db.execute(CELLS["removed_since"], (index,))]
+        return changed, gone
 
 
-def _query(db: sqlite3.Connection, parameters: dict[str, object]) -> sqlite3.Cursor:
-    return db.execute(CELLS["cells"], parameters)
+def _cells(
+    db: sqlite3.Connection, job: JobRow, after: int, limit: int, since: int
+) -> list[TaskCell]:
+    parameters = {"job": job.id, "after": after, "limit": limit, "since": since}
+    return [_summary(job, *columns) for columns in db.execute(CELLS["cells"], parameters)]
 
 
 def _summary(
@@ -83,14 +61,5 @@ def _summary(
         took_ms -= 1000 * (times.starting + times.reopening + times.copying)
     done = steps if state == TaskState.DONE else 0
     tail = short_worker_id(None if worker is None else WorkerId(worker))
-    return TaskCell(
-        no,
-        name,
-        type_,
-        status,
-        done,
-        steps,
-        tail,
-        max(0, round(took_ms)) / 1000,
-        frames_of_task(commands),
-    )
+    seconds = max(0, round(took_ms)) / 1000
+    return TaskCell(no, name, type_, status, done, steps, tail, seconds, frames_of_task(commands))

@@ -24,7 +24,7 @@ from flamenco_p2p.rules.jobs.task_groups import task_groups
 from flamenco_p2p.rules.jobs.task_status import task_status
 from flamenco_p2p.rules.jobs.waiting_reasons import Dependency
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.reader import Reads, query
 from flamenco_p2p.wire.jobs.completion_message import TaskTimes, read_completion
 
 HISTORY = queries("history")
@@ -43,154 +43,125 @@ class WaitingDetails(Struct, frozen=True, kw_only=True):
     ahead_in_job: int
 
 
-class TaskHistory:
-    """Reads from this node's copy of the farm's data."""
+class TaskHistory(Reads):
+    """The history of jobs and their tasks."""
 
-    def __init__(self, reads: FarmReads) -> None:
-        self._reads = reads
-
-    async def attempts(self, task: TaskKey) -> list[Attempt]:
+    @query
+    def attempts(self, db: sqlite3.Connection, task: TaskKey) -> list[Attempt]:
         """Return all attempts at a task, oldest first."""
+        return [
+            Attempt(
+                id=AttemptId(id_), epoch=epoch, worker=WorkerId(worker), started_ms=started,
+                ended_ms=ended, outcome=outcome, message=message,
+            )
+            for id_, epoch, worker, started, ended, outcome, message in db.execute(
+                HISTORY["attempts"], task
+            )
+        ]  # fmt: skip
 
-        def question(db: sqlite3.Connection) -> list[Attempt]:
-            return [
-                Attempt(
-                    id=AttemptId(id_), epoch=epoch, worker=WorkerId(worker), started_ms=started,
-                    ended_ms=ended, outcome=outcome, message=message,
-                )
-                for id_, epoch, worker, started, ended, outcome, message in db.execute(
-                    HISTORY["attempts"], task
-                )
-            ]  # fmt: skip
-
-        return await self._reads.ask(question)
-
-    async def completion_remarks(self, job: JobId) -> list[str]:
+    @query
+    def completion_remarks(self, db: sqlite3.Connection, job: JobId) -> list[str]:
         """Return what finished tasks say is missing in their results."""
+        rows = db.execute(HISTORY["remarks"], (job,))
+        return [read_completion(message).remarks for (message,) in rows]
 
-        def question(db: sqlite3.Connection) -> list[str]:
-            rows = db.execute(HISTORY["remarks"], (job,))
-            return [read_completion(message).remarks for (message,) in rows]
-
-        return await self._reads.ask(question)
-
-    async def failures(self, job: JobId) -> list[Failure]:
+    @query
+    def failures(self, db: sqlite3.Connection, job: JobId) -> list[Failure]:
         """Return all attempts of a job that failed or timed out."""
+        return [
+            Failure(
+                task=TaskKey(job, no), attempt=AttemptId(attempt), worker=WorkerId(worker),
+                ended_ms=ended, message=message,
+            )
+            for no, attempt, worker, ended, message in db.execute(
+                HISTORY["failed_attempts"], (job,)
+            )
+        ]  # fmt: skip
 
-        def question(db: sqlite3.Connection) -> list[Failure]:
-            return [
-                Failure(
-                    task=TaskKey(job, no), attempt=AttemptId(attempt), worker=WorkerId(worker),
-                    ended_ms=ended, message=message,
-                )
-                for no, attempt, worker, ended, message in db.execute(
-                    HISTORY["failed_attempts"], (job,)
-                )
-            ]  # fmt: skip
-
-        return await self._reads.ask(question)
-
-    async def failed_in_a_row(self, job: JobId) -> int:
+    @query
+    def failed_in_a_row(self, db: sqlite3.Connection, job: JobId) -> int:
         """Return how many attempts at a job's tasks have failed since one was completed."""
-        query = HISTORY["failed_in_a_row"]
-        return await self._reads.ask(lambda db: int(db.execute(query, (job,)).fetchone()[0]))
+        return int(db.execute(HISTORY["failed_in_a_row"], (job,)).fetchone()[0])
 
-    async def task_types(self, tasks: Sequence[TaskKey]) -> dict[TaskKey, str]:
+    @query
+    def task_types(self, db: sqlite3.Connection, tasks: Sequence[TaskKey]) -> dict[TaskKey, str]:
         """Return the types of tasks, except of those that no longer exist."""
+        found = ((task, db.execute(HISTORY["type"], task).fetchone()) for task in tasks)
+        return {task: row[0] for task, row in found if row is not None}
 
-        def question(db: sqlite3.Connection) -> dict[TaskKey, str]:
-            found = ((task, db.execute(HISTORY["type"], task).fetchone()) for task in tasks)
-            return {task: row[0] for task, row in found if row is not None}
-
-        return await self._reads.ask(question)
-
-    async def task_durations(self, job: Job, task_type: str | None = None) -> list[TaskDuration]:
+    @query
+    def task_durations(
+        self, db: sqlite3.Connection, job: Job, task_type: str | None = None
+    ) -> list[TaskDuration]:
         """Return how long some finished tasks took, from all sections of a job.
 
         `task_type`: only tasks of this type.
         """
         section = -(-job.tally.total // SAMPLED_SECTIONS) or 1
         most = TASKS_PER_SECTION if task_type is None else TASKS_OF_TYPE_PER_SECTION
-
-        def question(db: sqlite3.Connection) -> list[TaskDuration]:
-            return [
-                TaskDuration(milliseconds / 1000, steps)
-                for first in range(1, job.tally.total + 1, section)
-                for milliseconds, steps in db.execute(
-                    HISTORY["took"], (job.id, first, first + section, most, task_type)
-                )
-            ]
-
-        return await self._reads.ask(question)
-
-    async def machine_time(self, job: Job, now_ms: int) -> tuple[MachineTime, MachineTime | None]:
-        """Return the machine time of a job, and of the previous job from the same file."""
-
-        def question(db: sqlite3.Connection) -> tuple[MachineTime, MachineTime | None]:
-            before = db.execute(HISTORY["job_before"], (job.id,)).fetchone()
-            this = _with_uses(_machine_time(db, job.id, job.spec.name, now_ms), db, job)
-            if before is None:
-                return this, None
-            id_, name, _ = before
-            return this, _machine_time(db, id_, name, now_ms)
-
-        return await self._reads.ask(question)
-
-    async def previous_job_duration(self, job: Job, now_ms: int) -> list[TaskDuration]:
-        """Return how long the previous job from the same file took, if there is one."""
-
-        def question(db: sqlite3.Connection) -> list[TaskDuration]:
-            if (before := db.execute(HISTORY["job_before"], (job.id,)).fetchone()) is None:
-                return []
-            id_, name, steps = before
-            return [TaskDuration(sum(_machine_time(db, id_, name, now_ms).workers.values()), steps)]
-
-        return await self._reads.ask(question)
-
-    async def groups(self, job: JobId) -> list[JobGroup]:
-        """Return a job's tasks in groups."""
-
-        def question(db: sqlite3.Connection) -> list[JobGroup]:
-            tasks = db.execute(HISTORY["all_tasks"], (job,)).fetchall()
-            return task_groups(tasks, db.execute(HISTORY["all_dependencies"], (job,)))
-
-        return await self._reads.ask(question)
-
-    async def ready_types(self, job: JobId) -> tuple[str, ...]:
-        """Return the types of a job's ready tasks."""
-
-        def question(db: sqlite3.Connection) -> tuple[str, ...]:
-            types: list[str] = []
-            last = ""
-            while (
-                row := db.execute(HISTORY["next_ready_type"], (job, last)).fetchone()
-            ) is not None:
-                last = row[0]
-                types.append(last)
-            return tuple(types)
-
-        return await self._reads.ask(question)
-
-    async def waiting_details(self, task: Task, job: Job) -> WaitingDetails:
-        """Return what a task waits for, and how many tasks of its job come first."""
-
-        def question(db: sqlite3.Connection) -> WaitingDetails:
-            row = db.execute(HISTORY["unmet"], task.key).fetchone()
-            unmet = row[0] if row is not None else 0
-            rows = []
-            if unmet:
-                parameters = (*task.key, MAX_NAMED_DEPENDENCIES)
-                rows = db.execute(HISTORY["troubled_before"], parameters).fetchall()
-                rows = rows or db.execute(HISTORY["unmet_before"], parameters).fetchall()
-            position = (task.key.job, task.type, task.priority, task.key.no)
-            (ahead,) = db.execute(HISTORY["ready_before"], position).fetchone()
-            return WaitingDetails(
-                unmet=unmet,
-                before=tuple(_dependency(row, job) for row in rows),
-                ahead_in_job=ahead,
+        return [
+            TaskDuration(milliseconds / 1000, steps)
+            for first in range(1, job.tally.total + 1, section)
+            for milliseconds, steps in db.execute(
+                HISTORY["took"], (job.id, first, first + section, most, task_type)
             )
+        ]
 
-        return await self._reads.ask(question)
+    @query
+    def machine_time(
+        self, db: sqlite3.Connection, job: Job, now_ms: int
+    ) -> tuple[MachineTime, MachineTime | None]:
+        """Return the machine time of a job, and of the previous job from the same file."""
+        before = db.execute(HISTORY["job_before"], (job.id,)).fetchone()
+        this = _with_uses(_machine_time(db, job.id, job.spec.name, now_ms), db, job)
+        if before is None:
+            return this, None
+        id_, name, _ = before
+        return this, _machine_time(db, id_, name, now_ms)
+
+    @query
+    def previous_job_duration(
+        self, db: sqlite3.Connection, job: Job, now_ms: int
+    ) -> list[TaskDuration]:
+        """Return how long the previous job from the same file took, if there is one."""
+        if (before := db.execute(HISTORY["job_before"], (job.id,)).fetchone()) is None:
+            return []
+        id_, name, steps = before
+        return [TaskDuration(sum(_machine_time(db, id_, name, now_ms).workers.values()), steps)]
+
+    @query
+    def groups(self, db: sqlite3.Connection, job: JobId) -> list[JobGroup]:
+        """Return a job's tasks in groups."""
+        tasks = db.execute(HISTORY["all_tasks"], (job,)).fetchall()
+        return task_groups(tasks, db.execute(HISTORY["all_dependencies"], (job,)))
+
+    @query
+    def ready_types(self, db: sqlite3.Connection, job: JobId) -> tuple[str, ...]:
+        """Return the types of a job's ready tasks."""
+        types: list[str] = []
+        last = ""
+        while (row := db.execute(HISTORY["next_ready_type"], (job, last)).fetchone()) is not None:
+            last = row[0]
+            types.append(last)
+        return tuple(types)
+
+    @query
+    def waiting_details(self, db: sqlite3.Connection, task: Task, job: Job) -> WaitingDetails:
+        """Return what a task waits for, and how many tasks of its job come first."""
+        row = db.execute(HISTORY["unmet"], task.key).fetchone()
+        unmet = row[0] if row is not None else 0
+        rows = []
+        if unmet:
+            parameters = (*task.key, MAX_NAMED_DEPENDENCIES)
+            rows = db.execute(HISTORY["troubled_before"], parameters).fetchall()
+            rows = rows or db.execute(HISTORY["unmet_before"], parameters).fetchall()
+        position = (task.key.job, task.type, task.priority, task.key.no)
+        (ahead,) = db.execute(HISTORY["ready_before"], position).fetchone()
+        return WaitingDetails(
+            unmet=unmet,
+            before=tuple(_dependency(row, job) for row in rows),
+            ahead_in_job=ahead,
+        )
 
 
 def _machine_time(db: sqlite3.Connection, job: JobId, name: str, now_ms: int) -> MachineTime:

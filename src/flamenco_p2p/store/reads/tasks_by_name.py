@@ -11,33 +11,28 @@ from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, JobId
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.jobs.rerendering import ExistingTask
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.reader import Reads, query
 
 MORE_FRAMES = queries("more_frames")
 TASKS = queries("tasks")
 
 
-class TasksByName:
-    """Reads from this node's copy of the farm's data."""
+class TasksByName(Reads):
+    """The tasks of a job that gets more frames."""
 
-    def __init__(self, reads: FarmReads) -> None:
-        self._reads = reads
-
-    async def find(self, job: JobId, names: Collection[str]) -> dict[str, list[ExistingTask]]:
+    @query
+    def find(
+        self, db: sqlite3.Connection, job: JobId, names: Collection[str]
+    ) -> dict[str, list[ExistingTask]]:
         """Return the tasks of a job that have one of these names."""
+        by_name: dict[str, list[ExistingTask]] = {}
+        names_json = msgspec.json.encode(list(names)).decode()
+        for name, no, state in db.execute(MORE_FRAMES["by_name"], (job, names_json)).fetchall():
+            (commands,) = db.execute(TASKS["commands"], (job, no)).fetchone()
+            by_name.setdefault(name, []).append(ExistingTask(no, TaskState(state), commands))
+        return by_name
 
-        def question(db: sqlite3.Connection) -> dict[str, list[ExistingTask]]:
-            by_name: dict[str, list[ExistingTask]] = {}
-            names_json = msgspec.json.encode(list(names)).decode()
-            for name, no, state in db.execute(MORE_FRAMES["by_name"], (job, names_json)).fetchall():
-                (commands,) = db.execute(TASKS["commands"], (job, no)).fetchone()
-                by_name.setdefault(name, []).append(ExistingTask(no, TaskState(state), commands))
-            return by_name
-
-        return await self._reads.ask(question)
-
-    async def added_tasks(self, job: JobId) -> dict[int, str]:
+    @query
+    def added_tasks(self, db: sqlite3.Connection, job: JobId) -> dict[int, str]:
         """Return the tasks that were added to a job after its submission: names by number."""
-        return await self._reads.ask(
-            lambda db: dict(db.execute(MORE_FRAMES["added"], (job, FIRST_ADDED_TASK)).fetchall())
-        )
+        return dict(db.execute(MORE_FRAMES["added"], (job, FIRST_ADDED_TASK)).fetchall())

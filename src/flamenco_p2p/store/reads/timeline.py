@@ -15,7 +15,7 @@ from flamenco_p2p.rules.workers.timeline import (
     relative_speeds,
 )
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.reader import Reads, query
 
 TIMELINE = queries("timeline")
 RECENT_JOBS: Final = 20
@@ -30,42 +30,32 @@ class TimelineData(NamedTuple):
     speeds: dict[WorkerId, float]
 
 
-class Timeline:
-    """Reads from this node's copy of the farm's data."""
+class Timeline(Reads):
+    """The work of all workers."""
 
-    def __init__(self, reads: FarmReads) -> None:
-        self._reads = reads
-
-    async def since(self, since_ms: int, now_ms: int) -> TimelineData:
+    @query
+    def since(self, db: sqlite3.Connection, since_ms: int, now_ms: int) -> TimelineData:
         """Return what workers have done since then."""
+        part_ms = max(1, (now_ms - since_ms) // TIMELINE_SLOTS)
+        rows = db.execute(TIMELINE["attempts"], (since_ms, now_ms, part_ms))
+        groups = [AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]
+        return TimelineData(*build_timeline(groups, part_ms), relative_speeds(groups))
 
-        def question(db: sqlite3.Connection) -> TimelineData:
-            part_ms = max(1, (now_ms - since_ms) // TIMELINE_SLOTS)
-            rows = db.execute(TIMELINE["attempts"], (since_ms, now_ms, part_ms))
-            groups = [AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]
-            return TimelineData(*build_timeline(groups, part_ms), relative_speeds(groups))
-
-        return await self._reads.ask(question)
-
-    async def recent_speeds(self) -> dict[WorkerId, float]:
+    @query
+    def recent_speeds(self, db: sqlite3.Connection) -> dict[WorkerId, float]:
         """Return how fast workers rendered the last jobs; see `relative_speeds`."""
-
-        def question(db: sqlite3.Connection) -> dict[WorkerId, float]:
-            return relative_speeds(
-                AttemptGroup(worker, job, 0, 0, False, 0, done, 0, done, usual_ms)
-                for (job,) in db.execute(TIMELINE["recent_jobs"], (RECENT_JOBS,)).fetchall()
-                for worker, done, usual_ms in db.execute(
-                    TIMELINE["frame_times"], (job, RECENT_ATTEMPTS)
-                )
+        return relative_speeds(
+            AttemptGroup(worker, job, 0, 0, False, 0, done, 0, done, usual_ms)
+            for (job,) in db.execute(TIMELINE["recent_jobs"], (RECENT_JOBS,)).fetchall()
+            for worker, done, usual_ms in db.execute(
+                TIMELINE["frame_times"], (job, RECENT_ATTEMPTS)
             )
+        )
 
-        return await self._reads.ask(question)
-
-    async def job_names(self, jobs: Iterable[JobId]) -> list[tuple[JobId, str, str, str]]:
+    @query
+    def job_names(
+        self, db: sqlite3.Connection, jobs: Iterable[JobId]
+    ) -> list[tuple[JobId, str, str, str]]:
         """Return the name, submitter and project of each job."""
-
-        def question(db: sqlite3.Connection) -> list[tuple[JobId, str, str, str]]:
-            rows = ((job, db.execute(TIMELINE["names"], (job,)).fetchone()) for job in jobs)
-            return [(job, row[0], row[1], row[2]) for job, row in rows if row is not None]
-
-        return await self._reads.ask(question)
+        rows = ((job, db.execute(TIMELINE["names"], (job,)).fetchone()) for job in jobs)
+        return [(job, row[0], row[1], row[2]) for job, row in rows if row is not None]

@@ -1,11 +1,18 @@
--- name: for_apply
-SELECT name, type, settings, metadata, submitter_platform, submitter, owner, comment, time_zone,
+-- part: row
+-- The columns of `JobRow`.
+       name, type, settings, metadata, submitter_platform, submitter, owner, comment, time_zone,
        shaman_checkout_id, blender, checkout, created_ms, worker_tag, worker_tag_stamp,
        desired, desired_stamp, priority, priority_stamp, binned, binned_stamp, overrides,
        overrides_stamp, warnings, complete, delete_requested_ms, epoch, requeued, started, given_up, since, dismissed,
        after_jobs, not_before, max_machines, limits,
        activity, updated_ms, slices, arrived, status, n_total, n_ready, n_active, n_done, n_failed, n_canceled, steps_total, steps_done
-  FROM jobs WHERE job_id = ?
+-- name: for_apply
+SELECT @row FROM jobs WHERE job_id = ?
+-- name: page
+SELECT job_id, @row FROM jobs WHERE job_id > ? AND complete = 1 AND binned = 0 ORDER BY job_id LIMIT ?
+-- name: unfinished
+SELECT job_id, @row FROM jobs
+ WHERE status NOT IN ('completed', 'failed', 'canceled') OR delete_requested_ms IS NOT NULL
 -- name: insert
 INSERT INTO jobs (job_id, mod, name, type, settings, metadata, submitter_platform, submitter, owner,
                   comment, time_zone, shaman_checkout_id, blender, checkout, created_ms,

@@ -1,24 +1,7 @@
--- name: jobs
-SELECT job_id, name, type, settings, metadata, submitter_platform, submitter, owner, comment,
-       time_zone, shaman_checkout_id, blender, checkout, created_ms, worker_tag, worker_tag_stamp,
-       desired, desired_stamp, priority, priority_stamp, binned, binned_stamp, overrides,
-       overrides_stamp, warnings, complete, delete_requested_ms, epoch, requeued, started, given_up, since, dismissed,
-       after_jobs, not_before, max_machines, limits,
-       activity, updated_ms, slices, arrived, status, n_total, n_ready, n_active, n_done, n_failed, n_canceled, steps_total, steps_done
-  FROM jobs WHERE job_id > ? AND complete = 1 AND binned = 0 ORDER BY job_id LIMIT ?
 -- name: newest_settings
 SELECT job_id, settings FROM jobs ORDER BY job_id DESC LIMIT 1000
 -- name: submitters
 SELECT submitter FROM jobs ORDER BY job_id DESC LIMIT 1000
--- name: jobs_alive
-SELECT job_id, name, type, settings, metadata, submitter_platform, submitter, owner, comment,
-       time_zone, shaman_checkout_id, blender, checkout, created_ms, worker_tag, worker_tag_stamp,
-       desired, desired_stamp, priority, priority_stamp, binned, binned_stamp, overrides,
-       overrides_stamp, warnings, complete, delete_requested_ms, epoch, requeued, started, given_up, since, dismissed,
-       after_jobs, not_before, max_machines, limits,
-       activity, updated_ms, slices, arrived, status, n_total, n_ready, n_active, n_done, n_failed, n_canceled, steps_total, steps_done
-  FROM jobs
- WHERE status NOT IN ('completed', 'failed', 'canceled') OR delete_requested_ms IS NOT NULL
 -- name: uses_of
 SELECT 1 FROM jobs WHERE shaman_checkout_id = ? AND delete_requested_ms IS NULL LIMIT 1
 -- name: commands_before

@@ -1,7 +1,7 @@
 -- name: for_apply
 SELECT name, type, priority, steps, since, epoch, state, done, lost, stopped, stopped_as,
        worker_id, attempt_id, activity,
-       updated_ms, touched_ms, before, unmet, failed_at, ready
+       updated_ms, touched_ms, before, unmet, failed_at
   FROM tasks WHERE job_id = ? AND task_no = ?
 -- name: insert
 INSERT INTO tasks (job_id, task_no, mod, name, type, priority, steps, epoch, state, updated_ms,

@@ -1,0 +1,162 @@
+"""Reads what the tasks of jobs with transferred files have made, and which tasks need it."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict, deque
+from collections.abc import AsyncIterator, Iterable, Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from flamenco_p2p.farm.files import Blob, OutputFile
+from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, JobId, TaskKey
+from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.reads.reader import Reads, query
+
+FILES = queries("files")
+
+PAGE: Final = 500
+
+
+class ResultCount(Struct, frozen=True):
+    """Counts of a job's results. `safe`: not delivered, but on two nodes."""
+
+    files: int = 0
+    size_bytes: int = 0
+    delivered: int = 0
+    safe: int = 0
+
+
+class ResultReads(Reads):
+    """The results of tasks, wherever they are."""
+
+    @query
+    def outputs(
+        self, db: sqlite3.Connection, task: TaskKey, after: str = "", limit: int = PAGE
+    ) -> list[OutputFile]:
+        """Return a page of the files that a finished task has made, by path."""
+        rows = db.execute(FILES["results_of_task"], (*task, after, limit))
+        return [OutputFile(*row) for row in rows]
+
+    async def output_pages(self, task: TaskKey) -> AsyncIterator[list[OutputFile]]:
+        """Yield all files that a finished task has made, page by page."""
+        after = ""
+        while page := await self.outputs(task, after):
+            yield page
+            if len(page) < PAGE:
+                return
+            after = page[-1].path
+
+    async def pages_to_deliver(self, tasks: Sequence[TaskKey]) -> AsyncIterator[list[OutputFile]]:
+        """Yield the files of finished tasks of a job, page by page, without superseded ones."""
+        left, after = deque(tasks), ""
+
+        def question(db: sqlite3.Connection) -> list[OutputFile]:
+            nonlocal after
+            page: list[OutputFile] = []
+            while left and len(page) < PAGE:
+                rows = db.execute(FILES["results_of_task"], (*left[0], after, PAGE)).fetchall()
+                outdated = _superseded_paths(db, left[0])
+                page += [OutputFile(*row) for row in rows if row[0] not in outdated]
+                after = rows[-1][0] if len(rows) == PAGE else ""
+                if not after:
+                    left.popleft()
+            return page
+
+        while left:
+            yield await self.ask(question)
+
+    @query
+    def output(self, db: sqlite3.Connection, task: TaskKey, path: str) -> OutputFile | None:
+        """Return a file that a finished task has made."""
+        row = db.execute(FILES["result"], (*task, path)).fetchone()
+        return None if row is None else OutputFile(path, *row)
+
+    async def dependency_outputs(
+        self, task: TaskKey
+    ) -> AsyncIterator[list[tuple[TaskKey, OutputFile]]]:
+        """Yield, page by page, the results of all tasks that a task depends on, even indirectly.
+
+        The newest results come last: a re-rendered frame comes twice.
+        """
+
+        def dependencies(db: sqlite3.Connection) -> list[int]:
+            all_numbers = _dependencies(db, task)
+            done = (
+                dict(db.execute(FILES["finished_at"], (task.job,))) if len(all_numbers) > 1 else {}
+            )
+            return sorted(all_numbers, key=lambda no: (done.get(no, 0), no), reverse=True)
+
+        numbers = await self.ask(dependencies)
+        if not numbers:
+            return
+
+        def some_results(db: sqlite3.Connection) -> list[tuple[TaskKey, OutputFile]]:
+            results: list[tuple[TaskKey, OutputFile]] = []
+            while numbers and len(results) < PAGE:
+                before = TaskKey(task.job, numbers.pop())
+                rows = db.execute(FILES["results_of_task"], (*before, "", -1))
+                results += [(before, OutputFile(*row)) for row in rows]
+            return results
+
+        while page := await self.ask(some_results):
+            yield page
+
+    @query
+    def awaited_tasks(self, db: sqlite3.Connection, job: JobId) -> set[TaskKey]:
+        """Return the tasks whose results unfinished ones will use."""
+        waiting = [no for (no,) in db.execute(FILES["waiting"], (job,))]
+        return {TaskKey(job, no) for no in _needed_by(db, job, waiting)}
+
+    @query
+    def results_at(self, db: sqlite3.Connection, job: JobId, path: str) -> frozenset[Blob]:
+        """Return all that a job has ever made with a path."""
+        return frozenset(Blob(*row) for row in db.execute(FILES["results_at"], (job, path)))
+
+    @query
+    def count_results(self, db: sqlite3.Connection, job: JobId) -> ResultCount:
+        """Count the results of a job."""
+        files, size, delivered = db.execute(FILES["count_results"], (job,)).fetchone()
+        (safe,) = db.execute(FILES["count_safe"], (job,)).fetchone()
+        return ResultCount(files, int(size), int(delivered), safe)
+
+
+def _dependencies(db: sqlite3.Connection, task: TaskKey) -> set[int]:
+    """Return the tasks that a task depends on, even indirectly."""
+    if db.execute(FILES["has_dependencies"], task).fetchone() != (1,):
+        return set()
+    nearest = dict(db.execute(FILES["dependencies_of_task"], task))
+    if not any(nearest.values()):
+        return set(nearest)
+    return _needed_by(db, task.job, [task.no])
+
+
+def _needed_by(db: sqlite3.Connection, job: JobId, numbers: Iterable[int]) -> set[int]:
+    """Return the tasks on which these depend, even indirectly."""
+    direct = defaultdict(list)
+    for before, no in db.execute(FILES["dependencies"], (job,)):
+        direct[no].append(before)
+    needed: set[int] = set()
+    pending = [*numbers]
+    while pending:
+        new = [no for no in direct.pop(pending.pop(), ()) if no not in needed]
+        needed.update(new)
+        pending += new
+    return needed
+
+
+def _superseded_paths(db: sqlite3.Connection, task: TaskKey) -> frozenset[str]:
+    """Return the paths of a task for which its job has newer results.
+
+    That happens when some of the frames that the task rendered are rendered again.
+    """
+    (has_more,) = db.execute(FILES["has_more_frames"], (task.job, FIRST_ADDED_TASK)).fetchone()
+    if not has_more:
+        return frozenset()
+    done: dict[int, int] = dict(db.execute(FILES["finished_at"], (task.job,)))
+    newer = {no for no, at_ms in done.items() if at_ms > done.get(task.no, 0)}
+    return frozenset(
+        path for no in newer
+        for path, _, _ in db.execute(FILES["results_of_task"], (task.job, no, "", -1))
+    )  # fmt: skip
