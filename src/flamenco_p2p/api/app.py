@@ -26,7 +26,7 @@ from flamenco_p2p.api.middleware.roles import Gate
 from flamenco_p2p.api.operations.definition import EVENT_STREAM
 from flamenco_p2p.api.operations.table import ARTIFACT_ROUTE, OPERATIONS, PAGES
 from flamenco_p2p.api.pages import farm_page, icons_and_redirects
-from flamenco_p2p.api.request_context import FARM, STORAGE_CHECKS, Farm
+from flamenco_p2p.api.request_context import FARM, STORAGE_CHECKS, Farm, responding
 from flamenco_p2p.api.response_cache import RESPONSE_CACHE, ResponseCache
 from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.farm.errors import InternalError
@@ -113,7 +113,7 @@ def load_handler(path: str) -> Handler:
     """Import and return a handler. Blocks."""
     module, _, function = path.rpartition(".")
     try:
-        loaded: Handler = getattr(import_module(f"flamenco_p2p.api.{module}"), function)
+        return responding(getattr(import_module(f"flamenco_p2p.api.{module}"), function))
     except (ImportError, AttributeError) as error:
         if not was_replaced():
             raise
@@ -121,7 +121,6 @@ def load_handler(path: str) -> Handler:
             "flamenco-p2p was updated on this machine while its node ran.",
             remedy="Start the node again, after `flamenco-p2p stop`.",
         ) from error
-    return loaded
 
 
 async def _remove_content_type(request: web.Request, response: web.StreamResponse) -> None:

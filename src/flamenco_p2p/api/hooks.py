@@ -6,45 +6,38 @@ from aiohttp import web
 
 from flamenco_p2p.api.request_context import (
     FARM,
-    empty_response,
-    json_response,
-    read_json,
+    read_record,
     request_id,
 )
 from flamenco_p2p.farm.hooks import Hook
 from flamenco_p2p.wire.hooks import HookList, HookReport
-from flamenco_p2p.wire.json import decode
 
 
-async def fetch_hooks(request: web.Request) -> web.Response:
+async def fetch_hooks(request: web.Request) -> HookList:
     """GET /api/p2p/v1/hooks"""
-    return json_response(HookList(hooks=await request.app[FARM].manager.hooks.shown()))
+    return HookList(hooks=await request.app[FARM].manager.hooks.shown())
 
 
-async def save_hook(request: web.Request) -> web.Response:
+async def save_hook(request: web.Request) -> None:
     """PUT /api/p2p/v1/hooks/{name}"""
-    hook = decode(await read_json(request), Hook, "hook")
+    hook = await read_record(request, Hook, "hook")
     await request.app[FARM].manager.hooks.save(_name(request), hook, request_id(request))
-    return empty_response()
 
 
-async def delete_hook(request: web.Request) -> web.Response:
+async def delete_hook(request: web.Request) -> None:
     """DELETE /api/p2p/v1/hooks/{name}"""
     await request.app[FARM].manager.hooks.delete(_name(request), request_id(request))
-    return empty_response()
 
 
-async def skip_hook_events(request: web.Request) -> web.Response:
+async def skip_hook_events(request: web.Request) -> None:
     """POST /api/p2p/v1/hooks/{name}/skip"""
     await request.app[FARM].manager.hooks.skip(_name(request), request_id(request))
-    return empty_response()
 
 
-async def report_hook_progress(request: web.Request) -> web.Response:
+async def report_hook_progress(request: web.Request) -> None:
     """PUT /api/p2p/v1/hooks/{name}/progress"""
-    report = decode(await read_json(request), HookReport, "progress")
+    report = await read_record(request, HookReport, "progress")
     await request.app[FARM].manager.hooks.report(_name(request), report)
-    return empty_response()
 
 
 def _name(request: web.Request) -> str:

@@ -7,11 +7,9 @@ from aiohttp import web
 from flamenco_p2p.api.operations.query_parameters import parse_number
 from flamenco_p2p.api.request_context import (
     FARM,
-    empty_response,
     job_in_path,
-    json_response,
     read_id,
-    read_json,
+    read_record,
 )
 from flamenco_p2p.farm.decisions import RegisterWorker
 from flamenco_p2p.farm.errors import Refused
@@ -19,31 +17,30 @@ from flamenco_p2p.farm.ids import TagId, WorkerId, format_id, parse_id
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.manager.workers.imported_workers import NO_SECRET
 from flamenco_p2p.store.reads.migration import known_ids, whole_tasks
-from flamenco_p2p.wire.json import decode, encode
+from flamenco_p2p.wire.json import encode
 from flamenco_p2p.wire.migration import records as wire
 from flamenco_p2p.wire.workers.sleep_schedules import parse_sleep_schedule
 from flamenco_p2p.wire.workers.workers import DEFAULT_NAME
 
 
-async def find_known_ids(request: web.Request) -> web.Response:
+async def find_known_ids(request: web.Request) -> wire.IdList:
     """POST /api/p2p/v1/imports/known"""
-    texts = decode(await read_json(request), wire.IdList, "list of ids").ids
+    texts = (await read_record(request, wire.IdList, "list of ids")).ids
     ids = [raw for text in texts if (raw := parse_id(text)) is not None]
     known = await request.app[FARM].reads.ask(lambda db: known_ids(db, ids))
-    return json_response(wire.IdList(ids=[format_id(one) for one in known]))
+    return wire.IdList(ids=[format_id(one) for one in known])
 
 
-async def import_job(request: web.Request) -> web.Response:
+async def import_job(request: web.Request) -> None:
     """POST /api/p2p/v1/imports/jobs/{job_id}"""
-    step = decode(await read_json(request), wire.JobImportStep, "imported job")
+    step = await read_record(request, wire.JobImportStep, "imported job")
     await request.app[FARM].manager.job_imports.step(job_in_path(request), step)
-    return empty_response()
 
 
-async def import_worker(request: web.Request) -> web.Response:
+async def import_worker(request: web.Request) -> None:
     """POST /api/p2p/v1/imports/workers"""
     manager = request.app[FARM].manager
-    worker = decode(await read_json(request), wire.MovedWorker, "imported worker")
+    worker = await read_record(request, wire.MovedWorker, "imported worker")
     given = worker.sleep_schedule
     schedule = None if given is None else parse_sleep_schedule(encode(given))
     if schedule is not None and schedule.time_zone:
@@ -57,14 +54,13 @@ async def import_worker(request: web.Request) -> web.Response:
         tuple(TagId(read_id(tag, "tag", "the list of tags")) for tag in worker.tags),
         schedule,
     )  # fmt: skip
-    return empty_response()
 
 
-async def export_tasks(request: web.Request) -> web.Response:
+async def export_tasks(request: web.Request) -> wire.MovedTasks:
     """GET /api/p2p/v1/exports/jobs/{job_id}/tasks"""
     farm = request.app[FARM]
     job = await farm.manager.job_control.job(job_in_path(request))
     if (after := parse_number(request.query.get("after") or "0")) is None:
         raise Refused("`after` must be the number of a task.")
     tasks = await farm.reads.ask(lambda db: whole_tasks(db, job, after, wire.MAX_TASKS_AT_ONCE))
-    return json_response(wire.MovedTasks(tasks=tasks))
+    return wire.MovedTasks(tasks=tasks)

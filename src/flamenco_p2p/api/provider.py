@@ -6,49 +6,42 @@ from aiohttp import web
 
 from flamenco_p2p.api.request_context import (
     FARM,
-    empty_response,
-    json_response,
-    read_json,
+    read_record,
     request_id,
 )
 from flamenco_p2p.farm.hooks import Hook
-from flamenco_p2p.wire.json import decode
-from flamenco_p2p.wire.provider import FailedCall, RequestClaim
+from flamenco_p2p.wire.provider import FailedCall, MachineRequest, ProviderStatus, RequestClaim
 
 
-async def fetch_provider(request: web.Request) -> web.Response:
+async def fetch_provider(request: web.Request) -> ProviderStatus:
     """GET /api/p2p/v1/provider"""
-    return json_response(await request.app[FARM].manager.provider.status())
+    return await request.app[FARM].manager.provider.status()
 
 
-async def set_provider(request: web.Request) -> web.Response:
+async def set_provider(request: web.Request) -> None:
     """PUT /api/p2p/v1/provider"""
-    hook = decode(await read_json(request), Hook, "provider")
+    hook = await read_record(request, Hook, "provider")
     await request.app[FARM].manager.provider.save(hook, request_id(request))
-    return empty_response()
 
 
-async def delete_provider(request: web.Request) -> web.Response:
+async def delete_provider(request: web.Request) -> None:
     """DELETE /api/p2p/v1/provider"""
     await request.app[FARM].manager.provider.delete(request_id(request))
-    return empty_response()
 
 
-async def resume_provider(request: web.Request) -> web.Response:
+async def resume_provider(request: web.Request) -> None:
     """POST /api/p2p/v1/provider/resume"""
     await request.app[FARM].manager.provider.resume()
-    return empty_response()
 
 
-async def claim_machine_request(request: web.Request) -> web.Response:
+async def claim_machine_request(request: web.Request) -> MachineRequest | None:
     """POST /api/p2p/v1/provider/requests"""
-    claim = decode(await read_json(request), RequestClaim, "claim")
+    claim = await read_record(request, RequestClaim, "claim")
     due = await request.app[FARM].manager.provider.claim(claim.node)
-    return empty_response() if due is None else json_response(due)
+    return None if due is None else due
 
 
-async def report_failed_call(request: web.Request) -> web.Response:
+async def report_failed_call(request: web.Request) -> None:
     """PUT /api/p2p/v1/provider/requests/{name}/failure"""
-    call = decode(await read_json(request), FailedCall, "failure")
+    call = await read_record(request, FailedCall, "failure")
     await request.app[FARM].manager.provider.record_failure(request.match_info["name"], call)
-    return empty_response()

@@ -6,9 +6,10 @@ import asyncio
 import base64
 import ipaddress
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from aiohttp import web
+from aiohttp.typedefs import Handler
 from msgspec import Struct
 
 from flamenco_p2p import clock
@@ -38,11 +39,13 @@ from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.transfers.transfer_service import TransferService
-from flamenco_p2p.wire.json import encode
+from flamenco_p2p.wire.json import decode, encode
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.programs import Programs
     from flamenco_p2p.worker.service import WorkerService
+
+T = TypeVar("T")
 
 MAX_JSON_BYTES = 256 * 1024
 CHUNK_BYTES = 64 * 1024
@@ -106,6 +109,11 @@ class Farm(Struct, frozen=True, kw_only=True):
     url: Callable[[], str]
     hand_over: Callable[[], Awaitable[None]]
     software: SoftwareService
+
+    @property
+    def name(self) -> str:
+        """The farm's name for people."""
+        return self.manager.settings.now.manager_name or self.farm_name
 
     def programs(self) -> asyncio.Future[Programs] | None:
         """Return the programs on this machine, once they are found; None if nothing searches."""
@@ -211,6 +219,23 @@ def json_response(body: Any, *, status: int = 200) -> web.Response:
 def empty_response(status: int = 204) -> web.Response:
     """Return a response without body or content type; Flamenco's worker would refuse a type."""
     return web.Response(status=status)
+
+
+def responding(handle: Callable[[web.Request], Awaitable[object]]) -> Handler:
+    """Return a handler for aiohttp. A record that `handle` returns is sent as JSON, None as 204."""
+
+    async def respond(request: web.Request) -> web.StreamResponse:
+        answer = await handle(request)
+        if isinstance(answer, web.StreamResponse):
+            return answer
+        return empty_response() if answer is None else json_response(answer)
+
+    return respond
+
+
+async def read_record(request: web.Request, type: type[T], what: str) -> T:
+    """Return a JSON body as a `type`; errors call it `what`. Raises `Refused`."""
+    return decode(await read_json(request), type, what)
 
 
 async def read_json(request: web.Request) -> bytes:

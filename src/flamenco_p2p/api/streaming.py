@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator
-from contextlib import contextmanager, suppress
+import asyncio
+from collections.abc import AsyncIterable, AsyncIterator
+from contextlib import suppress
 
 import msgspec
 from aiohttp import hdrs, web
@@ -94,10 +95,17 @@ def disconnect(request: web.Request) -> None:
             request.transport.abort()
 
 
-@contextmanager
-def disconnect_on_timeout(request: web.Request) -> Iterator[None]:
-    """Disconnect a client that reads too slowly, when writing to it raises `TimeoutError`."""
+async def send_chunks(
+    request: web.Request,
+    response: web.StreamResponse,
+    chunks: AsyncIterable[bytes],
+    timeout_s: float,
+) -> None:
+    """Start a response and send its body; disconnect a client that needs longer for a chunk."""
+    await response.prepare(request)
     try:
-        yield
+        async for chunk in chunks:
+            async with asyncio.timeout(timeout_s):
+                await response.write(chunk)
     except TimeoutError:
         disconnect(request)

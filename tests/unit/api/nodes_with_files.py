@@ -22,7 +22,7 @@ from flamenco_p2p.api.files import artifacts
 from flamenco_p2p.api.jobs import tasks
 from flamenco_p2p.api.middleware.error_responses import error_middleware
 from flamenco_p2p.api.peers import artifact_server
-from flamenco_p2p.api.request_context import FARM, Farm
+from flamenco_p2p.api.request_context import FARM, Farm, responding
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import LastRendered
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_task_id, new_job_id
@@ -186,7 +186,7 @@ async def running(node: Node) -> AsyncIterator[None]:
     app.router.add_post(ARTIFACTS_PATH, artifact_server.receive_pieces)
     app.router.add_get(ARTIFACT_PATH, artifact_server.serve_part)
     app.router.add_get("/job-files/{path:.+}", artifacts.serve_artifact)
-    app.router.add_get("/tail/{task_id}", tasks.fetch_task_log_tail)
+    app.router.add_get("/tail/{task_id}", responding(tasks.fetch_task_log_tail))
     try:
         async with served(app) as node.url:
             node.farm_state.up.append(node)

@@ -23,7 +23,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.api.files import outputs, transfer_status, uploads
 from flamenco_p2p.api.middleware.error_responses import error_middleware
 from flamenco_p2p.api.peers import blob_server, shared_folders
-from flamenco_p2p.api.request_context import FARM, Farm
+from flamenco_p2p.api.request_context import FARM, Farm, responding
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id
@@ -247,13 +247,13 @@ def _app_of(member: Member) -> web.Application:
         ),
     )
     app.router.add_post(AVAILABILITY_PATH, blob_server.list_available_blobs)
-    app.router.add_get(SHARED_FOLDER_PATH, shared_folders.view_shared_folder)
+    app.router.add_get(SHARED_FOLDER_PATH, responding(shared_folders.view_shared_folder))
     app.router.add_post(OFFER_PATH, blob_server.accept_offered_blobs)
     app.router.add_post(BUNDLE_PATH, blob_server.serve_small_blobs)
     app.router.add_get(f"{BLOBS_PATH}/{{sha}}/{{size}}", blob_server.serve_blob)
-    app.router.add_post("/api/p2p/v1/holdings", transfer_status.report_file_locations)
-    app.router.add_post("/api/p2p/v1/files/needed", uploads.list_missing_files)
-    app.router.add_post("/api/p2p/v1/files/{sha}/{size}", uploads.upload_file)
-    app.router.add_get("/api/p2p/v1/jobs/{job_id}/outputs", outputs.fetch_job_outputs)
+    app.router.add_post("/api/p2p/v1/holdings", responding(transfer_status.report_file_locations))
+    app.router.add_post("/api/p2p/v1/files/needed", responding(uploads.list_missing_files))
+    app.router.add_post("/api/p2p/v1/files/{sha}/{size}", responding(uploads.upload_file))
+    app.router.add_get("/api/p2p/v1/jobs/{job_id}/outputs", responding(outputs.fetch_job_outputs))
     app.router.add_get("/api/p2p/v1/tasks/{task_id}/outputs/{path}", outputs.fetch_output)
     return app

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 import pytest
 from hypothesis import given
@@ -10,6 +11,7 @@ from hypothesis import strategies as st
 from msgspec import Struct
 from msgspec.structs import fields
 
+from flamenco_p2p.wire import json
 from flamenco_p2p.wire.blender_versions import BlenderNeed, InstalledBlender
 from flamenco_p2p.wire.farm_info import FlamencoVersion
 from flamenco_p2p.wire.jobs import jobs, tasks
@@ -24,9 +26,9 @@ JOB = """{
 """
 PARSERS: tuple[Callable[[bytes], object], ...] = (
     jobs.parse_submitted_job,
-    jobs.parse_job_status_change,
-    jobs.parse_job_priority_change,
-    tasks.parse_task_status_change,
+    partial(json.decode, type=jobs.JobStatusChange, what="status change"),
+    partial(json.decode, type=jobs.JobPriorityChange, what="priority change"),
+    partial(json.decode, type=tasks.TaskStatusChange, what="status change"),
     tasks.parse_task_update,
     workers.parse_registration,
     workers.parse_sign_on,

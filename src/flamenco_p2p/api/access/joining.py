@@ -22,7 +22,7 @@ from flamenco_p2p.api.request_context import (
     empty_response,
     json_response,
     read_id,
-    read_json,
+    read_record,
 )
 from flamenco_p2p.config import parse_host
 from flamenco_p2p.farm.access import AdmittedMachine
@@ -34,7 +34,6 @@ from flamenco_p2p.networks import Networks
 from flamenco_p2p.rules.access.codes import CODE_VALID_S, code_proofs
 from flamenco_p2p.wire import access as wire
 from flamenco_p2p.wire.cluster.peer_protocol import Address
-from flamenco_p2p.wire.json import decode
 
 _WORKER_POLL_S: Final = 0.25
 
@@ -51,7 +50,7 @@ async def ask_to_join(request: web.Request) -> web.Response:
     return empty_response(202)
 
 
-async def join_with_code(request: web.Request) -> web.Response:
+async def join_with_code(request: web.Request) -> wire.Invitation:
     """POST /api/p2p/v1/access/applications/with-code"""
     farm = request.app[FARM]
     key, machine, application = await _read_application(request)
@@ -68,7 +67,7 @@ async def join_with_code(request: web.Request) -> web.Response:
     outside = outside or _is_distant(context_of(request).client_address)
     await farm.manager.access.admit(key, structs.replace(machine, outside=outside), "used-code")
     farm.manager.waiting_room.leave(key.hex())
-    return json_response(structs.replace(await _invitation(farm, key), proof=proof))
+    return structs.replace(await _invitation(farm, key), proof=proof)
 
 
 def _is_distant(address: str) -> bool:
@@ -88,7 +87,7 @@ async def _read_application(
         )
     if not key:
         raise Locked("This farm is locked, and only nodes may ask to join it.")
-    application = decode(await read_json(request), wire.Application, "application")
+    application = await read_record(request, wire.Application, "application")
     if key in access.removed:
         raise Gone("This machine was removed from the farm.")
     if not set(application.locks) <= access.locks | access.ended:
@@ -129,46 +128,42 @@ async def wait_until_admitted(request: web.Request, name: str) -> None:
         room.leave(applicant_id)
 
 
-async def admit_applicant(request: web.Request) -> web.Response:
+async def admit_applicant(request: web.Request) -> None:
     """POST /api/p2p/v1/access/requests/{applicant}"""
     manager, applicant_id = request.app[FARM].manager, request.match_info["applicant"]
     applicant = manager.waiting_room.find(applicant_id)
     if applicant.machine is not None and not applicant.admitted:
         await manager.access.admit(bytes.fromhex(applicant_id), applicant.machine)
     applicant.admitted = True
-    return empty_response()
 
 
-async def decline_applicant(request: web.Request) -> web.Response:
+async def decline_applicant(request: web.Request) -> None:
     """DELETE /api/p2p/v1/access/requests/{applicant}"""
     request.app[FARM].manager.waiting_room.find(request.match_info["applicant"]).admitted = False
-    return empty_response()
 
 
-async def create_code(request: web.Request) -> web.Response:
+async def create_code(request: web.Request) -> wire.NewCode:
     """POST /api/p2p/v1/access/codes"""
     manager = request.app[FARM].manager
-    wanted = decode(await read_json(request), wire.CodeWanted, "request")
+    wanted = await read_record(request, wire.CodeWanted, "request")
     await manager.access.locked_access()
     code = manager.waiting_room.new_code(outside=wanted.outside)
     address = entry_url(request).removeprefix("http://")
     nearby = is_found_nearby(request.app[FARM])
-    return json_response(
-        wire.NewCode(code=code, valid_s=CODE_VALID_S, address=address, nearby=nearby)
-    )
+    return wire.NewCode(code=code, valid_s=CODE_VALID_S, address=address, nearby=nearby)
 
 
-async def join_farm(request: web.Request) -> web.Response:
+async def join_farm(request: web.Request) -> wire.JoinedFarm:
     """POST /api/p2p/v1/node/join"""
     if not is_from_this_machine(request):
         raise NotAllowed(
             "A code is entered on the machine that joins.",
             remedy="Run `flamenco-p2p join CODE` there.",
         )
-    joining = decode(await read_json(request), wire.Joining, "request")
+    joining = await read_record(request, wire.Joining, "request")
     try:
         named = Address(*parse_host(joining.address)) if joining.address else None
     except ValueError as error:
         raise Refused(f"The address is invalid: {error}.") from None
     name = await request.app[FARM].applicant.join(joining.code, named)
-    return json_response(wire.JoinedFarm(name=name))
+    return wire.JoinedFarm(name=name)

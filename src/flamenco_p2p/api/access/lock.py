@@ -13,10 +13,8 @@ from flamenco_p2p.api.request_context import (
     Farm,
     caller_of,
     context_of,
-    empty_response,
     entry_node_of,
-    json_response,
-    read_json,
+    read_record,
 )
 from flamenco_p2p.farm.access import LINK_PREFIX, AdmittedMachine, LinkRole, Role
 from flamenco_p2p.farm.decisions import is_removed
@@ -27,7 +25,7 @@ from flamenco_p2p.networks import url_for_others
 from flamenco_p2p.rules.access.codes import fingerprint
 from flamenco_p2p.store.database import LOCKING
 from flamenco_p2p.wire import access as wire
-from flamenco_p2p.wire.json import decode, rfc3339
+from flamenco_p2p.wire.json import rfc3339
 
 _EFFECTS: Final = (
     "On the machines in the list nothing changes. Their lines are encrypted.",
@@ -36,11 +34,11 @@ _EFFECTS: Final = (
 )
 
 
-async def fetch_access(request: web.Request) -> web.Response:
+async def fetch_access(request: web.Request) -> wire.FarmAccess:
     """GET /api/p2p/v1/access"""
     farm, role = request.app[FARM], _role_in_words(request)
     if role != "everything":
-        return json_response(wire.FarmAccess(locked=farm.lock.lines.locked, role=role))
+        return wire.FarmAccess(locked=farm.lock.lines.locked, role=role)
     access, room = farm.lock.access, farm.manager.waiting_room
     links = (
         wire.ShownLink(
@@ -62,12 +60,10 @@ async def fetch_access(request: web.Request) -> web.Response:
         for worker in farm.manager.live_state.workers.values()
         if worker.node is None
     )
-    return json_response(
-        wire.FarmAccess(
-            locked=farm.lock.lines.locked, role=role, machines=await _machines(farm),
-            workers=tuple(workers), links=tuple(links), requests=tuple(requests),
-            effects=_effects(farm),
-        )
+    return wire.FarmAccess(
+        locked=farm.lock.lines.locked, role=role, machines=await _machines(farm),
+        workers=tuple(workers), links=tuple(links), requests=tuple(requests),
+        effects=_effects(farm),
     )  # fmt: skip
 
 
@@ -125,10 +121,10 @@ def is_found_nearby(farm: Farm) -> bool:
     return view.announced or len(view.nodes) > 1
 
 
-async def lock_farm(request: web.Request) -> web.Response:
+async def lock_farm(request: web.Request) -> wire.LockedFarm:
     """POST /api/p2p/v1/access/lock"""
     farm, context = request.app[FARM], context_of(request)
-    locking = decode(await read_json(request), wire.Locking, "request")
+    locking = await read_record(request, wire.Locking, "request")
     if outdated := _outdated(farm):
         raise Conflict(
             f"The farm cannot be locked while {list_some(sorted(outdated.values()))} "
@@ -143,19 +139,18 @@ async def lock_farm(request: web.Request) -> web.Response:
         farm.lock.lines.own.public, locking.machines, farm.cluster.view().farm
     )
     link = None if stays_in else await _new_link(request, f"Locked from {address}", "everything")
-    return json_response(wire.LockedFarm(link=link))
+    return wire.LockedFarm(link=link)
 
 
-async def unlock_farm(request: web.Request) -> web.Response:
+async def unlock_farm(request: web.Request) -> None:
     """POST /api/p2p/v1/access/unlock"""
     farm = request.app[FARM]
     await farm.manager.machines.forget_unadmitted()
     await farm.manager.access.unlock(farm.lock.locks)
     farm.manager.waiting_room.clear()
-    return empty_response()
 
 
-async def remove_machine(request: web.Request) -> web.Response:
+async def remove_machine(request: web.Request) -> None:
     """DELETE /api/p2p/v1/access/machines/{key}"""
     farm = request.app[FARM]
     access = await farm.manager.access.locked_access()
@@ -163,7 +158,7 @@ async def remove_machine(request: web.Request) -> web.Response:
     if (key := keys.get(request.match_info["key"])) is None:
         raise Unknown("No such machine is admitted.", remedy="See `flamenco-p2p access`.")
     if (machine := access.machines.get(key)) is None:
-        return empty_response()
+        return
     node = NodeId(parse_id(machine.node) or b"")
     if node == entry_node_of(request):
         raise Conflict(
@@ -181,13 +176,12 @@ async def remove_machine(request: web.Request) -> web.Response:
     await farm.manager.access.remove(key)
     with suppress(Unknown):
         await farm.manager.machines.let_go(node)
-    return empty_response()
 
 
-async def add_link(request: web.Request) -> web.Response:
+async def add_link(request: web.Request) -> wire.NewLink:
     """POST /api/p2p/v1/access/links"""
-    wanted = decode(await read_json(request), wire.LinkWanted, "link")
-    return json_response(await _new_link(request, wanted.name, wanted.role))
+    wanted = await read_record(request, wire.LinkWanted, "link")
+    return await _new_link(request, wanted.name, wanted.role)
 
 
 async def _new_link(request: web.Request, name: str, role: LinkRole) -> wire.NewLink:
@@ -203,13 +197,11 @@ def entry_url(request: web.Request) -> str:
     return (url or url_for_others(farm.host, farm.url())).rstrip("/")
 
 
-async def revoke_link(request: web.Request) -> web.Response:
+async def revoke_link(request: web.Request) -> None:
     """DELETE /api/p2p/v1/access/links/{link}"""
     await request.app[FARM].manager.access.revoke_link(request.match_info["link"])
-    return empty_response()
 
 
-async def record_link_use(request: web.Request) -> web.Response:
+async def record_link_use(request: web.Request) -> None:
     """POST /api/p2p/v1/access/links/{link}/used"""
     await request.app[FARM].manager.access.record_use(request.match_info["link"])
-    return empty_response()

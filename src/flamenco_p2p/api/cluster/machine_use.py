@@ -23,19 +23,19 @@ async def fetch_use(request: web.Request) -> web.Response:
     """GET /api/p2p/v1/nodes/{node_id}/use"""
     if (url := node_url(request)) is not None:
         return await forward_to_node(request, url)
-    return json_response(render_use(_worker(request)))
+    return json_response(render_use(own_worker(request)))
 
 
 async def change_use(request: web.Request) -> web.Response:
     """PUT /api/p2p/v1/nodes/{node_id}/use"""
     if (url := node_url(request)) is not None:
         return await forward_to_node(request, url)
-    values, worker = _parse_change(await read_json(request)), _worker(request)
+    values, worker = _parse_change(await read_json(request)), own_worker(request)
     await worker.change_use(values)
     return json_response(render_use(worker))
 
 
-def _worker(request: web.Request) -> WorkerService:
+def own_worker(request: web.Request) -> WorkerService:
     """Return this machine's worker. Raises `Conflict`."""
     if (worker := request.app[FARM].worker()) is None:
         raise Conflict(

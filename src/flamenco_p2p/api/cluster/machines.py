@@ -17,14 +17,13 @@ from msgspec import UNSET
 
 from flamenco_p2p import hardware
 from flamenco_p2p.api.cluster.load_history import COMMAND_LOCK, LOAD_HISTORY, NODE_CLIENT
-from flamenco_p2p.api.cluster.machine_use import render_use
+from flamenco_p2p.api.cluster.machine_use import own_worker, render_use
 from flamenco_p2p.api.cluster.other_nodes import COMMAND_TIMEOUT_S, forward_to_node, node_url
 from flamenco_p2p.api.local_user import is_from_this_machine
 from flamenco_p2p.api.request_context import FARM, json_response
 from flamenco_p2p.api.response_cache import cached_json_response
 from flamenco_p2p.data_folder import read_start_command
 from flamenco_p2p.farm.errors import (
-    Conflict,
     InternalError,
     NotAllowed,
 )
@@ -47,9 +46,9 @@ NODE_TIMEOUT_S: Final = 2.0
 CACHE_TTL_S: Final = 4.0
 
 
-async def fetch_machine(request: web.Request) -> web.Response:
+async def fetch_machine(request: web.Request) -> Machine:
     """GET /api/p2p/v1/node/machine"""
-    return json_response(await _own_machine(request.app, past="past" in request.query))
+    return await _own_machine(request.app, past="past" in request.query)
 
 
 async def _own_machine(app: web.Application, *, past: bool) -> Machine:
@@ -92,17 +91,12 @@ async def _all_machines(app: web.Application, *, past: bool) -> bytes:
 
 async def render_test_frame(request: web.Request) -> web.Response:
     """POST /api/p2p/v1/nodes/{node_id}/test-frame"""
-    farm = request.app[FARM]
     if (url := node_url(request)) is not None:
         return await forward_to_node(request, url)
-    if (programs := farm.programs()) is None:
-        raise Conflict(
-            "This machine does not render.", remedy="Start its node without --no-worker."
-        )
+    programs = own_worker(request).programs
     async with request.app[COMMAND_LOCK]:
         frame = await render_check.render_test_frame(await asyncio.shield(programs))
-    kind = "image/jpeg"
-    picture = f"data:{kind};base64,{base64.b64encode(frame.picture).decode()}"
+    picture = f"data:image/jpeg;base64,{base64.b64encode(frame.picture).decode()}"
     return json_response(
         TestFrame(blender=frame.blender, seconds=round(frame.seconds, 1), picture=picture)
     )
@@ -123,7 +117,7 @@ async def run_doctor(request: web.Request) -> web.Response:
     return json_response(examination)
 
 
-async def install_addon(request: web.Request) -> web.Response:
+async def install_addon(request: web.Request) -> Said:
     """POST /api/p2p/v1/node/addon"""
     if not is_from_this_machine(request):
         raise NotAllowed(
@@ -137,7 +131,7 @@ async def install_addon(request: web.Request) -> web.Response:
             "The add-on could not be installed.",
             remedy="Install it in a terminal: flamenco-p2p addon install",
         ) from error
-    return json_response(Said(said=output))
+    return Said(said=output)
 
 
 async def _run_own_program(app: web.Application, *arguments: str) -> list[str]:
@@ -151,14 +145,9 @@ async def _run_own_program(app: web.Application, *arguments: str) -> list[str]:
 
     argv = (*program, "--data-dir", str(folder), *arguments)
     async with app[COMMAND_LOCK], asyncio.timeout(COMMAND_TIMEOUT_S):
-        await process.run(
-            argv, on_line=append_line, on_start=_ignore_process_id, on_end=_ignore_process_id
-        )
+        # Such a short process needs no record.
+        await process.run(argv, on_line=append_line, on_start=lambda _: None, on_end=lambda _: None)
     return output
-
-
-def _ignore_process_id(_: int) -> None:
-    """Keep no record of such a short process."""
 
 
 async def _remote_machine(app: web.Application, url: str, *, past: bool) -> Machine | None:

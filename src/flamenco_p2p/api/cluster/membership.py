@@ -14,10 +14,8 @@ from flamenco_p2p.api.local_user import require_local_user
 from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
-    empty_response,
-    json_response,
     read_id,
-    read_json,
+    read_record,
     request_id,
 )
 from flamenco_p2p.client.peer_session import PeerSession
@@ -36,16 +34,14 @@ from flamenco_p2p.wire.farm_info import (
     Networks,
     StrangeFarm,
 )
-from flamenco_p2p.wire.json import decode, rfc3339
+from flamenco_p2p.wire.json import rfc3339
 
 _GOODBYE_S: Final = 3.0
 
 
-async def get_cluster(request: web.Request) -> web.Response:
+async def get_cluster(request: web.Request) -> Cluster:
     """GET /api/p2p/v1/cluster"""
-    return json_response(
-        render_cluster(request.app[FARM].cluster.view(), request.app[FARM], request.host)
-    )
+    return render_cluster(request.app[FARM].cluster.view(), request.app[FARM], request.host)
 
 
 def render_cluster(view: ClusterView, farm: Farm, requested_host: str) -> Cluster:
@@ -100,54 +96,49 @@ def _render_unknown_farm(stranger: ForeignFarmView) -> StrangeFarm:
     )  # fmt: skip
 
 
-async def accept_farm(request: web.Request) -> web.Response:
+async def accept_farm(request: web.Request) -> None:
     """POST /api/p2p/v1/cluster/accept
 
     The request may have the farm's name, because the manager may not know that farm.
     """
     farm = request.app[FARM]
-    acceptance = decode(await read_json(request), FarmAcceptance, "acceptance")
+    acceptance = await read_record(request, FarmAcceptance, "acceptance")
     other_farm = FarmId(read_id(acceptance.farm, "farm", "`flamenco-p2p status`"))
     met = {stranger.farm: stranger for stranger in farm.cluster.view().strangers}.get(other_farm)
     name = acceptance.name or ("" if met is None else met.name)
     await farm.applicant.require_open(other_farm, "" if met is None else met.url)
     await farm.manager.job_control.accept_farm(other_farm, name, request_id(request))
-    return empty_response()
 
 
-async def add_trusted_networks(request: web.Request) -> web.Response:
+async def add_trusted_networks(request: web.Request) -> None:
     """POST /api/p2p/v1/cluster/homes"""
-    trusted = decode(await read_json(request), HomeNetworks, "list of networks")
+    trusted = await read_record(request, HomeNetworks, "list of networks")
     job_control = request.app[FARM].manager.job_control
     await job_control.trust_networks(trusted.fingerprints, request_id(request))
-    return empty_response()
 
 
-async def fetch_networks(_: web.Request) -> web.Response:
+async def fetch_networks(_: web.Request) -> Networks:
     """GET /api/p2p/v1/node/networks"""
     nearby = await asyncio.to_thread(networks.find_nearby_networks)
-    return json_response(
-        Networks(
-            networks=tuple(
-                Network(
-                    interface=interface.name, address=interface.address,
-                    network=str(interface.network), fingerprint=fingerprint,
-                )
-                for interface, fingerprint in nearby.seen
+    return Networks(
+        networks=tuple(
+            Network(
+                interface=interface.name, address=interface.address,
+                network=str(interface.network), fingerprint=fingerprint,
             )
+            for interface, fingerprint in nearby.seen
         )
     )  # fmt: skip
 
 
-async def stop_node(request: web.Request) -> web.Response:
+async def stop_node(request: web.Request) -> None:
     """POST /api/p2p/v1/node/stop"""
     farm = request.app[FARM]
     require_local_user(request, farm.token)
     farm.stop()
-    return empty_response()
 
 
-async def leave_farm(request: web.Request) -> web.Response:
+async def leave_farm(request: web.Request) -> None:
     """POST /api/p2p/v1/node/leave"""
     farm = request.app[FARM]
     require_local_user(request, farm.token)
@@ -155,7 +146,6 @@ async def leave_farm(request: web.Request) -> web.Response:
         await farm.manager.machines.require_no_results(farm.node_id)
     others = [one.url for one in farm.cluster.view().nodes if one.online and one.id != farm.node_id]
     await farm.leave(lambda: _say_goodbye(farm.node_id, others))
-    return empty_response()
 
 
 async def _say_goodbye(node: NodeId, others: Sequence[str]) -> None:
@@ -170,7 +160,7 @@ async def _say_goodbye(node: NodeId, others: Sequence[str]) -> None:
                 return
 
 
-async def forget_machine(request: web.Request) -> web.Response:
+async def forget_machine(request: web.Request) -> None:
     """DELETE /api/p2p/v1/nodes/{node_id}"""
     machines = request.app[FARM].manager.machines
     node = NodeId(read_id(request.match_info["node_id"], "machine", "`flamenco-p2p nodes --json`"))
@@ -181,4 +171,3 @@ async def forget_machine(request: web.Request) -> web.Response:
     for key, machine in request.app[FARM].lock.access.machines.items():
         if machine.node == format_id(node):
             await request.app[FARM].manager.access.remove(key)
-    return empty_response()

@@ -11,7 +11,6 @@ from typing import Final
 from aiohttp import web
 
 from flamenco_p2p.api.operations.query_parameters import parse_number
-from flamenco_p2p.api.request_context import json_response
 from flamenco_p2p.farm.errors import NotAllowed, Refused
 from flamenco_p2p.system_errors import connection_error_text
 from flamenco_p2p.wire.farm_info import Reach
@@ -20,7 +19,7 @@ CONNECT_TIMEOUT_S: Final = 3.0
 _LARGEST_PORT: Final = 65535
 
 
-async def check_reachability(request: web.Request) -> web.Response:
+async def check_reachability(request: web.Request) -> Reach:
     """GET /api/p2p/v1/doctor/reach?port=…[&host=…]
 
     `host`, if given, must be the address of the caller.
@@ -36,7 +35,7 @@ async def check_reachability(request: web.Request) -> web.Response:
         raise Refused(
             "The `port` must be a number from 1 to 65535.", remedy="Example: `port=8080`."
         )
-    return json_response(await _try_connect(caller, port))
+    return await _try_connect(caller, port)
 
 
 async def _try_connect(address: str, port: int) -> Reach:

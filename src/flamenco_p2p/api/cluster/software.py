@@ -8,14 +8,12 @@ from aiohttp import web
 
 from flamenco_p2p.api.request_context import (
     FARM,
-    empty_response,
-    json_response,
-    read_json,
+    read_record,
     request_id,
 )
 from flamenco_p2p.api.response_cache import cached_json_response
-from flamenco_p2p.farm.software import UpdateRequest
-from flamenco_p2p.wire.json import decode, encode
+from flamenco_p2p.farm.software import FarmUpdate, UpdateRequest
+from flamenco_p2p.wire.json import encode
 
 CACHE_TTL_S: Final = 0.5
 
@@ -31,15 +29,14 @@ async def fetch_update(request: web.Request) -> web.Response:
     return await cached_json_response(request, key, report, CACHE_TTL_S)
 
 
-async def start_update(request: web.Request) -> web.Response:
+async def start_update(request: web.Request) -> FarmUpdate:
     """POST /api/p2p/v1/update"""
-    wanted = decode(await read_json(request), UpdateRequest, "update")
+    wanted = await read_record(request, UpdateRequest, "update")
     coordinator = request.app[FARM].software.coordinator
     await coordinator.start(wanted.source, request_id(request))
-    return json_response(await coordinator.report())
+    return await coordinator.report()
 
 
-async def cancel_update(request: web.Request) -> web.Response:
+async def cancel_update(request: web.Request) -> None:
     """DELETE /api/p2p/v1/update"""
     await request.app[FARM].software.coordinator.cancel(request_id(request))
-    return empty_response()

@@ -7,16 +7,16 @@ lost connection, a client reads the present state and then follows the events ag
 from __future__ import annotations
 
 import asyncio
+from collections.abc import AsyncIterator, Set
 from typing import Final
 
 from aiohttp import hdrs, web
 
-from flamenco_p2p.api.request_context import FARM
-from flamenco_p2p.api.streaming import disconnect_on_timeout
+from flamenco_p2p.api.request_context import FARM, Farm
+from flamenco_p2p.api.streaming import send_chunks
 from flamenco_p2p.event_bus import EventStream
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.manager.event_payloads import event_payloads
-from flamenco_p2p.wire.events import Message
 
 EVENT_STREAM_TYPE: Final = "text/event-stream"
 ALWAYS_SENT_TOPICS = frozenset({"/lifecycle", "/status"})
@@ -45,23 +45,21 @@ async def stream_events(request: web.Request) -> web.StreamResponse:
     topics = ALWAYS_SENT_TOPICS | requested if requested else None
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: EVENT_STREAM_TYPE})
     with farm.bus.stream() as stream:
-        await response.prepare(request)
-        await response.write(b"retry: 1000\n: hello\n\n")
-        with disconnect_on_timeout(request):  # unread events would fill the memory
-            while (batch := await _next_batch(stream)) is not None:
-                messages = (
-                    message
-                    for event in batch
-                    for message in event_payloads(event, farm.manager.live_state)
-                )
-                lines = b"".join(
-                    _format_event(message)
-                    for message in messages
-                    if topics is None or message.topic in topics
-                )
-                async with asyncio.timeout(WRITE_TIMEOUT_S):
-                    await response.write(lines or b": still here\n\n")
+        # Unread events would fill the memory.
+        await send_chunks(request, response, _lines(farm, stream, topics), WRITE_TIMEOUT_S)
     return response
+
+
+async def _lines(farm: Farm, stream: EventStream, topics: Set[str] | None) -> AsyncIterator[bytes]:
+    yield b"retry: 1000\n: hello\n\n"
+    while (batch := await _next_batch(stream)) is not None:
+        lines = b"".join(
+            b"event: %s\ndata: %s\n\n" % (message.name.encode(), message.payload)
+            for event in batch
+            for message in event_payloads(event, farm.manager.live_state)
+            if topics is None or message.topic in topics
+        )
+        yield lines or b": still here\n\n"
 
 
 async def _next_batch(stream: EventStream) -> list[Event] | None:
@@ -75,7 +73,3 @@ async def _next_batch(stream: EventStream) -> list[Event] | None:
         return None
     await asyncio.sleep(GATHER_S)
     return [first, *stream.drain()]
-
-
-def _format_event(message: Message) -> bytes:
-    return b"event: %s\ndata: %s\n\n" % (message.name.encode(), message.payload)

@@ -22,7 +22,7 @@ from flamenco_p2p.api.middleware.read_only_visitors import READ_ONLY_VISITORS
 from flamenco_p2p.api.operations.query_parameters import read_task_query
 from flamenco_p2p.api.pages.farm_page import PAGE
 from flamenco_p2p.api.request_context import FARM, Farm, context_of, job_in_path, read_job_id
-from flamenco_p2p.api.streaming import disconnect_on_timeout, stream_json_list
+from flamenco_p2p.api.streaming import send_chunks, stream_json_list
 from flamenco_p2p.event_bus import EventStream
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.manager.change_set import ChangeSet
@@ -50,13 +50,9 @@ async def stream_state(request: web.Request) -> web.StreamResponse:
     page = "" if context_of(request).forwarded else (await request.app[PAGE].get()).version
     with farm.bus.stream() as stream:
         state_stream = _StateStream(farm, request, stream, job, page)
-        event: bytes | None = await state_stream.initial_event(since)
-        await response.prepare(request)
-        with disconnect_on_timeout(request):  # unread events would fill the memory
-            while event is not None:
-                async with asyncio.timeout(WRITE_TIMEOUT_S):
-                    await response.write(event)
-                event = await state_stream.next_event()
+        events = state_stream.events(await state_stream.initial_event(since))
+        # Unread events would fill the memory.
+        await send_chunks(request, response, events, WRITE_TIMEOUT_S)
     return response
 
 
@@ -90,7 +86,13 @@ class _StateStream:
             structs.replace(news, node=format_id(farm.node_id), page=self._page), cluster, index
         )
 
-    async def next_event(self) -> bytes | None:
+    async def events(self, first: bytes) -> AsyncIterator[bytes]:
+        """Yield the first event, and all that follow."""
+        yield first
+        while (event := await self._next_event()) is not None:
+            yield event
+
+    async def _next_event(self) -> bytes | None:
         """Return the next event; None when the stream ends because the node stops or restarts."""
         await asyncio.sleep(MIN_INTERVAL_S)
         changes = ChangeSet(self._job)
@@ -149,7 +151,7 @@ class _StateStream:
             manager = self._farm.manager
             news = structs.replace(
                 news, cluster=cluster, status=manager.housekeeping.status,
-                name=manager.settings.now.manager_name or self._farm.farm_name,
+                name=self._farm.name,
                 guest=self._is_read_only(),
             )  # fmt: skip
         position = format_log_position(self._farm.cluster, index)

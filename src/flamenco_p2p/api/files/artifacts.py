@@ -15,19 +15,17 @@ from aiohttp import hdrs, web
 from flamenco_p2p.api.request_context import CHUNK_BYTES, FARM, Farm
 from flamenco_p2p.api.streaming import FileResponse, has_range, requested_range
 from flamenco_p2p.farm.errors import Unknown
-from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, parse_id, parse_task_id
+from flamenco_p2p.farm.ids import UUID, AttemptId, JobId, TaskKey, parse_id, parse_task_id
 from flamenco_p2p.files.artifacts.attempt_logs import find_attempt
 from flamenco_p2p.files.artifacts.previews import to_ppm
 
-UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 ARTIFACT_PATH = re.compile(
     rf"job-(?P<start>[0-9a-f]{{4}})/(?P<job>{UUID})/"
     rf"(?:task-(?P<task>{UUID})\.txt|(?P<picture>last-rendered(?:-small|-tiny)?\.jpg))"
 )
 TEXT_TYPE = "text/plain; charset=utf-8"
-PIXMAP_TYPE = (
-    "image/x-portable-pixmap"  # for the add-on: Blender would decode a JPEG while it draws
-)
+# For the add-on: Blender would decode a JPEG while it draws.
+PIXMAP_TYPE = "image/x-portable-pixmap"
 JOB_DELETED_REMEDY = "Its job may have been deleted."
 
 
@@ -44,7 +42,12 @@ async def serve_artifact(request: web.Request) -> web.StreamResponse:
     task = parse_task_id(match["task"])
     if task is None or task.job != job:
         raise Unknown("There is no such file.")
-    return await _serve_log(request, farm, task)
+    paths, sizes = await _log_parts(farm, task)
+    if not paths:
+        raise Unknown("There is no such file.", remedy=JOB_DELETED_REMEDY)
+    if len(paths) == 1:
+        return FileResponse(paths[0], headers=_headers(TEXT_TYPE))
+    return await _serve_joined(request, paths, sizes)
 
 
 async def _serve_picture(request: web.Request, job: JobId, name: str) -> web.StreamResponse:
@@ -58,38 +61,25 @@ async def _serve_picture(request: web.Request, job: JobId, name: str) -> web.Str
     return FileResponse(path, headers=_headers("image/jpeg"))
 
 
-async def _serve_log(request: web.Request, farm: Farm, task: TaskKey) -> web.StreamResponse:
+async def _log_parts(farm: Farm, task: TaskKey) -> tuple[list[Path], list[int]]:
+    """Return the files of a task's whole log, and their sizes."""
     await farm.artifact_replication.fetch_log(task)
     await farm.logs.size(task)  # writes buffered lines
     parts = await asyncio.to_thread(farm.files.log_parts, task)
-    paths = [farm.files.part(part) for part, _ in parts]
-    match paths:
-        case []:
-            raise Unknown("There is no such file.", remedy=JOB_DELETED_REMEDY)
-        case [path]:
-            return FileResponse(path, headers=_headers(TEXT_TYPE))
-        case _:
-            return await _serve_joined(request, paths, [size for _, size in parts])
+    return [farm.files.part(part) for part, _ in parts], [size for _, size in parts]
 
 
 async def send_attempt_log(
     request: web.Request, task: TaskKey, attempt: AttemptId
 ) -> web.StreamResponse | None:
     """Send an attempt's part of a task's log; return None if there is none."""
-    farm = request.app[FARM]
-    await farm.artifact_replication.fetch_log(task)
-    await farm.logs.size(task)  # writes buffered lines
-    parts = await asyncio.to_thread(farm.files.log_parts, task)
-    paths, sizes = [farm.files.part(part) for part, _ in parts], [size for _, size in parts]
+    paths, sizes = await _log_parts(request.app[FARM], task)
     section = await asyncio.to_thread(find_attempt, paths, sizes, attempt)
     if section is None:
         return None
     response = web.StreamResponse(headers=_headers(TEXT_TYPE))
     response.content_length = section.stop - section.start
-    await response.prepare(request)
-    if request.method != hdrs.METH_HEAD:
-        await _write_chunks(response, _read_chunks(paths, sizes, section.start, section.stop))
-    return response
+    return await _send(request, response, _read_chunks(paths, sizes, section.start, section.stop))
 
 
 def _headers(content_type: str) -> dict[str, str]:
@@ -107,16 +97,18 @@ async def _serve_joined(
     if has_range(request):
         response.set_status(206)
         response.headers[hdrs.CONTENT_RANGE] = f"bytes {start}-{stop - 1}/{size}"
+    return await _send(request, response, _read_chunks(paths, sizes, start, stop))
+
+
+async def _send(
+    request: web.Request, response: web.StreamResponse, chunks: Iterator[bytes]
+) -> web.StreamResponse:
     await response.prepare(request)
-    if request.method == hdrs.METH_HEAD:
-        return response
-    await _write_chunks(response, _read_chunks(paths, sizes, start, stop))
-    return response
-
-
-async def _write_chunks(response: web.StreamResponse, chunks: Iterator[bytes]) -> None:
-    while chunk := await asyncio.to_thread(next, chunks, b""):
+    while request.method != hdrs.METH_HEAD and (
+        chunk := await asyncio.to_thread(next, chunks, b"")
+    ):
         await response.write(chunk)
+    return response
 
 
 def _read_chunks(

@@ -13,7 +13,7 @@ from aiohttp import web
 from msgspec import json
 
 from flamenco_p2p.api.local_user import is_from_this_machine
-from flamenco_p2p.api.request_context import FARM, empty_response, job_in_path, json_response
+from flamenco_p2p.api.request_context import FARM, job_in_path
 from flamenco_p2p.farm.errors import NotAllowed, Unknown
 from flamenco_p2p.files.file_manager import open_folder
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
@@ -22,12 +22,12 @@ from flamenco_p2p.wire.files.transferred_files import FramesFolder
 _FOLDER_SETTING: Final = "folder"  # of job types that name no files
 
 
-async def fetch_frames_folder(request: web.Request) -> web.Response:
+async def fetch_frames_folder(request: web.Request) -> FramesFolder:
     """GET /api/p2p/v1/jobs/{job_id}/folder"""
-    return json_response(FramesFolder(folder=await _frames_folder(request)))
+    return FramesFolder(folder=await _frames_folder(request))
 
 
-async def open_frames_folder(request: web.Request) -> web.Response:
+async def open_frames_folder(request: web.Request) -> None:
     """POST /api/p2p/v1/jobs/{job_id}/folder"""
     if not is_from_this_machine(request):
         raise NotAllowed(
@@ -40,7 +40,6 @@ async def open_frames_folder(request: web.Request) -> web.Response:
             remedy="Download them under Files.",
         )
     await asyncio.to_thread(open_folder, Path(folder))
-    return empty_response()
 
 
 async def _frames_folder(request: web.Request) -> str:

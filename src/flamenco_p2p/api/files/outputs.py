@@ -18,7 +18,6 @@ from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
     job_in_path,
-    json_response,
     task_in_path_or_404,
 )
 from flamenco_p2p.api.streaming import blob_response, disconnect, requested_range
@@ -50,7 +49,7 @@ _VIDEO_TYPES: Final = {
 _CONTENT_TYPES: Final = _IMAGE_TYPES | _VIDEO_TYPES
 
 
-async def fetch_job_outputs(request: web.Request) -> web.Response:
+async def fetch_job_outputs(request: web.Request) -> MadeFiles:
     """GET /api/p2p/v1/jobs/{job_id}/outputs"""
     farm, job = request.app[FARM], job_in_path(request)
     checkout = (await farm.manager.job_control.job(job)).spec.checkout
@@ -68,7 +67,7 @@ async def fetch_job_outputs(request: web.Request) -> web.Response:
     if len(details) == limit:
         last = details[-1].result
         page.next = f"{last.task.no}/{last.file.path}"
-    return json_response(page)
+    return page
 
 
 def _add_places(farm: Farm, job: JobId, folder_id: str, outputs: Sequence[MadeFile]) -> None:

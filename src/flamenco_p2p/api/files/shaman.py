@@ -21,7 +21,6 @@ from flamenco_p2p.api.request_context import (
     blob_in_path,
     empty_response,
     iter_body,
-    json_response,
     request_id,
     require_json,
 )
@@ -62,13 +61,13 @@ async def _encode_files(files: deque[wire.ShamanFileSpecWithStatus]) -> AsyncIte
             await asyncio.sleep(0)
 
 
-async def checkout(request: web.Request) -> web.Response:
+async def checkout(request: web.Request) -> wire.ShamanCheckoutResult:
     """POST /api/v3/shaman/checkout/create"""
     shaman = request.app[FARM].manager.shaman
     reader = FileListReader(wire.ShamanCheckout, "checkout")
     files = deque([file async for file in _read_files(request, reader)])
     path = await shaman.create_checkout(reader.close()[0].checkoutPath, files, request_id(request))
-    return json_response(wire.ShamanCheckoutResult(checkoutPath=path))
+    return wire.ShamanCheckoutResult(checkoutPath=path)
 
 
 async def _read_files(
@@ -84,10 +83,10 @@ async def _read_files(
         yield files
 
 
-async def file_store_check(request: web.Request) -> web.Response:
+async def file_store_check(request: web.Request) -> wire.ShamanSingleFileStatus:
     """GET /api/v3/shaman/files/{checksum}/{filesize}"""
     status = await request.app[FARM].manager.shaman.status(blob_in_path(request))
-    return json_response(wire.ShamanSingleFileStatus(status=status))
+    return wire.ShamanSingleFileStatus(status=status)
 
 
 async def file_store(request: web.Request) -> web.Response:

@@ -14,9 +14,8 @@ from flamenco_p2p.api.request_context import (
     Farm,
     empty_response,
     job_in_path,
-    json_response,
     read_body,
-    read_json,
+    read_record,
     task_in_path_or_404,
 )
 from flamenco_p2p.api.workers.protocol import require_worker
@@ -25,7 +24,6 @@ from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id, 
 from flamenco_p2p.rules.frames.blender_arguments import frame_in_name, frames_of_task
 from flamenco_p2p.store.reads.batches import commands_of_tasks
 from flamenco_p2p.wire.files import thumbnails as wire
-from flamenco_p2p.wire.json import decode
 
 MAX_NEWEST: Final = 1000
 _DIGITS: Final = re.compile(r"[0-9]{1,18}")
@@ -49,7 +47,7 @@ async def store_thumbnail(request: web.Request, farm: Farm, worker: WorkerId) ->
 @require_worker
 async def store_thumbnails(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
     """POST /api/p2p/v1/worker/thumbnails"""
-    body = decode(await read_json(request), wire.NewThumbnails, "list of thumbnails")
+    body = await read_record(request, wire.NewThumbnails, "list of thumbnails")
     thumbnails = [
         (key, one) for one in body.thumbnails if (key := parse_task_id(one.task)) is not None
     ]
@@ -86,37 +84,33 @@ def _image_type(picture: bytes) -> str | None:
     return next((kind for magic, kind in _MAGIC_BYTES.items() if picture.startswith(magic)), None)
 
 
-async def fetch_newest_thumbnails(request: web.Request) -> web.Response:
+async def fetch_newest_thumbnails(request: web.Request) -> wire.NewestStills:
     """GET /api/p2p/v1/stills"""
     by_job = await request.app[FARM].thumbnails.newest()
     newest = sorted(by_job.items(), key=lambda one: -one[1].at_ms)[:MAX_NEWEST]
-    return json_response(
-        wire.NewestStills(
-            stills=[
-                wire.NewestStill(
-                    job_id=format_id(job), frame=one.frame, task=one.task, at=one.at_ms
-                )
-                for job, one in newest
-            ]
-        )
+    return wire.NewestStills(
+        stills=[
+            wire.NewestStill(job_id=format_id(job), frame=one.frame, task=one.task, at=one.at_ms)
+            for job, one in newest
+        ]
     )
 
 
-async def fetch_job_thumbnails(request: web.Request) -> web.Response:
+async def fetch_job_thumbnails(request: web.Request) -> wire.JobStills:
     """GET /api/p2p/v1/jobs/{job_id}/stills"""
     farm, job = request.app[FARM], job_in_path(request)
     await farm.artifact_replication.fetch_thumbnails(job)
     found = await farm.thumbnails.of_job(job)
-    return json_response(wire.JobStills(stills=[wire.Still(*one) for one in found]))
+    return wire.JobStills(stills=[wire.Still(*one) for one in found])
 
 
-async def fetch_doubtful_frames(request: web.Request) -> web.Response:
+async def fetch_doubtful_frames(request: web.Request) -> wire.DoubtfulFrames:
     """GET /api/p2p/v1/jobs/{job_id}/doubtful-frames"""
     farm, job = request.app[FARM], job_in_path(request)
     await farm.artifact_replication.fetch_thumbnails(job)
     faults = await farm.manager.frame_checks.faults(job)
     found = [wire.DoubtfulFrame(frame=frame, fault=fault) for frame, fault in faults.items()]
-    return json_response(wire.DoubtfulFrames(frames=found))
+    return wire.DoubtfulFrames(frames=found)
 
 
 async def fetch_thumbnail(request: web.Request) -> web.Response:

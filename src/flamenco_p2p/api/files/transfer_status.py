@@ -13,11 +13,9 @@ from flamenco_p2p.api.local_user import is_local_user, require_local_user
 from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
-    empty_response,
     entry_node_of,
     job_in_path,
-    json_response,
-    read_json,
+    read_record,
     request_id,
 )
 from flamenco_p2p.farm.errors import NotAllowed
@@ -33,35 +31,33 @@ from flamenco_p2p.wire.files.transferred_files import (
     NodeFiles,
     parse_held,
 )
-from flamenco_p2p.wire.json import BadBody, decode
+from flamenco_p2p.wire.json import BadBody
 
 
-async def fetch_job_files(request: web.Request) -> web.Response:
+async def fetch_job_files(request: web.Request) -> JobFiles:
     """GET /api/p2p/v1/jobs/{job_id}/files"""
     farm = request.app[FARM]
     job = await farm.manager.job_control.job(job_in_path(request))
     if (checkout := job.spec.checkout) is None:
-        return json_response(JobFiles(way="shared"))
+        return JobFiles(way="shared")
     outputs = await farm.manager.files.count_results(job.id)
     submitter = await farm.manager.files.delivery_node(checkout)
-    return json_response(
-        JobFiles(
-            way="peer",
-            home=UNSET if submitter is None else _file_locations(farm, [submitter])[0],
-            folder=await _output_folder(request, checkout) if submitter == farm.node_id else UNSET,
-            inputs=JobInputs(
-                files=checkout.files,
-                size_bytes=checkout.size_bytes,
-                holders=_file_locations(farm, await farm.manager.files.locations(job.id)),
-            ),
-            outputs=JobOutputs(
-                files=outputs.files,
-                size_bytes=outputs.size_bytes,
-                safe=outputs.safe + outputs.delivered,
-                delivered=outputs.delivered,
-            ),
-            trouble=(submitter == farm.node_id and farm.transfers.problem_of(job.id)) or UNSET,
-        )
+    return JobFiles(
+        way="peer",
+        home=UNSET if submitter is None else _file_locations(farm, [submitter])[0],
+        folder=await _output_folder(request, checkout) if submitter == farm.node_id else UNSET,
+        inputs=JobInputs(
+            files=checkout.files,
+            size_bytes=checkout.size_bytes,
+            holders=_file_locations(farm, await farm.manager.files.locations(job.id)),
+        ),
+        outputs=JobOutputs(
+            files=outputs.files,
+            size_bytes=outputs.size_bytes,
+            safe=outputs.safe + outputs.delivered,
+            delivered=outputs.delivered,
+        ),
+        trouble=(submitter == farm.node_id and farm.transfers.problem_of(job.id)) or UNSET,
     )
 
 
@@ -86,48 +82,45 @@ async def _output_folder(request: web.Request, checkout: Checkout) -> str | Unse
     return UNSET if folder is None else str(folder)
 
 
-async def fetch_node_files(request: web.Request) -> web.Response:
+async def fetch_node_files(request: web.Request) -> NodeFiles:
     """GET /api/p2p/v1/node/files"""
     farm = request.app[FARM]
     transfers, now_s = farm.transfers, clock.steady_s()
     share = await transfers.disk_cache.share()
     retained = await transfers.disk_cache.retained_jobs()
     jobs = {entry.job: await farm.reads.job(entry.job) for entry in retained}
-    return json_response(
-        NodeFiles(
-            used_bytes=share.used_bytes,
-            quota_bytes=share.quota_bytes,
-            free_bytes=share.free_bytes,
-            kept=[
-                KeptForJob(
-                    job_id=format_id(entry.job),
-                    name=job.spec.name,
-                    inputs_bytes=entry.inputs_bytes,
-                    results_bytes=entry.results_bytes,
-                    spare=entry.releasable_jobs,
-                )
-                for entry in retained
-                if (job := jobs[entry.job]) is not None
-            ],
-            coming_bytes=transfers.downloader.incoming.left_bytes,
-            coming_bytes_per_s=transfers.downloader.incoming.rate.per_s(now_s),
-            going_bytes_per_s=transfers.uploads.rate.per_s(now_s),
-            trouble=transfers.problem or UNSET,
-        )
+    return NodeFiles(
+        used_bytes=share.used_bytes,
+        quota_bytes=share.quota_bytes,
+        free_bytes=share.free_bytes,
+        kept=[
+            KeptForJob(
+                job_id=format_id(entry.job),
+                name=job.spec.name,
+                inputs_bytes=entry.inputs_bytes,
+                results_bytes=entry.results_bytes,
+                spare=entry.releasable_jobs,
+            )
+            for entry in retained
+            if (job := jobs[entry.job]) is not None
+        ],
+        coming_bytes=transfers.downloader.incoming.left_bytes,
+        coming_bytes_per_s=transfers.downloader.incoming.rate.per_s(now_s),
+        going_bytes_per_s=transfers.uploads.rate.per_s(now_s),
+        trouble=transfers.problem or UNSET,
     )
 
 
-async def forget_lost_folder(request: web.Request) -> web.Response:
+async def forget_lost_folder(request: web.Request) -> None:
     """DELETE /api/p2p/v1/jobs/{job_id}/lost-folder"""
     farm = request.app[FARM]
     require_local_user(request, farm.token)
     await farm.transfers.delivery.forget_lost_folder(job_in_path(request))
-    return empty_response()
 
 
-async def report_file_locations(request: web.Request) -> web.Response:
+async def report_file_locations(request: web.Request) -> None:
     """POST /api/p2p/v1/holdings"""
-    report = decode(await read_json(request), Holdings, "list of files")
+    report = await read_record(request, Holdings, "list of files")
     if (node := parse_id(report.node)) is None:
         raise BadBody("The `node` must be the node's id, a UUID.")
     if node != entry_node_of(request):
@@ -138,4 +131,3 @@ async def report_file_locations(request: web.Request) -> web.Response:
     await request.app[FARM].manager.output_tracking.record_locations(
         NodeId(node), held, request_id(request)
     )
-    return empty_response()

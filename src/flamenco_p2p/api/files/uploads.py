@@ -9,10 +9,8 @@ from aiohttp import web
 from flamenco_p2p.api.request_context import (
     FARM,
     blob_in_path,
-    empty_response,
     iter_body,
-    json_response,
-    read_json,
+    read_record,
 )
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import format_id
@@ -23,13 +21,12 @@ from flamenco_p2p.wire.files.client_uploads import (
     to_blobs,
     to_file_records,
 )
-from flamenco_p2p.wire.json import decode
 
 
-async def list_missing_files(request: web.Request) -> web.Response:
+async def list_missing_files(request: web.Request) -> NeededFiles:
     """POST /api/p2p/v1/files/needed"""
     farm = request.app[FARM]
-    offer = decode(await read_json(request), GivenFiles, "list of files")
+    offer = await read_record(request, GivenFiles, "list of files")
     blobs = to_blobs(offer)
 
     def find_missing() -> list[Blob]:
@@ -39,7 +36,7 @@ async def list_missing_files(request: web.Request) -> web.Response:
     if blobs:
         farm.transfers.disk_cache.retention.expect_upload(offer.for_s)
         await _make_room(farm.transfers.disk_cache, missing, farm.node_name)
-    return json_response(NeededFiles(node=format_id(farm.node_id), files=to_file_records(missing)))
+    return NeededFiles(node=format_id(farm.node_id), files=to_file_records(missing))
 
 
 async def _make_room(disk_cache: DiskCache, missing: list[Blob], node_name: str) -> None:
@@ -50,7 +47,6 @@ async def _make_room(disk_cache: DiskCache, missing: list[Blob], node_name: str)
         raise DiskShareFull(error.needed_bytes, error.spare_bytes, f"“{node_name}”") from None
 
 
-async def upload_file(request: web.Request) -> web.Response:
+async def upload_file(request: web.Request) -> None:
     """POST /api/p2p/v1/files/{sha}/{size}"""
     await request.app[FARM].blobs.put(blob_in_path(request), iter_body(request))
-    return empty_response()

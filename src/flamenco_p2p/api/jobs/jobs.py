@@ -13,16 +13,16 @@ from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
     context_of,
-    empty_response,
     job_in_path,
     json_response,
     read_json,
+    read_record,
     request_id,
 )
 from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.compiler.job_compiler import UnknownJobType
 from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, parse_id
+from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, format_task_id, parse_id
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.manager.jobs.control import NoSuchTag
@@ -30,7 +30,7 @@ from flamenco_p2p.manager.jobs.submission import Submission
 from flamenco_p2p.rules.frames.overrides import check_overrides
 from flamenco_p2p.rules.jobs.actions import initial_state
 from flamenco_p2p.wire.farm_info import AvailableJobTypes
-from flamenco_p2p.wire.files.artifact_urls import render_last_rendered
+from flamenco_p2p.wire.files.artifact_urls import JobLastRenderedImageInfo, render_last_rendered
 from flamenco_p2p.wire.files.transferred_files import parse_checkout
 from flamenco_p2p.wire.jobs import jobs as wire
 from flamenco_p2p.wire.jobs.conditions import read_conditions
@@ -39,24 +39,18 @@ from flamenco_p2p.wire.json import encode
 PAGE_SIZE = 100
 
 
-async def get_job_types(request: web.Request) -> web.Response:
+async def get_job_types(request: web.Request) -> AvailableJobTypes:
     """GET /api/v3/jobs/types"""
     types = await request.app[FARM].compiler.job_types()
-    return json_response(AvailableJobTypes(job_types=[Raw(job_type.raw) for job_type in types]))
+    return AvailableJobTypes(job_types=[Raw(job_type.raw) for job_type in types])
 
 
-async def get_job_type(request: web.Request) -> web.Response:
+async def get_job_type(request: web.Request) -> Raw:
     """GET /api/v3/jobs/type/{typeName}"""
-    return json_response(
-        Raw((await request.app[FARM].compiler.job_type(_job_type_name(request))).raw)
-    )
+    return Raw((await request.app[FARM].compiler.job_type(request.match_info["typeName"])).raw)
 
 
-def _job_type_name(request: web.Request) -> str:
-    return request.match_info["typeName"]
-
-
-async def submit_job(request: web.Request) -> web.Response:
+async def submit_job(request: web.Request) -> wire.Job:
     """POST /api/v3/jobs"""
     farm = request.app[FARM]
     submission = await _read_submission(request)
@@ -64,17 +58,16 @@ async def submit_job(request: web.Request) -> web.Response:
         job = await farm.manager.job_submission.submit(submission)
     except UnknownJobType as error:
         raise Refused(error.problem, remedy=error.remedy) from None
-    return json_response(_render_job(farm, job))
+    return _render_job(farm, job)
 
 
-async def submit_job_check(request: web.Request) -> web.Response:
+async def submit_job_check(request: web.Request) -> None:
     """POST /api/v3/jobs/check"""
     farm = request.app[FARM]
     try:
         await farm.manager.job_submission.check(await _read_submission(request))
     except UnknownJobType as error:
         raise Refused(error.problem, remedy=error.remedy) from None
-    return empty_response()
 
 
 async def _read_submission(request: web.Request) -> Submission:
@@ -189,27 +182,24 @@ def _render_jobs(farm: Farm, jobs: Iterable[Job]) -> Iterator[wire.Job]:
     return (wire.render_job(*shown) for shown in farm.manager.live_state.with_summaries(jobs))
 
 
-async def fetch_job(request: web.Request) -> web.Response:
+async def fetch_job(request: web.Request) -> wire.Job:
     """GET /api/v3/jobs/{job_id}"""
     farm = request.app[FARM]
-    return json_response(
-        _render_job(farm, await farm.manager.job_control.job(job_in_path(request)))
-    )
+    return _render_job(farm, await farm.manager.job_control.job(job_in_path(request)))
 
 
-async def delete_job_mass(request: web.Request) -> web.Response:
+async def delete_job_mass(request: web.Request) -> None:
     """DELETE /api/v3/jobs/mass-delete"""
-    selection = wire.parse_mass_deletion(await read_json(request))
+    selection = await read_record(request, wire.JobMassDeletionSelection, "selection")
     await request.app[FARM].manager.job_control.delete_many(
         selection.last_updated_ms,
         request_id(request),
         include_active=selection.include_active,
         is_retry=context_of(request).resent,
     )
-    return empty_response()
 
 
-async def preview_deletion(request: web.Request) -> web.Response:
+async def preview_deletion(request: web.Request) -> wire.JobDeletionInfo:
     """GET /api/v3/jobs/{job_id}/what-would-delete-do"""
     farm = request.app[FARM]
     job = await farm.manager.job_control.job(job_in_path(request))
@@ -217,12 +207,10 @@ async def preview_deletion(request: web.Request) -> web.Response:
         job.spec.shaman_checkout_id
     )
     undelivered = await farm.manager.files.awaited_results(job.id)
-    return json_response(
-        wire.JobDeletionInfo(shaman_checkout=deletes_checkout, undelivered=undelivered)
-    )
+    return wire.JobDeletionInfo(shaman_checkout=deletes_checkout, undelivered=undelivered)
 
 
-async def delete_job(request: web.Request) -> web.Response:
+async def delete_job(request: web.Request) -> None:
     """DELETE /api/v3/jobs/{job_id}"""
     try:
         await request.app[FARM].manager.job_control.delete(
@@ -233,42 +221,37 @@ async def delete_job(request: web.Request) -> web.Response:
         if not context_of(request).resent:
             raise
         # The first attempt of this request may have deleted the job.
-    return empty_response()
 
 
-async def bin_job(request: web.Request) -> web.Response:
+async def bin_job(request: web.Request) -> None:
     """POST /api/p2p/v1/jobs/{job_id}/bin"""
     job_control = request.app[FARM].manager.job_control
     await job_control.set_binned(job_in_path(request), request_id(request), binned=True)
-    return empty_response()
 
 
-async def restore_job(request: web.Request) -> web.Response:
+async def restore_job(request: web.Request) -> None:
     """DELETE /api/p2p/v1/jobs/{job_id}/bin"""
     job_control = request.app[FARM].manager.job_control
     await job_control.set_binned(job_in_path(request), request_id(request), binned=False)
-    return empty_response()
 
 
-async def set_job_status(request: web.Request) -> web.Response:
+async def set_job_status(request: web.Request) -> None:
     """POST /api/v3/jobs/{job_id}/setstatus"""
-    change = wire.parse_job_status_change(await read_json(request))
+    change = await read_record(request, wire.JobStatusChange, "status change")
     await request.app[FARM].manager.job_control.set_job_status(
         job_in_path(request), change.status, change.reason, request_id(request)
     )
-    return empty_response()
 
 
-async def set_job_priority(request: web.Request) -> web.Response:
+async def set_job_priority(request: web.Request) -> None:
     """POST /api/v3/jobs/{job_id}/setpriority"""
-    change = wire.parse_job_priority_change(await read_json(request))
+    change = await read_record(request, wire.JobPriorityChange, "priority change")
     await request.app[FARM].manager.job_control.set_priority(
         job_in_path(request), change.priority, request_id(request)
     )
-    return empty_response()
 
 
-async def set_job_tag(request: web.Request) -> web.Response:
+async def set_job_tag(request: web.Request) -> None:
     """POST /api/v3/jobs/{job_id}/settag"""
     change = wire.parse_job_tag_change(await read_json(request))
     raw = parse_id(change.id)
@@ -277,37 +260,34 @@ async def set_job_tag(request: web.Request) -> web.Response:
     await request.app[FARM].manager.job_control.set_tag(
         job_in_path(request), None if raw is None else TagId(raw), change.name, request_id(request)
     )
-    return empty_response()
 
 
-async def allow_cpu(request: web.Request) -> web.Response:
+async def allow_cpu(request: web.Request) -> None:
     """POST /api/p2p/v1/jobs/{job_id}/allow-cpu"""
     await request.app[FARM].manager.job_control.allow_cpu(job_in_path(request), request_id(request))
-    return empty_response()
 
 
-async def repair_job(request: web.Request) -> web.Response:
+async def repair_job(request: web.Request) -> None:
     """POST /api/p2p/v1/jobs/{job_id}/repair"""
-    kind = wire.parse_repair_request(await read_json(request))
+    kind = (await read_record(request, wire.JobRepair, "repair")).kind
     await request.app[FARM].manager.repairs.carry_out(
         job_in_path(request), kind, request_id(request)
     )
-    return empty_response()
 
 
-async def dismiss_failure(request: web.Request) -> web.Response:
+async def dismiss_failure(request: web.Request) -> None:
     """POST /api/p2p/v1/jobs/{job_id}/dismiss"""
     await request.app[FARM].manager.repairs.dismiss(job_in_path(request), request_id(request))
-    return empty_response()
 
 
-async def set_overrides(request: web.Request) -> web.Response:
+async def set_overrides(request: web.Request) -> None:
     """PUT /api/p2p/v1/jobs/{job_id}/overrides"""
-    overrides = check_overrides(wire.parse_overrides_change(await read_json(request)))
+    overrides = check_overrides(
+        (await read_record(request, wire.JobOverrides, "overrides")).overrides
+    )
     await request.app[FARM].manager.job_control.set_overrides(
         job_in_path(request), overrides, request_id(request)
     )
-    return empty_response()
 
 
 async def fetch_job_blocklist(request: web.Request) -> web.Response:
@@ -318,7 +298,7 @@ async def fetch_job_blocklist(request: web.Request) -> web.Response:
     return json_response(wire.render_blocklist(blocks, names))
 
 
-async def remove_job_blocklist(request: web.Request) -> web.Response:
+async def remove_job_blocklist(request: web.Request) -> None:
     """DELETE /api/v3/jobs/{job_id}/blocklist"""
     entries = wire.parse_blocklist(await read_json(request))
     await request.app[FARM].manager.job_control.clear_blocks(
@@ -330,27 +310,33 @@ async def remove_job_blocklist(request: web.Request) -> web.Response:
         },
         request_id(request),
     )
-    return empty_response()
 
 
-async def fetch_job_last_rendered(request: web.Request) -> web.Response:
+async def fetch_job_last_rendered(request: web.Request) -> JobLastRenderedImageInfo | None:
     """GET /api/v3/jobs/{job_id}/last-rendered"""
     return await _last_rendered(request.app[FARM], job_in_path(request))
 
 
-async def fetch_global_last_rendered(request: web.Request) -> web.Response:
+async def fetch_global_last_rendered(request: web.Request) -> JobLastRenderedImageInfo | None:
     """GET /api/v3/jobs/last-rendered"""
     farm = request.app[FARM]
     job = farm.previews.last_job
     if job is None or await farm.reads.job(job) is None:  # it may have been deleted since
-        return empty_response()
+        return None
     return await _last_rendered(farm, job)
 
 
-async def _last_rendered(farm: Farm, job: JobId) -> web.Response:
+async def _last_rendered(farm: Farm, job: JobId) -> JobLastRenderedImageInfo | None:
     await farm.artifact_replication.fetch_previews(job)
-    return (
-        json_response(render_last_rendered(job))
-        if await farm.previews.has(job)
-        else empty_response()
+    return render_last_rendered(job) if await farm.previews.has(job) else None
+
+
+async def rerender_frames(request: web.Request) -> wire.FramesAskedFor:
+    """POST /api/p2p/v1/jobs/{job_id}/frames"""
+    body = await read_record(request, wire.FramesWanted, "request for frames")
+    requeued, added = await request.app[FARM].manager.rerendering.render_frames(
+        job_in_path(request), body.frames, request_id(request)
+    )
+    return wire.FramesAskedFor(
+        requeued=[*map(format_task_id, requeued)], added=[*map(format_task_id, added)]
     )

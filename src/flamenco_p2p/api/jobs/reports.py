@@ -15,7 +15,6 @@ from flamenco_p2p.api.request_context import (
     FARM,
     empty_response,
     job_in_path,
-    json_response,
     read_id,
     task_in_path,
 )
@@ -25,11 +24,12 @@ from flamenco_p2p.farm.ids import AttemptId, format_id
 from flamenco_p2p.files.artifacts.log_search import search_logs
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.rules.workers.timeline import TIMELINE_SLOTS
+from flamenco_p2p.wire.files.artifact_urls import SaidInLogs
 from flamenco_p2p.wire.jobs import job_reports as wire
-from flamenco_p2p.wire.jobs.attempts import render_attempts, render_errors
+from flamenco_p2p.wire.jobs.attempts import JobErrors, TaskAttempts, render_attempts, render_errors
 from flamenco_p2p.wire.jobs.jobs import render_blocklist
 from flamenco_p2p.wire.json import encode
-from flamenco_p2p.wire.workers.running_tasks import render_running_tasks
+from flamenco_p2p.wire.workers.running_tasks import RunningTasks, render_running_tasks
 from flamenco_p2p.wire.workers.timeline import render_timeline
 
 MAX_HOURS: Final = 24 * 31
@@ -40,29 +40,25 @@ MAX_TIMELINE_TTL_S: Final = 120.0
 FORECAST_TTL_S: Final = 5.0
 
 
-async def fetch_job_counts(request: web.Request) -> web.Response:
+async def fetch_job_counts(request: web.Request) -> wire.JobCounts:
     """GET /api/p2p/v1/jobs/counts"""
-    return json_response(
-        wire.render_counts(await request.app[FARM].manager.job_reports.lists.job_counts())
-    )
+    return wire.render_counts(await request.app[FARM].manager.job_reports.lists.job_counts())
 
 
-async def fetch_job_details(request: web.Request) -> web.Response:
+async def fetch_job_details(request: web.Request) -> wire.JobDetails:
     """GET /api/p2p/v1/jobs/{job_id}"""
     farm = request.app[FARM]
     details = await farm.manager.job_reports.details(job_in_path(request))
     names = {worker.id: worker.name for worker in farm.manager.live_state.workers.values()}
     [(job, summary)] = farm.manager.live_state.with_summaries([details.job])
-    return json_response(
-        wire.render_details(
-            job,
-            summary,
-            details.tasks,
-            details.active_workers,
-            render_blocklist(details.blocked, names),
-            details.estimate,
-            details.remarks,
-        )
+    return wire.render_details(
+        job,
+        summary,
+        details.tasks,
+        details.active_workers,
+        render_blocklist(details.blocked, names),
+        details.estimate,
+        details.remarks,
     )
 
 
@@ -102,56 +98,54 @@ async def fetch_forecast(request: web.Request) -> web.Response:
     return await cached_json_response(request, "outlook", render, FORECAST_TTL_S)
 
 
-async def fetch_running(request: web.Request) -> web.Response:
+async def fetch_running(request: web.Request) -> RunningTasks:
     """GET /api/p2p/v1/running"""
     manager = request.app[FARM].manager
     running = await manager.task_timeouts.running_tasks(clock.now_ms())
     workers = {worker.id: worker.name for worker in manager.live_state.workers.values()}
     jobs = {job.id: job.spec.name for job in manager.live_state.jobs.values()}
-    return json_response(render_running_tasks(running, workers, jobs))
+    return render_running_tasks(running, workers, jobs)
 
 
-async def explain_waiting_job(request: web.Request) -> web.Response:
+async def explain_waiting_job(request: web.Request) -> wire.WhyWaiting:
     """GET /api/p2p/v1/jobs/{job_id}/why"""
     job, reasons = await request.app[FARM].manager.job_reports.why_job(job_in_path(request))
-    return json_response(wire.render_waiting_reasons(job, reasons))
+    return wire.render_waiting_reasons(job, reasons)
 
 
-async def explain_waiting_task(request: web.Request) -> web.Response:
+async def explain_waiting_task(request: web.Request) -> wire.WhyWaiting:
     """GET /api/p2p/v1/tasks/{task_id}/why"""
     task, job, reasons = await request.app[FARM].manager.job_reports.why_task(task_in_path(request))
-    return json_response(wire.render_waiting_reasons(job, reasons, task))
+    return wire.render_waiting_reasons(job, reasons, task)
 
 
-async def fetch_job_errors(request: web.Request) -> web.Response:
+async def fetch_job_errors(request: web.Request) -> JobErrors:
     """GET /api/p2p/v1/jobs/{job_id}/errors"""
     manager = request.app[FARM].manager
     job, errors = await manager.repairs.errors(job_in_path(request))
-    return json_response(render_errors(job, errors, manager.live_state.named_worker))
+    return render_errors(job, errors, manager.live_state.named_worker)
 
 
-async def fetch_job_groups(request: web.Request) -> web.Response:
+async def fetch_job_groups(request: web.Request) -> wire.JobGroups:
     """GET /api/p2p/v1/jobs/{job_id}/groups"""
     job = job_in_path(request)
     groups = await request.app[FARM].manager.job_reports.task_groups(job)
-    return json_response(wire.JobGroups(job_id=format_id(job), groups=groups))
+    return wire.JobGroups(job_id=format_id(job), groups=groups)
 
 
-async def fetch_machine_time(request: web.Request) -> web.Response:
+async def fetch_machine_time(request: web.Request) -> wire.JobMachineTime:
     """GET /api/p2p/v1/jobs/{job_id}/machine-time"""
     reports = request.app[FARM].manager.job_reports
-    return json_response(
-        wire.render_machine_time(*await reports.machine_time(job_in_path(request)))
-    )
+    return wire.render_machine_time(*await reports.machine_time(job_in_path(request)))
 
 
-async def fetch_task_attempts(request: web.Request) -> web.Response:
+async def fetch_task_attempts(request: web.Request) -> TaskAttempts:
     """GET /api/p2p/v1/tasks/{task_id}/attempts"""
     farm = request.app[FARM]
     task = task_in_path(request)
     attempts = await farm.manager.job_reports.attempts(task)
     workers = farm.manager.live_state.named_worker
-    return json_response(render_attempts(task, attempts, workers, clock.now_ms()))
+    return render_attempts(task, attempts, workers, clock.now_ms())
 
 
 async def fetch_attempt_log(request: web.Request) -> web.StreamResponse:
@@ -166,7 +160,7 @@ async def fetch_attempt_log(request: web.Request) -> web.StreamResponse:
     return await send_attempt_log(request, task, attempt_id) or empty_response()
 
 
-async def search_job_logs(request: web.Request) -> web.Response:
+async def search_job_logs(request: web.Request) -> SaidInLogs:
     """GET /api/p2p/v1/jobs/{job_id}/logs?text=…"""
     farm, job = request.app[FARM], job_in_path(request)
     text, after = request.query.get("text", ""), parse_number(request.query.get("after", "0"))
@@ -175,4 +169,4 @@ async def search_job_logs(request: web.Request) -> web.Response:
     if after is None:
         raise Refused("`after` must be the `next` of the previous response.")
     await farm.manager.job_control.job(job)
-    return json_response(await asyncio.to_thread(search_logs, farm.files, job, text, after))
+    return await asyncio.to_thread(search_logs, farm.files, job, text, after)

@@ -14,9 +14,8 @@ from flamenco_p2p.api.local_user import require_local_user
 from flamenco_p2p.api.request_context import (
     FARM,
     client_disconnected,
-    empty_response,
     json_response,
-    read_json,
+    read_record,
     request_id,
     requested_wait_s,
 )
@@ -24,34 +23,38 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.files.existing_output import existing_output
 from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
 from flamenco_p2p.submit.submissions import Submissions
-from flamenco_p2p.wire.files.existing_output import ExistingOutputWanted
-from flamenco_p2p.wire.jobs.submissions import ExpectedSubmission, PreflightWanted, SubmissionWanted
-from flamenco_p2p.wire.json import decode
+from flamenco_p2p.wire.files.existing_output import ExistingOutput, ExistingOutputWanted
+from flamenco_p2p.wire.jobs.submissions import (
+    ExpectedSubmission,
+    Preflight,
+    PreflightWanted,
+    Submission,
+    SubmissionWanted,
+)
 
 
-async def preflight(request: web.Request) -> web.Response:
+async def preflight(request: web.Request) -> Preflight:
     """POST /api/p2p/v1/preflight"""
     submissions = _local_submissions(request)
-    body = decode(await read_json(request), PreflightWanted, "request")
-    return json_response(await submissions.preflight(body))
+    body = await read_record(request, PreflightWanted, "request")
+    return await submissions.preflight(body)
 
 
-async def expect_submission(request: web.Request) -> web.Response:
+async def expect_submission(request: web.Request) -> None:
     """POST /api/p2p/v1/expected-submissions"""
     submissions = _local_submissions(request)
-    submissions.expect(decode(await read_json(request), ExpectedSubmission, "request"))
-    return empty_response()
+    submissions.expect(await read_record(request, ExpectedSubmission, "request"))
 
 
 async def submit(request: web.Request) -> web.Response:
     """POST /api/p2p/v1/submissions"""
     submissions = _local_submissions(request)
-    body = decode(await read_json(request), SubmissionWanted, "submission")
+    body = await read_record(request, SubmissionWanted, "submission")
     request.app[FARM].software.add_artists_blender(body.blender_path)
     return json_response(submissions.begin(body, format_id(request_id(request))), status=202)
 
 
-async def fetch_submission(request: web.Request) -> web.Response:
+async def fetch_submission(request: web.Request) -> Submission:
     """GET /api/p2p/v1/submissions/{submission_id}"""
     submissions = _local_submissions(request)
     submission = submissions.wait_for_change(
@@ -59,26 +62,24 @@ async def fetch_submission(request: web.Request) -> web.Response:
         requested_wait_s(request),
         lambda: client_disconnected(request),
     )
-    return json_response(await submission)
+    return await submission
 
 
-async def abort_submission(request: web.Request) -> web.Response:
+async def abort_submission(request: web.Request) -> None:
     """DELETE /api/p2p/v1/submissions/{submission_id}"""
     _local_submissions(request).abort(request.match_info["submission_id"])
-    return empty_response()
 
 
-async def find_existing_output(request: web.Request) -> web.Response:
+async def find_existing_output(request: web.Request) -> ExistingOutput:
     """POST /api/p2p/v1/existing-output"""
     farm = request.app[FARM]
     require_local_user(request, farm.token)
-    wanted = decode(await read_json(request), ExistingOutputWanted, "request")
+    wanted = await read_record(request, ExistingOutputWanted, "request")
     shared = farm.manager.settings.shared_folders
     mode = choose_transfer_mode(wanted.blendfile, shared, wanted.way).mode
-    found = await asyncio.to_thread(
+    return await asyncio.to_thread(
         existing_output, wanted, farm.output_folders, writes_there=mode == "shared"
     )
-    return json_response(found)
 
 
 def _local_submissions(request: web.Request) -> Submissions:

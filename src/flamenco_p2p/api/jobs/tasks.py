@@ -14,8 +14,7 @@ from flamenco_p2p.api.request_context import (
     context_of,
     empty_response,
     job_in_path,
-    json_response,
-    read_json,
+    read_record,
     request_id,
     task_in_path,
     task_in_path_or_404,
@@ -29,7 +28,7 @@ from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.jobs.lookup import find_task
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.store.reads.lists import ListedTask, TaskQuery
-from flamenco_p2p.wire.files.artifact_urls import render_task_log_info
+from flamenco_p2p.wire.files.artifact_urls import TaskLogInfo, render_task_log_info
 from flamenco_p2p.wire.jobs import tasks as wire
 from flamenco_p2p.wire.json import encode, rfc3339
 
@@ -92,7 +91,7 @@ def _steps_done(farm: Farm, task: Task) -> int | None:
     return None if lease is None else lease.steps_done
 
 
-async def fetch_task(request: web.Request) -> web.Response:
+async def fetch_task(request: web.Request) -> wire.Task:
     """GET /api/v3/tasks/{task_id}"""
     farm = request.app[FARM]
     task, _, failed = await find_task(farm.reads, task_in_path(request))
@@ -102,31 +101,27 @@ async def fetch_task(request: web.Request) -> web.Response:
     failed_by = [
         worker for id_ in failed if (worker := farm.manager.live_state.workers.get(id_)) is not None
     ]
-    return json_response(
-        wire.render_task(task, _worker(farm, task), failed_by, _steps_done(farm, task))
-    )
+    return wire.render_task(task, _worker(farm, task), failed_by, _steps_done(farm, task))
 
 
-async def set_task_status(request: web.Request) -> web.Response:
+async def set_task_status(request: web.Request) -> None:
     """POST /api/v3/tasks/{task_id}/setstatus"""
-    change = wire.parse_task_status_change(await read_json(request))
+    change = await read_record(request, wire.TaskStatusChange, "status change")
     await request.app[FARM].manager.job_control.set_task_status(
         task_in_path_or_404(request), change.status, change.reason, request_id(request)
     )
-    return empty_response()
 
 
-async def set_status_of_tasks(request: web.Request) -> web.Response:
+async def set_status_of_tasks(request: web.Request) -> None:
     """POST /api/p2p/v1/jobs/{job_id}/tasks/setstatus"""
-    change = wire.parse_tasks_status_change(await read_json(request))
+    change = await read_record(request, wire.TasksStatusChange, "status change")
     await request.app[FARM].manager.job_control.set_status_of_tasks(
         job_in_path(request), change.tasks, TaskStatus(change.status), change.reason,
         request_id(request),
     )  # fmt: skip
-    return empty_response()
 
 
-async def try_task_elsewhere(request: web.Request) -> web.Response:
+async def try_task_elsewhere(request: web.Request) -> None:
     """POST /api/p2p/v1/tasks/{task_id}/elsewhere"""
     try:
         await request.app[FARM].manager.failures.move_to_other_worker(
@@ -136,7 +131,6 @@ async def try_task_elsewhere(request: web.Request) -> web.Response:
         if not context_of(request).resent:
             raise
         # The first attempt of this request may have taken the task from its worker.
-    return empty_response()
 
 
 async def fetch_task_log_tail(request: web.Request) -> web.Response:
@@ -151,11 +145,11 @@ async def fetch_task_log_tail(request: web.Request) -> web.Response:
     return web.Response(body=tail, headers={"Content-Type": "text/plain; charset=UTF-8"})
 
 
-async def fetch_task_log_info(request: web.Request) -> web.Response:
+async def fetch_task_log_info(request: web.Request) -> TaskLogInfo | None:
     """GET /api/v3/tasks/{task_id}/log"""
     farm = request.app[FARM]
     key = task_in_path(request)
     await farm.manager.job_control.task(key)
     await farm.artifact_replication.fetch_log(key)
     size = await farm.logs.size(key)
-    return json_response(render_task_log_info(key, size)) if size else empty_response()
+    return render_task_log_info(key, size) if size else None

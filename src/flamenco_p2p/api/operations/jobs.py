@@ -34,6 +34,8 @@ from flamenco_p2p.wire.jobs.job_reports import (
 from flamenco_p2p.wire.jobs.job_type_trials import JobTypeStates, Trial, TrialWanted
 from flamenco_p2p.wire.jobs.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs.jobs import (
+    FramesAskedFor,
+    FramesWanted,
     Job,
     JobBlocklistEntry,
     JobDeletionInfo,
@@ -47,7 +49,6 @@ from flamenco_p2p.wire.jobs.jobs import (
     SubmittedJob,
 )
 from flamenco_p2p.wire.jobs.priority_outlook import JobOutlook
-from flamenco_p2p.wire.jobs.rerendering import FramesAskedFor, FramesWanted
 from flamenco_p2p.wire.jobs.task_grid import JobCells
 from flamenco_p2p.wire.jobs.tasks import JobTasksSummary, Task, TasksStatusChange, TaskStatusChange
 from flamenco_p2p.wire.workers.running_tasks import RunningTasks
@@ -213,7 +214,7 @@ JOBS: Final[tuple[Operation, ...]] = (
               "Upload the thumbnails of several frames.",
               {202: None}, body=NewThumbnails, worker_auth=True,
               routing=RoutingPolicy.WORKER_REPORT),
-    Operation("jobs.rerendering.rerender_frames", "POST", "/api/p2p/v1/jobs/{job_id}/frames",
+    Operation("jobs.jobs.rerender_frames", "POST", "/api/p2p/v1/jobs/{job_id}/frames",
               "Re-render frames of a job, or add frames to it.",
               {200: FramesAskedFor, 404: Error, 409: Error, 413: Error}, body=FramesWanted,
               routing=RoutingPolicy.MANAGER_WRITE, released_as="askForFrames", role=Role.SUBMIT),

@@ -40,7 +40,7 @@ async def device_description(request: web.Request) -> web.Response:
         raise Unknown(
             "Automatic discovery of this farm is off.", remedy="Turn on `autodiscoverable`."
         )
-    name = LOCKED_NAME if is_stranger(request) else settings.manager_name or farm.farm_name
+    name = LOCKED_NAME if is_stranger(request) else farm.name
     body = ssdp.device_description(name, farm.version)
     return web.Response(body=body, content_type="application/xml", charset="UTF-8")
 

@@ -60,7 +60,7 @@ async def text_page(
     styles = "\n".join(
         f'<link rel="stylesheet" href="{files}/styles/{name}.css">' for name in _STYLES
     )
-    name = farm.manager.settings.now.manager_name or farm.farm_name
+    name = farm.name
     text = _TEMPLATE.format(
         title=escape(title), farm=escape(name), files=files, styles=styles, sidebar=sidebar,
         body=body, query=escape(query), is_help="page" if is_help else "false",

@@ -11,7 +11,7 @@ from aiohttp import web
 
 from flamenco_p2p.api.peers.transport import require_peer
 from flamenco_p2p.api.request_context import FARM, json_response, read_body, read_job_id
-from flamenco_p2p.api.streaming import FileResponse, disconnect_on_timeout
+from flamenco_p2p.api.streaming import FileResponse, send_chunks
 from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import parse_task_id
 from flamenco_p2p.files.artifacts.store import ArtifactStore
@@ -30,11 +30,8 @@ async def list_parts(request: web.Request) -> web.StreamResponse:
     """GET /api/p2p/v1/peer/files?task=…, ?job=… for its pictures, ?stills=…; default: everything"""
     pages = _pages(_artifact_replication(request).parts, request)
     response = web.StreamResponse(headers={"Content-Type": "text/plain; charset=utf-8"})
-    await response.prepare(request)
-    with disconnect_on_timeout(request):
-        async for page in pages:
-            async with asyncio.timeout(WRITE_TIMEOUT_S):
-                await response.write("".join(map(format_part_line, page)).encode())
+    lines = ("".join(map(format_part_line, page)).encode() async for page in pages)
+    await send_chunks(request, response, lines, WRITE_TIMEOUT_S)
     return response
 
 

@@ -17,11 +17,12 @@ from flamenco_p2p.api.request_context import FARM, blob_in_path, read_body
 from flamenco_p2p.api.streaming import (
     blob_response,
     disconnect,
-    disconnect_on_timeout,
     requested_range,
+    send_chunks,
 )
 from flamenco_p2p.cancellable_threads import run_cancellable
 from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.transfers.uploads import PIECE_BYTES, OpenFile, Uploads
 from flamenco_p2p.wire.files.peer_blobs import decode_blob_query
 
@@ -33,27 +34,18 @@ _WRITE_BYTES = 256 * 1024
 
 async def list_available_blobs(request: web.Request) -> web.Response:
     """POST /api/p2p/v1/peer/blobs/which"""
-    uploads = _uploads(request)
-    blobs = decode_blob_query(await read_body(request))
-    if blobs is None:
-        raise Refused("The body is not a list of files.")
+    uploads, blobs = _uploads(request), await _read_blobs(request)
     offer = msgspec.msgpack.encode(await uploads.offer(blobs))
     return web.Response(body=offer, content_type="application/octet-stream")
 
 
 async def serve_small_blobs(request: web.Request) -> web.StreamResponse:
     """POST /api/p2p/v1/peer/blobs/some"""
-    uploads = _uploads(request)
-    blobs = decode_blob_query(await read_body(request))
-    if blobs is None:
-        raise Refused("The body is not a list of files.")
+    uploads, blobs = _uploads(request), await _read_blobs(request)
     async with uploads.reading_batch(blobs) as chunks:
         response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/octet-stream"})
-        await response.prepare(request)
-        with disconnect_on_timeout(request):  # other nodes wait for their turn
-            async for chunk in chunks:
-                async with asyncio.timeout(WRITE_TIMEOUT_S):
-                    await response.write(chunk)
+        # Other nodes wait for their turn.
+        await send_chunks(request, response, chunks, WRITE_TIMEOUT_S)
     return response
 
 
@@ -150,3 +142,9 @@ async def _send_file(
 def _uploads(request: web.Request) -> Uploads:
     require_peer(request)
     return request.app[FARM].transfers.uploads
+
+
+async def _read_blobs(request: web.Request) -> list[Blob]:
+    if (blobs := decode_blob_query(await read_body(request))) is None:
+        raise Refused("The body is not a list of files.")
+    return blobs

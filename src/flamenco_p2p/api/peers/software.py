@@ -5,34 +5,33 @@ from __future__ import annotations
 from aiohttp import web
 
 from flamenco_p2p.api.peers.transport import require_peer
-from flamenco_p2p.api.request_context import FARM, json_response, read_json
-from flamenco_p2p.farm.software import UpdateOrder
+from flamenco_p2p.api.request_context import FARM, read_record
+from flamenco_p2p.farm.software import MachineSoftware, UpdateOrder
 from flamenco_p2p.software.service import SoftwareService
-from flamenco_p2p.wire.files.folder_listing import PortablePrograms
-from flamenco_p2p.wire.json import decode
+from flamenco_p2p.wire.files.folder_listing import PortablePrograms, Storing
 
 
-async def describe_software(request: web.Request) -> web.Response:
+async def describe_software(request: web.Request) -> MachineSoftware:
     """GET /api/p2p/v1/peer/software"""
-    return json_response(await _software(request).own_software())
+    return await _software(request).own_software()
 
 
-async def list_portable_programs(request: web.Request) -> web.Response:
+async def list_portable_programs(request: web.Request) -> PortablePrograms:
     """GET /api/p2p/v1/peer/software/portable"""
     offered = await _software(request).offers.programs()
-    return json_response(PortablePrograms([one.program for one in offered]))
+    return PortablePrograms([one.program for one in offered])
 
 
-async def store_program(request: web.Request) -> web.Response:
+async def store_program(request: web.Request) -> Storing:
     """POST /api/p2p/v1/peer/software/listings/{program}"""
-    return json_response(await _software(request).offers.listing(request.match_info["program"]))
+    return await _software(request).offers.listing(request.match_info["program"])
 
 
-async def update_node(request: web.Request) -> web.Response:
+async def update_node(request: web.Request) -> MachineSoftware:
     """POST /api/p2p/v1/peer/software/update"""
     software = _software(request)
-    software.updater.begin(decode(await read_json(request), UpdateOrder, "order"))
-    return json_response(await software.own_software())
+    software.updater.begin(await read_record(request, UpdateOrder, "order"))
+    return await software.own_software()
 
 
 def _software(request: web.Request) -> SoftwareService:

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
-
 from aiohttp import hdrs, web
 
 from flamenco_p2p.api.operations.query_parameters import parse_number
 from flamenco_p2p.api.request_context import FARM, PeerServices, caller_of
-from flamenco_p2p.api.streaming import disconnect_on_timeout, has_range
+from flamenco_p2p.api.streaming import has_range, send_chunks
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.cluster.snapshots.server import SnapshotStream
 from flamenco_p2p.farm.access import Role
@@ -96,11 +94,8 @@ async def _send_snapshot(
     )
     if start:
         response.headers[hdrs.CONTENT_RANGE] = f"bytes {start}-{size - 1}/{size}"
-    await response.prepare(request)
-    with disconnect_on_timeout(request):  # other nodes wait for their turn
-        async for chunk in snapshot_stream.chunks(start):
-            async with asyncio.timeout(WRITE_TIMEOUT_S):
-                await response.write(chunk)
+    # Other nodes wait for their turn.
+    await send_chunks(request, response, snapshot_stream.chunks(start), WRITE_TIMEOUT_S)
     return response
 
 

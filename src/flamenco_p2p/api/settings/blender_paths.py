@@ -15,13 +15,12 @@ from typing import Final
 from aiohttp import web
 
 from flamenco_p2p.api.local_user import is_local_user
-from flamenco_p2p.api.request_context import FARM, Farm, json_response, read_json
+from flamenco_p2p.api.request_context import FARM, Farm, json_response, read_record
 from flamenco_p2p.wire.configuration import (
     BlenderPathCheckResult,
     BlenderPathSource,
     PathCheckInput,
 )
-from flamenco_p2p.wire.json import decode
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
     find_programs,
@@ -46,7 +45,7 @@ async def find_blender_exe_path(request: web.Request) -> web.Response:
     return json_response(await _available_blenders(request))
 
 
-async def check_blender_exe_path(request: web.Request) -> web.Response:
+async def check_blender_exe_path(request: web.Request) -> BlenderPathCheckResult:
     """POST /api/v3/configuration/check/blender"""
     path_to_check = await path_in_body(request)
     known = await _available_blenders(request)
@@ -54,29 +53,27 @@ async def check_blender_exe_path(request: web.Request) -> web.Response:
         if path_to_check in ("", blender.path) or (
             path_to_check == COMMAND and blender.source is BlenderPathSource.PATH_ENVVAR
         ):
-            return json_response(
-                _usable_result(path_to_check, blender.path, blender.source, blender.cause)
-            )
+            return _usable_result(path_to_check, blender.path, blender.source, blender.cause)
     if not path_to_check:
-        return json_response(_unusable_result(path_to_check, BlenderPathSource.DEFAULT, NOT_FOUND))
+        return _unusable_result(path_to_check, BlenderPathSource.DEFAULT, NOT_FOUND)
     is_path = "/" in path_to_check or "\\" in path_to_check
     source = BlenderPathSource.INPUT_PATH if is_path else BlenderPathSource.PATH_ENVVAR
     if not is_local_user(request, request.app[FARM].token):
-        return json_response(_unusable_result(path_to_check, source, NOT_ALLOWED_TO_RUN))
+        return _unusable_result(path_to_check, source, NOT_ALLOWED_TO_RUN)
     path = await asyncio.to_thread(_program_at if is_path else shutil.which, path_to_check)
     if path is None:
-        return json_response(_unusable_result(path_to_check, source, "There is no such program."))
+        return _unusable_result(path_to_check, source, "There is no such program.")
     result = await probe_blender("configured", path)
     if isinstance(result, str):
-        return json_response(_unusable_result(path_to_check, source, result))
-    return json_response(_usable_result(path_to_check, path, source, _version_text(result)))
+        return _unusable_result(path_to_check, source, result)
+    return _usable_result(path_to_check, path, source, _version_text(result))
 
 
 async def path_in_body(request: web.Request) -> str:
     """Return the path to check; empty if there is no body. Raises `Refused`."""
     if not request.body_exists:
         return ""
-    return decode(await read_json(request), PathCheckInput, "path to check").path
+    return (await read_record(request, PathCheckInput, "path to check")).path
 
 
 async def _available_blenders(request: web.Request) -> list[BlenderPathCheckResult]:
@@ -98,26 +95,16 @@ async def _already_found(farm: Farm) -> Sequence[BlenderProgram]:
 
 
 def _render_program(program: BlenderProgram, on_path: str | None) -> BlenderPathCheckResult:
+    path, version = program.path, _version_text(program)
     match program.kind:
         case "embedded":  # jobs that ask for `blender` use it
-            return _usable_result(
-                "", COMMAND, BlenderPathSource.DEFAULT, f"{_version_text(program)}, embedded"
-            )
+            return _usable_result("", COMMAND, BlenderPathSource.DEFAULT, f"{version}, embedded")
         case "configured" | "copied":
-            return _usable_result(
-                program.path, program.path, BlenderPathSource.INPUT_PATH, _version_text(program)
-            )
-        case "installed" if program.path == on_path:
-            return _usable_result(
-                COMMAND, program.path, BlenderPathSource.PATH_ENVVAR, _version_text(program)
-            )
+            return _usable_result(path, path, BlenderPathSource.INPUT_PATH, version)
+        case "installed" if path == on_path:
+            return _usable_result(COMMAND, path, BlenderPathSource.PATH_ENVVAR, version)
         case "installed":
-            return _usable_result(
-                program.path,
-                program.path,
-                BlenderPathSource.SYSTEM_LOCATION,
-                _version_text(program),
-            )
+            return _usable_result(path, path, BlenderPathSource.SYSTEM_LOCATION, version)
 
 
 def _program_at(path: str) -> str | None:

@@ -12,9 +12,7 @@ from msgspec import UNSET, convert, to_builtins
 
 from flamenco_p2p.api.request_context import (
     FARM,
-    empty_response,
-    json_response,
-    read_json,
+    read_record,
     request_id,
 )
 from flamenco_p2p.farm.errors import Unknown
@@ -32,29 +30,25 @@ from flamenco_p2p.wire.configuration import (
     VariablesList,
     VariableValue,
 )
-from flamenco_p2p.wire.json import decode
 
 DEFAULTS = FarmSettings()
 
 
-async def fetch_settings(request: web.Request) -> web.Response:
+async def fetch_settings(request: web.Request) -> SettingsList:
     """GET /api/p2p/v1/settings"""
     settings = request.app[FARM].manager.settings
-    return json_response(
-        SettingsList(
-            settings=tuple(_render_setting(setting, settings) for setting in SETTINGS.values())
-        )
+    return SettingsList(
+        settings=tuple(_render_setting(setting, settings) for setting in SETTINGS.values())
     )
 
 
-async def change_settings(request: web.Request) -> web.Response:
+async def change_settings(request: web.Request) -> None:
     """PATCH /api/p2p/v1/settings"""
-    changes = decode(await read_json(request), dict[str, Any], "list of settings")
+    changes = await read_record(request, dict[str, Any], "list of settings")
     await request.app[FARM].manager.settings.change(changes, request_id(request))
-    return empty_response()
 
 
-async def fetch_variables(request: web.Request) -> web.Response:
+async def fetch_variables(request: web.Request) -> VariablesList:
     """GET /api/p2p/v1/variables"""
     settings = request.app[FARM].manager.settings
     names = settings.set_variables()
@@ -69,27 +63,25 @@ async def fetch_variables(request: web.Request) -> web.Response:
         )
         for variable in sorted(settings.now.variables, key=lambda variable: variable.name)
     ]
-    return json_response(VariablesList(variables=tuple(shown)))
+    return VariablesList(variables=tuple(shown))
 
 
-async def preview_path(request: web.Request) -> web.Response:
+async def preview_path(request: web.Request) -> PathOnPlatforms:
     """POST /api/p2p/v1/variables/preview"""
-    preview = decode(await read_json(request), PathPreview, "path")
+    preview = await read_record(request, PathPreview, "path")
     table = request.app[FARM].manager.settings.variables_with_changes(preview.changes)
-    return json_response(
-        PathOnPlatforms(
-            linux=table.translate_path("linux", preview.path),
-            windows=table.translate_path("windows", preview.path),
-            darwin=table.translate_path("darwin", preview.path),
-        )
+    return PathOnPlatforms(
+        linux=table.translate_path("linux", preview.path),
+        windows=table.translate_path("windows", preview.path),
+        darwin=table.translate_path("darwin", preview.path),
     )
 
 
-async def send_test_message(request: web.Request) -> web.Response:
+async def send_test_message(request: web.Request) -> MessageTrial:
     """POST /api/p2p/v1/messages/{way}/try"""
     if (send_test := request.app[FARM].notification_tests.get(request.match_info["way"])) is None:
         raise Unknown("There is no such message channel.", remedy="Use `chat` or `mail`.")
-    return json_response(MessageTrial(trouble=await send_test()))
+    return MessageTrial(trouble=await send_test())
 
 
 def _render_setting(setting: Setting, settings: Settings) -> ShownSetting:

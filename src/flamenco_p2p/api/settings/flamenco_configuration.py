@@ -10,9 +10,8 @@ from flamenco_p2p.api.local_user import is_local_user
 from flamenco_p2p.api.request_context import (
     FARM,
     STORAGE_CHECKS,
-    empty_response,
     json_response,
-    read_json,
+    read_record,
     request_id,
 )
 from flamenco_p2p.api.settings.blender_paths import path_in_body
@@ -30,7 +29,6 @@ from flamenco_p2p.wire.configuration import (
     SetupAssistantConfig,
     SharedStorageLocation,
 )
-from flamenco_p2p.wire.json import decode
 
 NOT_ALLOWED_TO_CHECK: Final = (
     "Only this machine's user may check other folders. Set this folder if you know that all "
@@ -38,46 +36,41 @@ NOT_ALLOWED_TO_CHECK: Final = (
 )
 
 
-async def get_configuration(request: web.Request) -> web.Response:
+async def get_configuration(request: web.Request) -> ManagerConfiguration:
     """GET /api/v3/configuration"""
     settings = request.app[FARM].manager.settings
-    return json_response(
-        ManagerConfiguration(
-            storage_location=settings.jobs_folder,
-            shaman_enabled=settings.now.shaman_enabled,
-            is_first_run=False,  # a farm works with its defaults
-        )
+    return ManagerConfiguration(
+        storage_location=settings.jobs_folder,
+        shaman_enabled=settings.now.shaman_enabled,
+        is_first_run=False,  # a farm works with its defaults
     )
 
 
-async def check_shared_storage_path(request: web.Request) -> web.Response:
+async def check_shared_storage_path(request: web.Request) -> PathCheckResult:
     """POST /api/v3/configuration/check/shared-storage"""
     path = await path_in_body(request)
     farm = request.app[FARM]
     if cause := shared_storage_problem(path):
-        return json_response(PathCheckResult(path=path, is_usable=False, cause=cause))
+        return PathCheckResult(path=path, is_usable=False, cause=cause)
     settings = farm.manager.settings
     known = path in (settings.storage, settings.now.shared_storage_path)
     if not known and not is_local_user(request, farm.token):
-        return json_response(
-            PathCheckResult(path=path, is_usable=False, cause=NOT_ALLOWED_TO_CHECK)
-        )
+        return PathCheckResult(path=path, is_usable=False, cause=NOT_ALLOWED_TO_CHECK)
     cause = await request.app[STORAGE_CHECKS].why_unusable(settings.storage if known else path)
-    return json_response(
-        PathCheckResult(path=path, is_usable=not cause, cause=cause or "Files can be stored there.")
+    return PathCheckResult(
+        path=path, is_usable=not cause, cause=cause or "Files can be stored there."
     )
 
 
-async def save_setup_assistant_config(request: web.Request) -> web.Response:
+async def save_setup_assistant_config(request: web.Request) -> None:
     """POST /api/v3/configuration/setup-assistant"""
-    chosen = decode(await read_json(request), SetupAssistantConfig, "choice")
+    chosen = await read_record(request, SetupAssistantConfig, "choice")
     blender = chosen.blender_executable
     changes = settings_from_setup_assistant(
         storage=chosen.storage_location, usable=blender.is_usable, source=blender.source,
         path=blender.path, input_=blender.input,
     )  # fmt: skip
     await request.app[FARM].manager.settings.change(changes, request_id(request))
-    return empty_response()
 
 
 async def get_configuration_file(request: web.Request) -> web.Response:
@@ -91,9 +84,9 @@ async def get_configuration_file(request: web.Request) -> web.Response:
     )
 
 
-async def update_configuration_file(request: web.Request) -> web.Response:
+async def update_configuration_file(request: web.Request) -> None:
     """PUT /api/v3/configuration/file"""
-    file = decode(await read_json(request), dict[str, Any], "configuration")
+    file = await read_record(request, dict[str, Any], "configuration")
     farm = request.app[FARM]
     settings = farm.manager.settings
     changes = changed_settings(
@@ -102,7 +95,6 @@ async def update_configuration_file(request: web.Request) -> web.Response:
     await settings.change(
         changes, request_id(request), reaffirmed=setting_keys_in(file) - {*changes}
     )
-    return empty_response()
 
 
 def _node_specific_settings(request: web.Request) -> dict[str, str]:
@@ -127,17 +119,15 @@ async def get_variables(request: web.Request) -> web.Response:
     )
 
 
-async def get_shared_storage(request: web.Request) -> web.Response:
+async def get_shared_storage(request: web.Request) -> SharedStorageLocation:
     """GET /api/v3/configuration/shared-storage/{audience}/{platform}"""
     audience, platform = request.match_info["audience"], request.match_info["platform"]
     settings = request.app[FARM].manager.settings
-    return json_response(
-        SharedStorageLocation(
-            location=settings.variables.expand(
-                settings.jobs_folder, platform=platform, audience=audience
-            ),
-            audience=audience,
-            platform=platform,
-            shaman_enabled=settings.now.shaman_enabled,
-        )
+    return SharedStorageLocation(
+        location=settings.variables.expand(
+            settings.jobs_folder, platform=platform, audience=audience
+        ),
+        audience=audience,
+        platform=platform,
+        shaman_enabled=settings.now.shaman_enabled,
     )

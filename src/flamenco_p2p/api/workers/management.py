@@ -5,12 +5,11 @@ from __future__ import annotations
 from aiohttp import web
 from msgspec import structs
 
+from flamenco_p2p import clock
 from flamenco_p2p.api.operations.query_parameters import WorkerQuery, read_worker_query
 from flamenco_p2p.api.request_context import (
     FARM,
     context_of,
-    empty_response,
-    json_response,
     read_id,
     read_json,
     request_id,
@@ -21,23 +20,22 @@ from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.wire.workers import workers as wire
 from flamenco_p2p.wire.workers.sleep_schedules import (
     SleepPreview,
+    WorkerSleepSchedule,
     parse_sleep_schedule,
     render_sleep_schedule,
 )
 from flamenco_p2p.wire.workers.tags import parse_tag_change
 
 
-async def fetch_workers(request: web.Request) -> web.Response:
+async def fetch_workers(request: web.Request) -> wire.WorkerList:
     """GET /api/v3/worker-mgt/workers; without parameters, the response is exactly Flamenco's."""
     live_state = request.app[FARM].manager.live_state
     workers = sorted(live_state.workers.values(), key=lambda worker: worker.id)
     if (query := read_worker_query(request.query)) is None:
-        return json_response(wire.render_workers(workers, live_state.seen_ms))
+        return wire.render_workers(workers, live_state.seen_ms)
     matching = [worker for worker in workers if _matches(worker, query)]
     page = [worker for worker in matching if worker.id > query.after][: query.limit]
-    return json_response(
-        wire.render_workers(page, live_state.seen_ms, len(matching), live_state.availability)
-    )
+    return wire.render_workers(page, live_state.seen_ms, len(matching), live_state.availability)
 
 
 def _matches(worker: Worker, query: WorkerQuery) -> bool:
@@ -49,7 +47,7 @@ def _matches(worker: Worker, query: WorkerQuery) -> bool:
     )
 
 
-async def fetch_worker(request: web.Request) -> web.Response:
+async def fetch_worker(request: web.Request) -> wire.Worker:
     """GET /api/v3/worker-mgt/workers/{worker_id}"""
     farm = request.app[FARM]
     live_state = farm.manager.live_state
@@ -57,18 +55,16 @@ async def fetch_worker(request: web.Request) -> web.Response:
     task, _ = await farm.reads.last_task(worker.id) or (None, None)
     if task is not None and (lease := live_state.lease_of(worker.id, task.key)) is not None:
         task = structs.replace(task, steps_done=lease.steps_done)
-    return json_response(
-        wire.render_worker(
-            worker,
-            live_state.seen_ms.get(worker.id),
-            task,
-            live_state.tags.values(),
-            live_state.availability.get(worker.id),
-        )
+    return wire.render_worker(
+        worker,
+        live_state.seen_ms.get(worker.id),
+        task,
+        live_state.tags.values(),
+        live_state.availability.get(worker.id),
     )
 
 
-async def delete_worker(request: web.Request) -> web.Response:
+async def delete_worker(request: web.Request) -> None:
     """DELETE /api/v3/worker-mgt/workers/{worker_id}"""
     try:
         await request.app[FARM].manager.machines.remove_worker(
@@ -78,10 +74,9 @@ async def delete_worker(request: web.Request) -> web.Response:
         if not context_of(request).resent:
             raise
         # The first attempt of this request may have deleted the worker.
-    return empty_response()
 
 
-async def request_worker_status_change(request: web.Request) -> web.Response:
+async def request_worker_status_change(request: web.Request) -> None:
     """POST /api/v3/worker-mgt/workers/{worker_id}/setstatus"""
     change = wire.parse_status_change_request(await read_json(request))
     await request.app[FARM].manager.worker_administration.request_status(
@@ -89,42 +84,38 @@ async def request_worker_status_change(request: web.Request) -> web.Response:
         StatusRequest(status=change.status, is_lazy=change.is_lazy),
         request_id(request),
     )
-    return empty_response()
 
 
-async def set_worker_tags(request: web.Request) -> web.Response:
+async def set_worker_tags(request: web.Request) -> None:
     """POST /api/v3/worker-mgt/workers/{worker_id}/settags"""
     tags = parse_tag_change(await read_json(request))
     await request.app[FARM].manager.worker_administration.set_tags(
         _worker_in_path(request), tags, request_id(request)
     )
-    return empty_response()
 
 
-async def fetch_sleep_schedule(request: web.Request) -> web.Response:
+async def fetch_sleep_schedule(request: web.Request) -> WorkerSleepSchedule | None:
     """GET /api/v3/worker-mgt/workers/{worker_id}/sleep-schedule"""
     worker = request.app[FARM].manager.live_state.workers.get(_worker_in_path(request))
     if worker is None or worker.sleep is None:
-        return empty_response()
-    return json_response(render_sleep_schedule(worker.sleep))
+        return None
+    return render_sleep_schedule(worker.sleep)
 
 
-async def set_sleep_schedule(request: web.Request) -> web.Response:
+async def set_sleep_schedule(request: web.Request) -> None:
     """POST /api/v3/worker-mgt/workers/{worker_id}/sleep-schedule"""
     schedule = parse_sleep_schedule(await read_json(request))
     await request.app[FARM].manager.worker_administration.set_schedule(
         _worker_in_path(request), schedule, request_id(request)
     )
-    return empty_response()
 
 
-async def preview_sleep_schedule(request: web.Request) -> web.Response:
+async def preview_sleep_schedule(request: web.Request) -> SleepPreview:
     """POST /api/p2p/v1/sleep-schedules/preview"""
     schedule = parse_sleep_schedule(await read_json(request))
-    description, now = await request.app[FARM].manager.worker_administration.preview_schedule(
-        schedule
-    )
-    return json_response(SleepPreview(words=description, now=now))
+    scheduler = request.app[FARM].manager.sleep_scheduler
+    description, now = await scheduler.preview(schedule, clock.now_ms())
+    return SleepPreview(words=description, now=now)
 
 
 def _worker_in_path(request: web.Request) -> WorkerId:

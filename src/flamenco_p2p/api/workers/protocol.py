@@ -22,6 +22,7 @@ from flamenco_p2p.api.request_context import (
     json_response,
     read_body,
     read_json,
+    read_record,
     request_id,
     requested_wait_s,
     task_in_path,
@@ -29,6 +30,7 @@ from flamenco_p2p.api.request_context import (
     worker_credentials,
 )
 from flamenco_p2p.farm.access import Role
+from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import NotManager, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import OutputFile, TaskResult
@@ -46,7 +48,7 @@ from flamenco_p2p.wire.files.transferred_files import ResultFile
 from flamenco_p2p.wire.jobs import tasks as wire
 from flamenco_p2p.wire.workers import workers as wire_workers
 
-WorkerHandler = Callable[[web.Request, Farm, WorkerId], Awaitable[web.StreamResponse]]
+WorkerHandler = Callable[[web.Request, Farm, WorkerId], Awaitable[object]]
 
 OWN_USER_AGENT = "flamenco-p2p/"  # these workers upload a thumbnail of each frame themselves
 IMAGE_TYPES = frozenset({"image/jpeg", "image/png"})
@@ -54,10 +56,10 @@ SIGN_ON_RETRY_S = 0.5
 MAX_SECRET_BYTES = 72  # as in Flamenco's manager
 
 
-def require_worker(handle: WorkerHandler) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
+def require_worker(handle: WorkerHandler) -> Callable[[web.Request], Awaitable[object]]:
     """Return a handler that accepts only workers, by their id and password."""
 
-    async def handler(request: web.Request) -> web.StreamResponse:
+    async def handler(request: web.Request) -> object:
         farm = request.app[FARM]
         name, password = worker_credentials(request)
         worker = farm.manager.worker_sessions.authenticate(name, password)
@@ -66,7 +68,7 @@ def require_worker(handle: WorkerHandler) -> Callable[[web.Request], Awaitable[w
     return handler
 
 
-async def register_worker(request: web.Request) -> web.Response:
+async def register_worker(request: web.Request) -> wire_workers.RegisteredWorker:
     """POST /api/v3/worker/register-worker"""
     registration = wire_workers.parse_registration(await read_json(request))
     if len(registration.secret.encode()) > MAX_SECRET_BYTES:
@@ -84,27 +86,29 @@ async def register_worker(request: web.Request) -> web.Response:
         task_types=registration.supported_task_types,
         request=request_id(request),
     )
-    return json_response(wire_workers.render_registered(worker))
+    return wire_workers.render_registered(worker)
 
 
 @require_worker
-async def sign_on(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+async def sign_on(
+    request: web.Request, farm: Farm, worker: WorkerId
+) -> wire_workers.WorkerStateChange:
     """POST /api/v3/worker/sign-on: held until it succeeds, because workers do not retry."""
     details = wire_workers.parse_sign_on(await read_json(request))
+    decision = SignOnWorker(
+        worker=worker,
+        name=details.name or wire_workers.DEFAULT_NAME,
+        address=context_of(request).client_address,
+        software=details.software_version,
+        task_types=details.supported_task_types,
+        can_restart=details.can_restart,
+        blenders=details.installed,
+        node=details.node_id,
+        can_fetch=details.can_fetch,
+    )
     while True:
         try:
-            status = await farm.manager.worker_sessions.sign_on(
-                worker,
-                name=details.name or wire_workers.DEFAULT_NAME,
-                address=context_of(request).client_address,
-                software=details.software_version,
-                task_types=details.supported_task_types,
-                can_restart=details.can_restart,
-                blenders=details.installed,
-                node=details.node_id,
-                can_fetch=details.can_fetch,
-                request=request_id(request),
-            )
+            status = await farm.manager.worker_sessions.sign_on(decision, request_id(request))
         except NotManager:
             raise
         except TemporarilyUnavailable:
@@ -112,14 +116,13 @@ async def sign_on(request: web.Request, farm: Farm, worker: WorkerId) -> web.Res
                 raise  # the worker will send a new request
             await asyncio.sleep(SIGN_ON_RETRY_S)
             continue
-        return json_response(wire_workers.WorkerStateChange(status_requested=status))
+        return wire_workers.WorkerStateChange(status_requested=status)
 
 
 @require_worker
-async def sign_off(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+async def sign_off(request: web.Request, farm: Farm, worker: WorkerId) -> None:
     """POST /api/v3/worker/sign-off"""
     await farm.manager.worker_sessions.sign_off(worker, request_id(request))
-    return empty_response()
 
 
 @require_worker
@@ -145,19 +148,19 @@ def _with_preference_applied(response: web.Response, wait_s: float) -> web.Respo
 
 
 @require_worker
-async def worker_state_changed(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+async def worker_state_changed(request: web.Request, farm: Farm, worker: WorkerId) -> None:
     """POST /api/v3/worker/state-changed"""
     change = wire_workers.parse_state_changed(await read_json(request))
     await farm.manager.worker_sessions.record_status(worker, change.status, request_id(request))
-    return empty_response()
 
 
 @require_worker
-async def report_availability(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+async def report_availability(request: web.Request, farm: Farm, worker: WorkerId) -> None:
     """POST /api/p2p/v1/worker/availability"""
-    availability = wire_workers.parse_availability(await read_json(request))
+    availability = (
+        await read_record(request, wire_workers.AvailabilityReport, "report")
+    ).availability
     farm.manager.worker_availability.report(worker, availability)
-    return empty_response()
 
 
 @require_worker
@@ -223,7 +226,7 @@ async def _assignment_response(
 
 
 @require_worker
-async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> None:
     """POST /api/v3/worker/task/{task_id}"""
     task = task_in_path(request)
     update = wire.parse_task_update(await read_json(request))
@@ -246,10 +249,9 @@ async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> web
         gain=None if update.gain is msgspec.UNSET else update.gain,
     )
     if farm.manager.comparisons.report(worker, task, report):
-        return empty_response()
+        return
     if not await farm.manager.second_attempts.report(worker, task, report):
         await farm.manager.task_updates.handle(worker, task, report, request_id(request))
-    return empty_response()
 
 
 def _output_files(files: Iterable[ResultFile]) -> tuple[OutputFile, ...]:
@@ -278,16 +280,12 @@ async def may_worker_run(request: web.Request, farm: Farm, worker: WorkerId) -> 
     """GET /api/v3/worker/task/{task_id}/may-i-run"""
     wait_s = requested_wait_s(request)
     permission = await farm.manager.dispatch.may_run(worker, task_in_path(request), wait_s)
-    return _with_preference_applied(
-        json_response(
-            wire.MayKeepRunning(
-                may_keep_running=permission.allowed,
-                reason=permission.reason,
-                status_change_requested=permission.status_change,
-            )
-        ),
-        wait_s,
+    answer = wire.MayKeepRunning(
+        may_keep_running=permission.allowed,
+        reason=permission.reason,
+        status_change_requested=permission.status_change,
     )
+    return _with_preference_applied(json_response(answer), wait_s)
 
 
 @require_worker

@@ -7,24 +7,22 @@ from msgspec import UNSET
 
 from flamenco_p2p.api.request_context import (
     FARM,
-    empty_response,
-    json_response,
     read_id,
     read_json,
     request_id,
 )
 from flamenco_p2p.farm.ids import TagId
 from flamenco_p2p.farm.workers import Tag
-from flamenco_p2p.wire.workers.tags import WorkerTagList, parse_tag, render_tag
+from flamenco_p2p.wire.workers.tags import WorkerTag, WorkerTagList, parse_tag, render_tag
 
 
-async def fetch_tags(request: web.Request) -> web.Response:
+async def fetch_tags(request: web.Request) -> WorkerTagList:
     """GET /api/v3/worker-mgt/tags; ids begin with their time, so the oldest tag comes first."""
     tags = request.app[FARM].manager.live_state.tags
-    return json_response(WorkerTagList(tags=[render_tag(tags[id_]) for id_ in sorted(tags)]))
+    return WorkerTagList(tags=[render_tag(tags[id_]) for id_ in sorted(tags)])
 
 
-async def create_tag(request: web.Request) -> web.Response:
+async def create_tag(request: web.Request) -> WorkerTag:
     """POST /api/v3/worker-mgt/tags; a retried request does not create a second tag."""
     body = parse_tag(await read_json(request))
     tag = Tag(
@@ -33,17 +31,15 @@ async def create_tag(request: web.Request) -> web.Response:
         description=body.description or "",
     )
     await request.app[FARM].manager.worker_administration.create_tag(tag, request_id(request))
-    return json_response(render_tag(tag))
+    return render_tag(tag)
 
 
-async def fetch_tag(request: web.Request) -> web.Response:
+async def fetch_tag(request: web.Request) -> WorkerTag:
     """GET /api/v3/worker-mgt/tag/{tag_id}"""
-    return json_response(
-        render_tag(request.app[FARM].manager.worker_administration.tag(_tag_in_path(request)))
-    )
+    return render_tag(request.app[FARM].manager.worker_administration.tag(_tag_in_path(request)))
 
 
-async def update_tag(request: web.Request) -> web.Response:
+async def update_tag(request: web.Request) -> None:
     """PUT /api/v3/worker-mgt/tag/{tag_id}"""
     body = parse_tag(await read_json(request))
     await request.app[FARM].manager.worker_administration.update_tag(
@@ -52,15 +48,13 @@ async def update_tag(request: web.Request) -> web.Response:
         None if body.description is UNSET else body.description,
         request_id(request),
     )
-    return empty_response()
 
 
-async def delete_tag(request: web.Request) -> web.Response:
+async def delete_tag(request: web.Request) -> None:
     """DELETE /api/v3/worker-mgt/tag/{tag_id}"""
     await request.app[FARM].manager.worker_administration.remove_tag(
         _tag_in_path(request), request_id(request)
     )
-    return empty_response()
 
 
 def _tag_in_path(request: web.Request) -> TagId:

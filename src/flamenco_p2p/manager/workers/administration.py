@@ -91,10 +91,6 @@ class WorkerAdministration:
         )
         await self._sleep_scheduler.apply_schedule(worker_id)
 
-    async def preview_schedule(self, schedule: SleepSchedule) -> tuple[str, str]:
-        """Return texts: what a schedule means, and what it wants now. Raises `Refused`."""
-        return await self._sleep_scheduler.preview(schedule, clock.now_ms())
-
     def tag(self, tag_id: TagId) -> Tag:
         """Return a tag. Raises `Unknown`."""
         if (tag := self._live_state.tags.get(tag_id)) is None:

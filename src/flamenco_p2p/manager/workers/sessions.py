@@ -18,7 +18,7 @@ from flamenco_p2p.farm.errors import NotAllowed
 from flamenco_p2p.farm.ids import NodeId, RequestId, WorkerId, parse_id
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.workers import InstalledBlender, StatusRequest, Worker
+from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.wake_ups import WakeUps
@@ -124,38 +124,19 @@ class WorkerSessions:
         self._live_state.mark_seen(worker, clock.now_ms())
         return self._live_state.worker(worker)
 
-    async def sign_on(
-        self,
-        worker: WorkerId,
-        *,
-        name: str,
-        address: str,
-        software: str,
-        task_types: tuple[str, ...],
-        can_restart: bool,
-        blenders: tuple[InstalledBlender, ...],
-        node: NodeId | None,
-        can_fetch: bool,
-        request: RequestId,
-    ) -> WorkerStatus:
+    async def sign_on(self, decision: SignOnWorker, request: RequestId) -> WorkerStatus:
         """Sign a worker on; return the status that it must take.
 
         Raises `NotAllowed` if its folder was copied from a machine that is in the farm, too.
         """
+        worker, node = decision.worker, decision.node
         before = self._live_state.worker(worker).node
         if node is not None and before not in (None, node) and self._is_up(before):
             raise NotAllowed(
                 "Another machine uses this worker's identity: its data folder was copied.",
                 remedy="Register as a new worker.",
             )
-        await self._proposer.propose(
-            SignOnWorker(
-                worker=worker, name=name, address=address, software=software,
-                task_types=task_types, can_restart=can_restart, blenders=blenders, node=node,
-                can_fetch=can_fetch,
-            ),
-            request=request,
-        )  # fmt: skip
+        await self._proposer.propose(decision, request=request)
         now_ms = clock.now_ms()
         self._live_state.mark_seen(worker, now_ms)
         await self.imported.hand_over(worker)

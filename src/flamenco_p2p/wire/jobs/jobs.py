@@ -107,6 +107,19 @@ class JobRepair(Struct, frozen=True, kw_only=True):
     kind: RepairKind
 
 
+class FramesWanted(Struct, frozen=True, kw_only=True):
+    """The frames to re-render or add, such as "12, 40-45"."""
+
+    frames: str
+
+
+class FramesAskedFor(Struct, frozen=True, kw_only=True):
+    """The ids of the tasks that were requeued and of those that were added."""
+
+    requeued: list[str]
+    added: list[str]
+
+
 class JobTagChange(Struct, frozen=True, kw_only=True):
     """A request that only workers with a tag render a job. Without `id` and `name`: all workers.
 
@@ -222,35 +235,10 @@ def parse_submitted_job(body: bytes) -> SubmittedJob:
     return job
 
 
-def parse_job_status_change(body: bytes) -> JobStatusChange:
-    """Return a request to change a job's status. Raises `BadBody`."""
-    return decode(body, JobStatusChange, "status change")
-
-
-def parse_job_priority_change(body: bytes) -> JobPriorityChange:
-    """Return a request to change a job's priority. Raises `BadBody`."""
-    return decode(body, JobPriorityChange, "priority change")
-
-
 def parse_job_tag_change(body: bytes) -> JobTagChange:
     """Return a request to change a job's worker tag. Raises `BadBody`."""
     change = decode(body, JobTagChange, "tag change")
     return msgspec.structs.replace(change, name=normalize_name(change.name))
-
-
-def parse_repair_request(body: bytes) -> RepairKind:
-    """Return the kind of repair that a job shall have. Raises `BadBody`."""
-    return decode(body, JobRepair, "repair").kind
-
-
-def parse_overrides_change(body: bytes) -> Overrides:
-    """Return the overrides that a job shall have. Raises `BadBody`."""
-    return decode(body, JobOverrides, "overrides").overrides
-
-
-def parse_mass_deletion(body: bytes) -> JobMassDeletionSelection:
-    """Return which jobs to delete. Raises `BadBody`."""
-    return decode(body, JobMassDeletionSelection, "selection")
 
 
 def parse_blocklist(body: bytes) -> list[JobBlocklistEntry]:

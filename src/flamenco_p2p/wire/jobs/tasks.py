@@ -235,16 +235,6 @@ class MayKeepRunning(Struct, frozen=True, kw_only=True, rename="camel"):
     status_change_requested: bool
 
 
-def parse_task_status_change(body: bytes) -> TaskStatusChange:
-    """Return a request to change a task's status. Raises `BadBody`."""
-    return decode(body, TaskStatusChange, "status change")
-
-
-def parse_tasks_status_change(body: bytes) -> TasksStatusChange:
-    """Return a request to change the status of many tasks. Raises `BadBody`."""
-    return decode(body, TasksStatusChange, "status change")
-
-
 def parse_task_update(body: bytes) -> TaskUpdate:
     """Return a worker's report. Raises `BadBody`, also for a status that workers cannot report."""
     update = decode(body, TaskUpdate, "task update")

@@ -182,11 +182,6 @@ def parse_sign_on(body: bytes) -> WorkerSignOn:
     return msgspec.structs.replace(worker, name=name, supported_task_types=types)
 
 
-def parse_availability(body: bytes) -> farm_workers.Availability:
-    """Return for whom a worker renders. Raises `BadBody`."""
-    return decode(body, AvailabilityReport, "report").availability
-
-
 def parse_state_changed(body: bytes) -> WorkerStateChanged:
     """Return the status that a worker has taken. Raises `BadBody`."""
     changed = decode(body, WorkerStateChanged, "state change")

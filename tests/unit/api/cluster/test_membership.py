@@ -14,7 +14,7 @@ from aiohttp import web
 
 from flamenco_p2p.api.cluster import membership, reachability
 from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.request_context import FARM, Farm
+from flamenco_p2p.api.request_context import FARM, Farm, responding
 from flamenco_p2p.farm.access import Access
 from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, NodeView
 from flamenco_p2p.farm.ids import FarmId, JobId, NodeId, RequestId, format_id
@@ -119,12 +119,12 @@ async def node() -> AsyncIterator[Node]:
             problems=lambda: ("The broker is away.",),
         ),
     )
-    app.router.add_get("/cluster", membership.get_cluster)
-    app.router.add_post("/accept", membership.accept_farm)
-    app.router.add_post("/homes", membership.add_trusted_networks)
-    app.router.add_get("/networks", membership.fetch_networks)
-    app.router.add_post("/leave", membership.leave_farm)
-    app.router.add_get("/reach", reachability.check_reachability)
+    app.router.add_get("/cluster", responding(membership.get_cluster))
+    app.router.add_post("/accept", responding(membership.accept_farm))
+    app.router.add_post("/homes", responding(membership.add_trusted_networks))
+    app.router.add_get("/networks", responding(membership.fetch_networks))
+    app.router.add_post("/leave", responding(membership.leave_farm))
+    app.router.add_get("/reach", responding(reachability.check_reachability))
     async with served(app) as node.url:
         yield node
 

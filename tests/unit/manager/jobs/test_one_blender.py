@@ -9,6 +9,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, RenderDevices
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import JobId, NodeId, WorkerId
@@ -162,10 +163,19 @@ async def test_a_job_with_frames_waits_for_its_blender_until_it_is_repaired(
     await farm.completes(old, task)
     new = await machine(farm, "new", "5.0")
     await farm.manager.worker_sessions.sign_on(
-        old, name="old", address="", software="", task_types=("blender",), can_restart=False,
-        blenders=(InstalledBlender(major=5, minor=0, devices=ASKED),), node=None, can_fetch=False,
-        request=clock.fresh_request_id(),
-    )  # fmt: skip
+        SignOnWorker(
+            worker=old,
+            name="old",
+            address="",
+            software="",
+            task_types=("blender",),
+            can_restart=False,
+            blenders=(InstalledBlender(major=5, minor=0, devices=ASKED),),
+            node=None,
+            can_fetch=False,
+        ),
+        clock.fresh_request_id(),
+    )
     code, sentence = await waits(farm, job)
     assert code is Code.NO_BLENDER
     assert sentence == "It only has Blender 5.0; this job's frames come from Blender 4.5."

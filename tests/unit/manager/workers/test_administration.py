@@ -9,6 +9,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.errors import Conflict, NotAllowed, Outdated, Unfitting, Unknown
 from flamenco_p2p.farm.ids import NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
@@ -144,9 +145,19 @@ async def test_a_copied_worker_becomes_a_new_one_while_the_other_is_there(farm: 
 
     async def sign_on(node: NodeId) -> None:
         await farm.manager.worker_sessions.sign_on(
-            anna, name="anna", address="", software="1", task_types=("misc",), can_restart=False,
-            blenders=(), node=node, can_fetch=True, request=clock.fresh_request_id(),
-        )  # fmt: skip
+            SignOnWorker(
+                worker=anna,
+                name="anna",
+                address="",
+                software="1",
+                task_types=("misc",),
+                can_restart=False,
+                blenders=(),
+                node=node,
+                can_fetch=True,
+            ),
+            clock.fresh_request_id(),
+        )
 
     await sign_on(first)
     with pytest.raises(NotAllowed, match="copied"):

@@ -12,6 +12,7 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions as d
+from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.events import WorkerChanged
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
@@ -59,9 +60,19 @@ async def report(farm: SmallFarm, worker: WorkerId, status: W) -> None:
 async def sign_on(farm: SmallFarm, worker: WorkerId) -> W:
     """Sign a worker on; return the status that it must take."""
     return await farm.manager.worker_sessions.sign_on(
-        worker, name="anna", address="::1", software="1", task_types=("blender",),
-        can_restart=True, blenders=(), node=None, can_fetch=False, request=clock.fresh_request_id(),
-    )  # fmt: skip
+        SignOnWorker(
+            worker=worker,
+            name="anna",
+            address="::1",
+            software="1",
+            task_types=("blender",),
+            can_restart=True,
+            blenders=(),
+            node=None,
+            can_fetch=False,
+        ),
+        clock.fresh_request_id(),
+    )
 
 
 async def sign_off(farm: SmallFarm, worker: WorkerId) -> None:

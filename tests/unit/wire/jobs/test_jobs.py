@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 from msgspec import UNSET, json
 from msgspec.structs import replace
@@ -11,16 +13,16 @@ from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.wire.jobs.jobs import (
     JobBlocklistEntry,
+    JobMassDeletionSelection,
+    JobPriorityChange,
+    JobStatusChange,
     parse_blocklist,
-    parse_job_priority_change,
-    parse_job_status_change,
     parse_job_tag_change,
-    parse_mass_deletion,
     parse_submitted_job,
     render_blocklist,
     render_job,
 )
-from flamenco_p2p.wire.json import BadBody, encode
+from flamenco_p2p.wire.json import BadBody, decode, encode
 from tests.unit.wire.examples import (
     JOB_TEXT,
     NODE_ID,
@@ -29,6 +31,10 @@ from tests.unit.wire.examples import (
     PLAIN_SPEC,
     PLAIN_SUMMARY,
 )
+
+parse_job_status_change = partial(decode, type=JobStatusChange, what="status change")
+parse_job_priority_change = partial(decode, type=JobPriorityChange, what="priority change")
+parse_mass_deletion = partial(decode, type=JobMassDeletionSelection, what="selection")
 
 SMALLEST = {"name": "shot7", "type": "simple-blender-render", "submitter_platform": "linux"}
 

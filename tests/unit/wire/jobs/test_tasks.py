@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 from msgspec import UNSET, json
 from msgspec.structs import replace
@@ -10,15 +12,15 @@ from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.wire.jobs.tasks import (
     JobTasksSummary,
     MayKeepRunning,
+    TaskStatusChange,
     TaskWorker,
-    parse_task_status_change,
     parse_task_update,
     render_assigned_task,
     render_task,
     render_task_summary,
     render_task_worker,
 )
-from flamenco_p2p.wire.json import BadBody, encode
+from flamenco_p2p.wire.json import BadBody, decode, encode
 from tests.unit.wire.examples import (
     ATTEMPT_ID,
     ATTEMPT_TEXT,
@@ -33,6 +35,8 @@ from tests.unit.wire.examples import (
     WORKER_ID,
     WORKER_TEXT,
 )
+
+parse_task_status_change = partial(decode, type=TaskStatusChange, what="status change")
 
 COMMANDS = b'[{"name":"echo","parameters":{"message": "hi"},"total_step_count":0}]'
 
