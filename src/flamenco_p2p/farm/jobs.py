@@ -126,6 +126,11 @@ class Job(Struct, frozen=True, kw_only=True):
     dismissed: bool = False
     conditions: Conditions = NO_CONDITIONS
 
+    @property
+    def is_deleted(self) -> bool:
+        """Whether it was deleted, permanently or not."""
+        return self.binned_ms is not None or self.delete_requested_ms is not None
+
 
 class Task(Struct, frozen=True, kw_only=True):
     """The present state of a task. `commands`: JSON text, with variables not yet replaced."""

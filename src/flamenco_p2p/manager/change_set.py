@@ -48,17 +48,7 @@ class ChangeSet:
     @property
     def has_changes(self) -> bool:
         """Whether there is anything to send."""
-        changes = (
-            self.jobs,
-            self.workers,
-            self.assignments,
-            self.worked_on,
-            self.removed,
-            self.rendered,
-            self.newest_thumbnails,
-            self.tasks,
-        )
-        return any(changes) or bool(self.logged) or self.tasks_reset or self.tags or self.settings
+        return any(value for name, value in vars(self).items() if name != "job")
 
     def add(self, event: Event) -> None:  # noqa: C901 -- a few lines per kind of event
         """Note what an event changed."""

@@ -191,7 +191,7 @@ class LiveState:
 
     def _obstacle(self, job: Job, machines: int) -> Obstacle | None:
         """Return why a job waits until somebody does something."""
-        if machines or not job.tally.ready or not is_schedulable(job) or _is_deleted(job):
+        if machines or not job.tally.ready or not is_schedulable(job) or job.is_deleted:
             return None
         return obstacle(job, self.workers.values())
 
@@ -200,7 +200,7 @@ class LiveState:
         states, machines = +self._states, set[WorkerId]()
         for job_id, workers in self.at_work(clock.now_ms()).items():
             job = self.jobs.get(job_id)
-            if job is None or _is_deleted(job):
+            if job is None or job.is_deleted:
                 continue  # its last task has just ended, or is about to be canceled
             state = job_state(job, len(workers))
             states[job_state(job, 0)] -= 1
@@ -346,7 +346,7 @@ class LiveState:
     def _update_job(self, job: Job) -> None:
         if (before := self.jobs.get(job.id)) is not None:
             self._count_state(before, -1)
-        if job.status is JobStatus.FAILED and not job.dismissed and not _is_deleted(job):
+        if job.status is JobStatus.FAILED and not job.dismissed and not job.is_deleted:
             self._failed[job.id] = job.updated_ms
         else:
             self._failed.pop(job.id, None)
@@ -359,9 +359,5 @@ class LiveState:
 
     def _count_state(self, job: Job, change: int) -> None:
         """Count a job in `_states`: going through all jobs for each message would take long."""
-        if not _is_deleted(job):
+        if not job.is_deleted:
             self._states[job_state(job, 0)] += change
-
-
-def _is_deleted(job: Job) -> bool:
-    return job.binned_ms is not None or job.delete_requested_ms is not None

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Hashable, Iterable
+from collections.abc import Collection, Hashable, Iterator
+from contextlib import contextmanager
 
 from flamenco_p2p.farm.errors import NotManager
 
@@ -41,35 +42,27 @@ class WakeUps:
             for event in events:
                 event.set()
 
-    def subscribe(self, names: Iterable[Hashable]) -> Waiter:
-        """Return a waiter; from `with` on, it misses no wake-up."""
-        return Waiter(self, self._waiting, tuple(names))
+    @contextmanager
+    def subscribe(self, names: Collection[Hashable]) -> Iterator[Waiter]:
+        """Yield a waiter that misses no wake-up from now on."""
+        event = asyncio.Event()
+        for name in names:
+            self._waiting[name].add(event)
+        try:
+            yield Waiter(self, event)
+        finally:
+            for name in names:
+                self._waiting[name].discard(event)
+                if not self._waiting[name]:
+                    del self._waiting[name]
 
 
 class Waiter:
-    """One waiting request; a context manager."""
+    """One waiting request."""
 
-    def __init__(
-        self,
-        wake_ups: WakeUps,
-        waiting: defaultdict[Hashable, set[asyncio.Event]],
-        names: tuple[Hashable, ...],
-    ) -> None:
+    def __init__(self, wake_ups: WakeUps, event: asyncio.Event) -> None:
         self._wake_ups = wake_ups
-        self._waiting = waiting
-        self._names = names
-        self._event = asyncio.Event()
-
-    def __enter__(self) -> Waiter:
-        for name in self._names:
-            self._waiting[name].add(self._event)
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        for name in self._names:
-            self._waiting[name].discard(self._event)
-            if not self._waiting[name]:
-                del self._waiting[name]
+        self._event = event
 
     async def wait(self, seconds: float) -> bool:
         """Return True when woken, False after so many seconds; can be called again.

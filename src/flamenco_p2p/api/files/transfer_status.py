@@ -26,7 +26,6 @@ from flamenco_p2p.wire.files.transferred_files import (
     Holdings,
     JobFiles,
     JobInputs,
-    JobOutputs,
     KeptForJob,
     NodeFiles,
     parse_held,
@@ -40,7 +39,6 @@ async def fetch_job_files(request: web.Request) -> JobFiles:
     job = await farm.manager.job_control.job(job_in_path(request))
     if (checkout := job.spec.checkout) is None:
         return JobFiles(way="shared")
-    outputs = await farm.manager.files.count_results(job.id)
     submitter = await farm.manager.files.delivery_node(checkout)
     return JobFiles(
         way="peer",
@@ -51,12 +49,7 @@ async def fetch_job_files(request: web.Request) -> JobFiles:
             size_bytes=checkout.size_bytes,
             holders=_file_locations(farm, await farm.manager.files.locations(job.id)),
         ),
-        outputs=JobOutputs(
-            files=outputs.files,
-            size_bytes=outputs.size_bytes,
-            safe=outputs.safe + outputs.delivered,
-            delivered=outputs.delivered,
-        ),
+        outputs=await farm.manager.files.count_results(job.id),
         trouble=(submitter == farm.node_id and farm.transfers.problem_of(job.id)) or UNSET,
     )
 

@@ -27,7 +27,6 @@ from flamenco_p2p.rules.workers.timeline import TIMELINE_SLOTS
 from flamenco_p2p.wire.files.artifact_urls import SaidInLogs
 from flamenco_p2p.wire.jobs import job_reports as wire
 from flamenco_p2p.wire.jobs.attempts import JobErrors, TaskAttempts, render_attempts, render_errors
-from flamenco_p2p.wire.jobs.jobs import render_blocklist
 from flamenco_p2p.wire.json import encode
 from flamenco_p2p.wire.workers.running_tasks import RunningTasks, render_running_tasks
 from flamenco_p2p.wire.workers.timeline import render_timeline
@@ -47,19 +46,7 @@ async def fetch_job_counts(request: web.Request) -> wire.JobCounts:
 
 async def fetch_job_details(request: web.Request) -> wire.JobDetails:
     """GET /api/p2p/v1/jobs/{job_id}"""
-    farm = request.app[FARM]
-    details = await farm.manager.job_reports.details(job_in_path(request))
-    names = {worker.id: worker.name for worker in farm.manager.live_state.workers.values()}
-    [(job, summary)] = farm.manager.live_state.with_summaries([details.job])
-    return wire.render_details(
-        job,
-        summary,
-        details.tasks,
-        details.active_workers,
-        render_blocklist(details.blocked, names),
-        details.estimate,
-        details.remarks,
-    )
+    return await request.app[FARM].manager.job_reports.details(job_in_path(request))
 
 
 async def fetch_timeline(request: web.Request) -> web.Response:

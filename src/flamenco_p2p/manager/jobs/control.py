@@ -221,7 +221,8 @@ class JobControl:
             )
             if tag is None:
                 raise NoSuchTag
-        self.check_tag(tag)
+        if tag is not None and tag not in self._live_state.tags:
+            raise NoSuchTag
         await self._proposer.propose(SetJobTag(job=job_id, tag=tag), request=request)
 
     async def allow_cpu(self, job_id: JobId, request: RequestId) -> None:
@@ -259,11 +260,6 @@ class JobControl:
                 for lease in leases
             ]
         )  # fmt: skip
-
-    def check_tag(self, tag: TagId | None) -> None:
-        """Raise `NoSuchTag` if there is no such tag."""
-        if tag is not None and tag not in self._live_state.tags:
-            raise NoSuchTag
 
     async def clear_blocks(
         self, job_id: JobId, blocks: Collection[tuple[WorkerId, str]], request: RequestId

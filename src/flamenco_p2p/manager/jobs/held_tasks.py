@@ -49,11 +49,7 @@ class HeldTasks:
 
     async def _has_free_worker(self, lease: Lease) -> bool:
         job = self._live_state.jobs.get(lease.task.job)
-        free = (
-            []
-            if job is None
-            else [id_ for id_ in self._live_state.workers if self._is_free(id_, job)]
-        )
+        free = [id_ for id_ in self._live_state.workers if job and self._is_free(id_, job)]
         if not free:
             return False
         try:

@@ -165,7 +165,7 @@ class OutputTracking:
 
     async def _requeue_lost(self, job_id: JobId, tasks: list[tuple[int, int]]) -> None:
         job = await self._reads.job(job_id)
-        if job is None or job.binned_ms is not None or job.delete_requested_ms is not None:
+        if job is None or job.is_deleted:
             return  # it is not rendered, so the results must stay known in case they reappear
         log.warning("results of %d tasks of “%s” are lost", len(tasks), job.spec.name)
         decision = RequeueLostResults(

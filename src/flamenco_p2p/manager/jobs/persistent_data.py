@@ -222,8 +222,7 @@ class Comparisons:
         if (measured := self._measured.get(job.id)) is None:
             return
         measured.job = job
-        is_deleted = job.delete_requested_ms is not None or job.binned_ms is not None
-        if is_deleted or rules.OVERRIDE in job.spec.overrides:
+        if job.is_deleted or rules.OVERRIDE in job.spec.overrides:
             self._forget(job.id)
         elif job_state(job, 0) in _STOPPED:
             self._end_all(job.id)

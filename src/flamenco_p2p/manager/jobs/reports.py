@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-from msgspec import Struct
-
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import (
     ErrorGroup,
-    JobEstimate,
     JobGroup,
     MachineTime,
     Reason,
     RenderingReport,
 )
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
-from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.jobs.lookup import find_job, find_task
@@ -31,7 +28,6 @@ from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.machine_time import rendering_report
 from flamenco_p2p.rules.jobs.one_blender import version_remark
 from flamenco_p2p.rules.jobs.waiting_reasons import (
-    TaskFacts,
     job_waiting_reasons,
     task_waiting_reasons,
 )
@@ -41,17 +37,8 @@ from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.lists import Lists
 from flamenco_p2p.store.reads.task_history import TaskHistory
 from flamenco_p2p.store.reads.timeline import Timeline
-
-
-class Details(Struct, frozen=True, kw_only=True):
-    """A job with its details, see `JobDetails` in wire. `estimate`: None once it has ended."""
-
-    job: Job
-    tasks: dict[TaskStatus, int]
-    active_workers: list[Worker]
-    blocked: list[tuple[WorkerId, str]]
-    estimate: JobEstimate | None
-    remarks: list[str]
+from flamenco_p2p.wire.jobs.job_reports import JobDetails, render_details
+from flamenco_p2p.wire.jobs.jobs import render_blocklist
 
 
 class JobReports:
@@ -87,17 +74,19 @@ class JobReports:
 
     # --- a job in full
 
-    async def details(self, job_id: JobId) -> Details:
+    async def details(self, job_id: JobId) -> JobDetails:
         """Return a job with its details."""
         job = await find_job(self._reads, job_id)
-        return Details(
-            job=job,
-            tasks=await self.lists.task_counts(job),
-            active_workers=self._active_workers(job_id),
-            blocked=await self._reads.blocked_workers(job_id),
-            estimate=None if job.status in ENDED_STATUSES else await self._forecast.of_job(job),
-            remarks=await self._remarks(job),
+        tasks, blocked = (
+            await self.lists.task_counts(job),
+            await self._reads.blocked_workers(job_id),
         )
+        estimate = None if job.status in ENDED_STATUSES else await self._forecast.of_job(job)
+        remarks = await self._remarks(job)
+        names = {worker.id: worker.name for worker in self._live_state.workers.values()}
+        [(job, summary)] = self._live_state.with_summaries([job])
+        at_work, blocklist = self._active_workers(job_id), render_blocklist(blocked, names)
+        return render_details(job, summary, tasks, at_work, blocklist, estimate, remarks)
 
     async def _remarks(self, job: Job) -> list[str]:
         remarks = [version_remark(job, self._live_state.workers.values())]
@@ -131,19 +120,9 @@ class JobReports:
     async def why_task(self, key: TaskKey) -> tuple[Task, Job, tuple[Reason, ...]]:
         """Return a task, its job, and the reasons why the task waits."""
         task, job, failed_by = await find_task(self._reads, key)
-        waiting = await self._history.waiting_details(task, job)
-        facts = TaskFacts(
-            task=task,
-            failed_by=frozenset(failed_by),
-            unmet_dependencies=waiting.unmet,
-            dependencies=waiting.before,
-            ahead_in_job=waiting.ahead_in_job,
-        )
-        return (
-            task,
-            job,
-            task_waiting_reasons(job, facts, await self._scheduling_context(job, task)),
-        )
+        facts = await self._history.waiting_facts(task, job, failed_by)
+        context = await self._scheduling_context(job, task)
+        return task, job, task_waiting_reasons(job, facts, context)
 
     async def _scheduling_context(self, job: Job, *tasks: Task) -> FarmContext:
         """Return what explains why these tasks wait, of which each has another type."""

@@ -65,32 +65,27 @@ class Rerendering:
         the job is canceled or being deleted.
         """
         async with self._lock:  # else two requests for a new frame would both add it
-            return await self._render_frames(job_id, frames, request)
-
-    async def _render_frames(
-        self, job_id: JobId, frames: str, request: RequestId
-    ) -> RerenderResult:
-        job = await find_job(self._reads, job_id)
-        _require_extendable(job)
-        wanted = parse_frames(frames)
-        settings = await self._settings(job)
-        text = format_frames(wanted)
-        tasks = await self._compile(job, settings | {FRAMES: text})
-        other_tasks = await self._compile(job, settings | {FRAMES: str(wanted[-1] + 1)})
-        existing = await self._tasks.find(job_id, {task.name for task in tasks})
-        digest = hashlib.sha256(request).digest()
-        first = first_task_number(digest, tasks, await self._tasks.added_tasks(job_id))
-        plan = plan_rerender(tasks, {task.name for task in other_tasks}, existing, first)
-        for number, batch in enumerate(plan.batches):
-            requeued = () if number else plan.requeued
-            part_request = derive_request_id(request, number.to_bytes(4, "big"))
-            await self._extend(
-                job_id, batch, requeued, f"Frames {text} were requested", part_request
+            job = await find_job(self._reads, job_id)
+            _require_extendable(job)
+            wanted = parse_frames(frames)
+            settings = await self._settings(job)
+            text = format_frames(wanted)
+            tasks = await self._compile(job, settings | {FRAMES: text})
+            other_tasks = await self._compile(job, settings | {FRAMES: str(wanted[-1] + 1)})
+            existing = await self._tasks.find(job_id, {task.name for task in tasks})
+            digest = hashlib.sha256(request).digest()
+            first = first_task_number(digest, tasks, await self._tasks.added_tasks(job_id))
+            plan = plan_rerender(tasks, {task.name for task in other_tasks}, existing, first)
+            for number, batch in enumerate(plan.batches):
+                requeued = () if number else plan.requeued
+                part_request = derive_request_id(request, number.to_bytes(4, "big"))
+                await self._extend(
+                    job_id, batch, requeued, f"Frames {text} were requested", part_request
+                )
+            return RerenderResult(
+                requeued=tuple(TaskKey(job_id, no) for no in plan.requeued),
+                added=tuple(TaskKey(job_id, no) for no in plan.added),
             )
-        return RerenderResult(
-            requeued=tuple(TaskKey(job_id, no) for no in plan.requeued),
-            added=tuple(TaskKey(job_id, no) for no in plan.added),
-        )
 
     async def _settings(self, job: Job) -> dict[str, Any]:
         try:

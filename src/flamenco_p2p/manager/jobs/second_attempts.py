@@ -409,5 +409,4 @@ class SecondAttempts:
 
 
 def _is_given_up(job: Job) -> bool:
-    is_deleted = job.delete_requested_ms is not None or job.binned_ms is not None
-    return is_deleted or job.status in (JobStatus.CANCELED, JobStatus.FAILED)
+    return job.is_deleted or job.status in (JobStatus.CANCELED, JobStatus.FAILED)

@@ -75,7 +75,17 @@ class JobSubmitter:
         Raises `Refused` with the script's message, `Outdated` for an old etag.
         """
         async with self._one_at_a_time(submission.job):
-            return await self._submit(submission)
+            if (known := await self._reads.job(submission.job)) is not None:
+                return known
+            if submission.spec.overrides:
+                await require_overrides_known(self._reads)
+            created_ms = clock.now_ms()
+            while not await self._store(submission, created_ms):
+                created_ms += output_names.STEP_MS
+            job = await self._reads.job(submission.job)
+        if job is None:
+            raise InternalError("The job was submitted, but it is gone.", remedy="Submit it again.")
+        return job
 
     @asynccontextmanager
     async def _one_at_a_time(self, job: JobId) -> AsyncIterator[None]:
@@ -88,19 +98,6 @@ class JobSubmitter:
         finally:
             del self._being_submitted[job]
             ended.set()
-
-    async def _submit(self, submission: Submission) -> Job:
-        if (known := await self._reads.job(submission.job)) is not None:
-            return known
-        if submission.spec.overrides:
-            await require_overrides_known(self._reads)
-        created_ms = clock.now_ms()
-        while not await self._store(submission, created_ms):
-            created_ms += output_names.STEP_MS
-        job = await self._reads.job(submission.job)
-        if job is None:
-            raise InternalError("The job was submitted, but it is gone.", remedy="Submit it again.")
-        return job
 
     async def _store(self, submission: Submission, created_ms: int) -> bool:
         """Compile and store a job; return False if another one has its output path."""

@@ -66,16 +66,16 @@ class WorkerAvailability:
 
     def set_second_attempt(self, worker: WorkerId, task: TaskKey | None) -> None:
         """Show which task a worker renders again."""
-        before = self._live_state.availability.get(worker, Availability())
-        if before.second_attempt != task:
-            self._live_state.availability[worker] = structs.replace(before, second_attempt=task)
-            self._bus.publish([AvailabilityChanged(worker=worker)])
+        self._show(worker, second_attempt=task)
 
     def set_trouble(self, worker: WorkerId, trouble: str) -> None:
         """Tell people about a worker's failures; "": there is nothing to tell."""
+        self._show(worker, trouble=trouble)
+
+    def _show(self, worker: WorkerId, **fields: object) -> None:
         before = self._live_state.availability.get(worker, Availability())
-        if before.trouble != trouble:
-            self._live_state.availability[worker] = structs.replace(before, trouble=trouble)
+        if (present := structs.replace(before, **fields)) != before:
+            self._live_state.availability[worker] = present
             self._bus.publish([AvailabilityChanged(worker=worker)])
 
     def _update(self, worker: WorkerId, present: Availability, now_ms: int) -> None:

@@ -150,23 +150,20 @@ class WorkerSessions:
         self, worker: WorkerId, status: WorkerStatus, request: RequestId
     ) -> None:
         """Record the status that a worker reports."""
-        now_ms = clock.now_ms()
-        self._live_state.mark_seen(worker, now_ms)
-        missed = await self._sleep_scheduler.missed_request(self._live_state.worker(worker), now_ms)
         activity = f"Its machine changed to “{status}”"
-        await self._proposer.propose(
-            SetWorkerStatus(worker=worker, status=status, activity=activity), request=request
+        await self._record(
+            SetWorkerStatus(worker=worker, status=status, activity=activity), request
         )
-        await self._sleep_scheduler.repeat_missed_request(worker, missed)
 
     async def sign_off(self, worker: WorkerId, request: RequestId) -> None:
         """Sign a worker off."""
-        now_ms = clock.now_ms()
+        await self._record(SignOffWorker(worker=worker, activity="Its machine signed off"), request)
+
+    async def _record(self, report: SetWorkerStatus | SignOffWorker, request: RequestId) -> None:
+        worker, now_ms = report.worker, clock.now_ms()
         self._live_state.mark_seen(worker, now_ms)
         missed = await self._sleep_scheduler.missed_request(self._live_state.worker(worker), now_ms)
-        await self._proposer.propose(
-            SignOffWorker(worker=worker, activity="Its machine signed off"), request=request
-        )
+        await self._proposer.propose(report, request=request)
         await self._sleep_scheduler.repeat_missed_request(worker, missed)
 
     async def wait_for_requested_status(

@@ -132,13 +132,9 @@ class MachineWaker:
     def _show_sleep(self, asleep: Collection[WorkerId]) -> None:
         """Let everybody see which machines sleep, and for these no longer what they said before."""
         for worker_id in [one for one in self._reasons if one not in asleep]:
-            before, known = (
-                self._reasons.pop(worker_id),
-                self._live_state.availability.get(worker_id),
-            )
-            if (
-                known is not None and known.reason == WAKES_WHEN_NEEDED
-            ):  # else it has said more since
+            before = self._reasons.pop(worker_id)
+            known = self._live_state.availability.get(worker_id)
+            if known and known.reason == WAKES_WHEN_NEEDED:  # else it has said more since
                 self._availability.set_reason(worker_id, before)
         for worker_id in asleep:
             if worker_id not in self._reasons:

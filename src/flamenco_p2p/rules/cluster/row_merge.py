@@ -318,6 +318,13 @@ _TABLE_MERGES: Final = (
 
 TABLE_MERGES: Final[dict[str, TableMerge]] = {join.table: join for join in _TABLE_MERGES}
 
+JOB_TABLES: Final = frozenset(
+    table
+    for table, merge in TABLE_MERGES.items()
+    if merge.key[0] == "job_id" and table != "removed_jobs"
+)
+"""The tables whose rows are deleted with their job."""
+
 LEGACY_TABLE_MERGES: Final[Mapping[str, TableMerge]] = TABLE_MERGES | {
     "blocks": structs.replace(
         TABLE_MERGES["blocks"],

@@ -15,6 +15,7 @@ from flamenco_p2p.farm.files import JOB_INPUTS, ReplicaState
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus
+from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES
 from flamenco_p2p.rules.jobs.blender_needs import format_needs, join_device_needs
 from flamenco_p2p.store.apply.conditions import pause_waiting_jobs
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
@@ -179,12 +180,8 @@ def drop_job(work: UnitOfWork, job: JobId) -> None:
 
 
 def _drop_rows(work: UnitOfWork, job: JobId) -> None:
-    for table in (
-        "tasks", "task_commands", "dependencies", "attempts", "failures", "blocks", "outputs",
-        "results", "holdings",
-    ):  # fmt: skip
-        work.db.execute(JOBS[f"delete_{table}"], (job,))
-    work.db.execute(JOBS["delete"], (job,))
+    for table in JOB_TABLES:
+        work.db.execute(f"DELETE FROM {table} WHERE job_id = ?", (job,))  # noqa: S608 -- our names
     work.evict_job(job)
 
 

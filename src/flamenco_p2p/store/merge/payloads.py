@@ -22,7 +22,7 @@ from typing import Any, Final
 import msgspec
 
 from flamenco_p2p.farm.errors import InternalError, ProgramTooOld
-from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES, Row, TableMerge
+from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, TABLE_MERGES, Row, TableMerge
 from flamenco_p2p.store import stamps
 from flamenco_p2p.store.database import has_fair_failures, last_write_wins
 
@@ -35,12 +35,7 @@ Section = tuple[str, int, list[Row]]
 _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder(list[Section])
 
-_BELOW_A_JOB: Final = frozenset(
-    {
-        "task_commands", "tasks", "dependencies", "attempts", "failures", "blocks", "outputs",
-        "results", "holdings",
-    }
-)  # fmt: skip
+_BELOW_A_JOB: Final = JOB_TABLES - {"jobs"}
 # Answers come after what they acknowledge: an interrupted transfer must not bring only the answer.
 _ORDER: Final = tuple(table for table in TABLE_MERGES if table != "requests")
 

@@ -25,7 +25,7 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.files import JOB_INPUTS, ReplicaState
 from flamenco_p2p.farm.ids import FarmId, JobId, NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.workers import Tag
-from flamenco_p2p.rules.cluster.row_merge import LEGACY_TABLE_MERGES, TABLE_MERGES, Row
+from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, LEGACY_TABLE_MERGES, TABLE_MERGES, Row
 from flamenco_p2p.store.apply.jobs import MERGE_IN_PROGRESS, drop_job
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import queries
@@ -36,11 +36,6 @@ from flamenco_p2p.store.rows import WorkerRow
 FARM = queries("farm")
 JOBS = queries("jobs")
 
-JOB_TABLES: Final = frozenset(
-    table
-    for table, merge in TABLE_MERGES.items()
-    if merge.key[0] == "job_id" and table != "removed_jobs"
-)
 COMPLETE_COLUMN: Final = TABLE_MERGES["jobs"].columns.index("complete")
 
 

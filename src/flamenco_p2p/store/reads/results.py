@@ -7,25 +7,15 @@ from collections import defaultdict, deque
 from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import Final
 
-from msgspec import Struct
-
 from flamenco_p2p.farm.files import Blob, OutputFile
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, JobId, TaskKey
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.reader import Reads, query
+from flamenco_p2p.wire.files.transferred_files import JobOutputs
 
 FILES = queries("files")
 
 PAGE: Final = 500
-
-
-class ResultCount(Struct, frozen=True):
-    """Counts of a job's results. `safe`: not delivered, but on two nodes."""
-
-    files: int = 0
-    size_bytes: int = 0
-    delivered: int = 0
-    safe: int = 0
 
 
 class ResultReads(Reads):
@@ -115,11 +105,13 @@ class ResultReads(Reads):
         return frozenset(Blob(*row) for row in db.execute(FILES["results_at"], (job, path)))
 
     @query
-    def count_results(self, db: sqlite3.Connection, job: JobId) -> ResultCount:
+    def count_results(self, db: sqlite3.Connection, job: JobId) -> JobOutputs:
         """Count the results of a job."""
         files, size, delivered = db.execute(FILES["count_results"], (job,)).fetchone()
         (safe,) = db.execute(FILES["count_safe"], (job,)).fetchone()
-        return ResultCount(files, int(size), int(delivered), safe)
+        return JobOutputs(
+            files=files, size_bytes=int(size), safe=safe + int(delivered), delivered=int(delivered)
+        )
 
 
 def _dependencies(db: sqlite3.Connection, task: TaskKey) -> set[int]:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from operator import attrgetter
 from typing import Final
 
 import msgspec
-from msgspec import Struct, structs
+from msgspec import structs
 
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Failure, JobGroup, MachineTime, TimeUse
@@ -22,7 +22,7 @@ from flamenco_p2p.rules.jobs.estimates import TaskDuration
 from flamenco_p2p.rules.jobs.machine_time import PHASES, split_phases
 from flamenco_p2p.rules.jobs.task_groups import task_groups
 from flamenco_p2p.rules.jobs.task_status import task_status
-from flamenco_p2p.rules.jobs.waiting_reasons import Dependency
+from flamenco_p2p.rules.jobs.waiting_reasons import Dependency, TaskFacts
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.reader import Reads, query
 from flamenco_p2p.wire.jobs.completion_message import TaskTimes, read_completion
@@ -33,14 +33,6 @@ SAMPLED_SECTIONS: Final = 16
 TASKS_PER_SECTION: Final = 25
 TASKS_OF_TYPE_PER_SECTION: Final = 10
 MAX_NAMED_DEPENDENCIES: Final = 5
-
-
-class WaitingDetails(Struct, frozen=True, kw_only=True):
-    """What a task waits for; see `TaskFacts` in rules/jobs/waiting_reasons."""
-
-    unmet: int
-    before: tuple[Dependency, ...]
-    ahead_in_job: int
 
 
 class TaskHistory(Reads):
@@ -146,7 +138,9 @@ class TaskHistory(Reads):
         return tuple(types)
 
     @query
-    def waiting_details(self, db: sqlite3.Connection, task: Task, job: Job) -> WaitingDetails:
+    def waiting_facts(
+        self, db: sqlite3.Connection, task: Task, job: Job, failed_by: Iterable[WorkerId] = ()
+    ) -> TaskFacts:
         """Return what a task waits for, and how many tasks of its job come first."""
         row = db.execute(HISTORY["unmet"], task.key).fetchone()
         unmet = row[0] if row is not None else 0
@@ -157,9 +151,11 @@ class TaskHistory(Reads):
             rows = rows or db.execute(HISTORY["unmet_before"], parameters).fetchall()
         position = (task.key.job, task.type, task.priority, task.key.no)
         (ahead,) = db.execute(HISTORY["ready_before"], position).fetchone()
-        return WaitingDetails(
-            unmet=unmet,
-            before=tuple(_dependency(row, job) for row in rows),
+        return TaskFacts(
+            task=task,
+            failed_by=frozenset(failed_by),
+            unmet_dependencies=unmet,
+            dependencies=tuple(_dependency(row, job) for row in rows),
             ahead_in_job=ahead,
         )
 

@@ -40,30 +40,10 @@ SELECT jobs.job_id FROM jobs AS this CROSS JOIN jobs
 UPDATE jobs SET blender = ? WHERE job_id = ?
 -- name: set_whole
 UPDATE jobs SET complete = 1, arrived = ?, slices = 0 WHERE job_id = ?
--- name: delete
-DELETE FROM jobs WHERE job_id = ?
 -- name: is_removed
 SELECT 1 FROM removed_jobs WHERE job_id = ?
 -- name: insert_removed
 INSERT OR IGNORE INTO removed_jobs (job_id, mod, hlc) VALUES (?, ?, ?)
--- name: delete_tasks
-DELETE FROM tasks WHERE job_id = ?
--- name: delete_task_commands
-DELETE FROM task_commands WHERE job_id = ?
--- name: delete_dependencies
-DELETE FROM dependencies WHERE job_id = ?
--- name: delete_attempts
-DELETE FROM attempts WHERE job_id = ?
--- name: delete_failures
-DELETE FROM failures WHERE job_id = ?
--- name: delete_blocks
-DELETE FROM blocks WHERE job_id = ?
--- name: delete_outputs
-DELETE FROM outputs WHERE job_id = ?
--- name: delete_results
-DELETE FROM results WHERE job_id = ?
--- name: delete_holdings
-DELETE FROM holdings WHERE job_id = ?
 -- name: insert_block
 INSERT INTO blocks (job_id, worker_id, task_type, mod, epoch, blocked, stamp)
 VALUES (?, ?, ?, ?, ?, ?, ?)

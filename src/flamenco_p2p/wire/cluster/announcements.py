@@ -44,17 +44,10 @@ class Announcement(Struct, frozen=True, kw_only=True):
     port: int
 
 
-class DiscoveredNode(Struct, frozen=True, kw_only=True):
+class DiscoveredNode(Announcement, frozen=True, kw_only=True):
     """A node that was found at `host`, an IP address, and what it announced."""
 
-    node: NodeId
-    life: bytes
-    name: str
-    farm: str
-    tags: frozenset[bytes]
-    version: str
     host: str
-    port: int
     by: DiscoveryMethod
 
 
@@ -79,17 +72,7 @@ def tag_of(farm: FarmId) -> bytes:
 
 def discovered_node(announcement: Announcement, host: str, by: DiscoveryMethod) -> DiscoveredNode:
     """Return the node that sent an announcement from `host`."""
-    return DiscoveredNode(
-        node=announcement.node,
-        life=announcement.life,
-        name=announcement.name,
-        farm=announcement.farm,
-        tags=announcement.tags,
-        version=announcement.version,
-        host=host,
-        port=announcement.port,
-        by=by,
-    )
+    return DiscoveredNode(**msgspec.structs.asdict(announcement), host=host, by=by)
 
 
 def to_datagram(announcement: Announcement, *, asks: bool) -> bytes:
@@ -116,15 +99,7 @@ def from_datagram(data: bytes) -> tuple[Announcement, bool] | None:
         content = _reader.decode(memoryview(data)[len(head) :])
     except msgspec.MsgspecError:
         return None
-    announcement = _validated(
-        node=content.node,
-        life=content.life,
-        name=content.name,
-        farm=content.farm,
-        tags=content.tags,
-        version=content.version,
-        port=content.port,
-    )
+    announcement = _validated(content)
     return None if announcement is None else (announcement, content.asks)
 
 
@@ -152,32 +127,24 @@ def from_txt_record(
         tags = bytes.fromhex(_text(texts, b"tags"))
     except ValueError:
         return None
-    return _validated(
-        node=node,
-        life=life,
-        name=_text(texts, b"name"),
-        farm=_text(texts, b"farm"),
-        tags=[tags[at : at + TAG_BYTES] for at in range(0, len(tags), TAG_BYTES)],
-        version=_text(texts, b"version"),
-        port=port,
-    )
+    name, farm, version = (_text(texts, key) for key in (b"name", b"farm", b"version"))
+    split_tags = [tags[at : at + TAG_BYTES] for at in range(0, len(tags), TAG_BYTES)]
+    return _validated(_Datagram(False, node, life, name, farm, split_tags, version, port))
 
 
-def _validated(
-    *, node: bytes, life: bytes, name: str, farm: str, tags: list[bytes], version: str, port: int
-) -> Announcement | None:
-    if len(node) != NODE_BYTES or len(life) != LIFE_BYTES or not 0 < port < 65536:
+def _validated(sent: _Datagram) -> Announcement | None:
+    if len(sent.node) != NODE_BYTES or len(sent.life) != LIFE_BYTES or not 0 < sent.port < 65536:
         return None
-    if len(tags) > MAX_TAGS or any(len(tag) != TAG_BYTES for tag in tags):
+    if len(sent.tags) > MAX_TAGS or any(len(tag) != TAG_BYTES for tag in sent.tags):
         return None
     return Announcement(
-        node=NodeId(node),
-        life=life,
-        name=_shorten(name),
-        farm=_shorten(farm),
-        tags=frozenset(tags),
-        version=_shorten(version),
-        port=port,
+        node=NodeId(sent.node),
+        life=sent.life,
+        name=_shorten(sent.name),
+        farm=_shorten(sent.farm),
+        tags=frozenset(sent.tags),
+        version=_shorten(sent.version),
+        port=sent.port,
     )
 
 

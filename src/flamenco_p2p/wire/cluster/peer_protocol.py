@@ -7,7 +7,7 @@ of frames and fields of records that it does not know.
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import Annotated, Final, NamedTuple
+from typing import Annotated, Final, NamedTuple, TypeVar
 
 import msgspec
 from msgspec import Meta, Struct
@@ -31,6 +31,7 @@ MAX_FRAME_BYTES: Final = 1024 * 1024 + 1024
 MAX_GOSSIP: Final = 64
 MAX_CARDS: Final = 16
 
+T = TypeVar("T")
 _Port = Annotated[int, Meta(ge=0, le=65535)]
 _Node = Annotated[NodeId, Meta(min_length=16, max_length=16)]
 _Farm = Annotated[FarmId, Meta(min_length=16, max_length=16)]
@@ -159,10 +160,7 @@ def decode_greeting(data: bytes) -> Greeting | None:
     """Return the greeting in a frame; None if the frame is not a valid greeting."""
     if len(data) > MAX_GREETING_BYTES or data[:1] != bytes((FrameKind.GREETING,)):
         return None
-    try:
-        return _greetings.decode(memoryview(data)[1:])
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
-        return None
+    return _decode(_greetings, memoryview(data)[1:])
 
 
 def encode_heartbeat(heartbeat: Heartbeat) -> bytes:
@@ -172,10 +170,7 @@ def encode_heartbeat(heartbeat: Heartbeat) -> bytes:
 
 def decode_heartbeat(content: bytes) -> Heartbeat | None:
     """Return the heartbeat in a frame's content; None if it is not valid."""
-    try:
-        return _heartbeats.decode(content)
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
-        return None
+    return _decode(_heartbeats, content)
 
 
 def encode_gossip(nodes: tuple[KnownNode, ...]) -> bytes:
@@ -185,11 +180,7 @@ def encode_gossip(nodes: tuple[KnownNode, ...]) -> bytes:
 
 def decode_gossip(content: bytes) -> tuple[KnownNode, ...]:
     """Return the nodes in a gossip frame's content; none if it is not valid."""
-    try:
-        nodes: tuple[KnownNode, ...] = _gossips.decode(content)
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
-        return ()
-    return nodes
+    return _decode(_gossips, content) or ()
 
 
 def encode_state_hash(hashed: StateHash) -> bytes:
@@ -199,12 +190,16 @@ def encode_state_hash(hashed: StateHash) -> bytes:
 
 def decode_state_hash(content: bytes) -> StateHash | None:
     """Return the state hash in a frame's content; None if it is not valid."""
-    try:
-        return _hashes.decode(content)
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
-        return None
+    return _decode(_hashes, content)
 
 
 def is_compatible(ours: Greeting, theirs: Greeting) -> bool:
     """Return whether both nodes know a common version of the protocol."""
     return max(ours.oldest, theirs.oldest) <= min(ours.protocol, theirs.protocol)
+
+
+def _decode(decoder: msgspec.msgpack.Decoder[T], content: bytes | memoryview) -> T | None:
+    try:
+        return decoder.decode(content)
+    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
+        return None

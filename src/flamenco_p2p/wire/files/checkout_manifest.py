@@ -14,7 +14,7 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.files import Blob, parse_blob
+from flamenco_p2p.farm.files import Blob, OutputFile, parse_blob
 
 VERSION: Final = 1
 MAX_FILES: Final = 1_000_000
@@ -33,17 +33,8 @@ class BadManifest(Refused):
         super().__init__(f"The list of the job's files cannot be used: {why}.", remedy=remedy)
 
 
-class ManifestFile(Struct, frozen=True):
+class ManifestFile(OutputFile, frozen=True):
     """A file of a job. `path`: relative, with slashes."""
-
-    path: str
-    sha: str
-    size: int
-
-    @property
-    def blob(self) -> Blob:
-        """The file's content."""
-        return Blob(self.sha, self.size)
 
 
 class ManifestHeader(Struct, frozen=True):

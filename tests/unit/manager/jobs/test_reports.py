@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec import UNSET
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey
@@ -34,8 +35,8 @@ async def test_steps_of_canceled_tasks_do_not_count_for_the_estimate(
     await farm.worker()
 
     async def likely() -> int | None:
-        estimate = (await job_reports.details(job)).estimate
-        return None if estimate is None else estimate.likely_s
+        estimate = (await job_reports.details(job)).eta
+        return None if estimate is UNSET else estimate.likely_s
 
     assert await likely() == 400
     for task in (TaskKey(job, no) for no in (3, 4, 5)):
@@ -56,9 +57,9 @@ async def test_a_pausing_job_has_no_estimate_even_while_a_worker_is_at_it(
     request = clock.fresh_request_id()
     await farm.manager.job_control.set_job_status(job, JobStatus.PAUSED, "", request)
     details = await farm.manager.job_reports.details(job)
-    assert details.job.status is JobStatus.PAUSE_REQUESTED
-    assert details.estimate is not None
-    assert details.estimate.why == "The job is paused."
+    assert details.status is JobStatus.PAUSE_REQUESTED
+    assert details.eta is not UNSET
+    assert details.eta.why == "The job is paused."
 
 
 async def test_a_completed_job_lists_the_remarks_of_its_tasks(farm: SmallFarm) -> None:
@@ -67,7 +68,7 @@ async def test_a_completed_job_lists_the_remarks_of_its_tasks(farm: SmallFarm) -
     for activity in ("Completed with up to 1.20 GB of memory", "Completed. There is no video."):
         task = await farm.gets(anna)
         assert task is not None
-        assert (await farm.manager.job_reports.details(job)).remarks == []
+        assert (await farm.manager.job_reports.details(job)).remarks == ()
         report = TaskUpdate(status=TaskStatus.COMPLETED, activity=activity)
         await farm.manager.task_updates.handle(anna, task, report)
-    assert (await farm.manager.job_reports.details(job)).remarks == ["There is no video."]
+    assert (await farm.manager.job_reports.details(job)).remarks == ("There is no video.",)

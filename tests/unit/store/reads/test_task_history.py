@@ -131,8 +131,10 @@ def test_unfinished_dependencies_are_named_beginning_with_failed_ones(farm: Farm
 
     def waiting() -> tuple[int, list[tuple[int, TaskStatus]]]:
         task, of_job = task_of(farm, job, 31)
-        details = run_query(farm, lambda reads: TaskHistory(reads).waiting_details(task, of_job))
-        return details.unmet, [(before.no, before.status) for before in details.before]
+        details = run_query(farm, lambda reads: TaskHistory(reads).waiting_facts(task, of_job))
+        return details.unmet_dependencies, [
+            (before.no, before.status) for before in details.dependencies
+        ]
 
     farm.render(job, 1, worker=worker)
     unmet, before = waiting()
@@ -147,7 +149,7 @@ def test_ready_tasks_that_come_first_are_counted_by_priority_and_number(farm: Fa
     job = farm.job([[]] * 5)
     task, of_job = task_of(farm, job, 4)
     assert (
-        run_query(farm, lambda reads: TaskHistory(reads).waiting_details(task, of_job)).ahead_in_job
+        run_query(farm, lambda reads: TaskHistory(reads).waiting_facts(task, of_job)).ahead_in_job
         == 3
     )
     assert run_query(farm, lambda reads: TaskHistory(reads).ready_types(job)) == ("blender",)
