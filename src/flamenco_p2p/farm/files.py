@@ -11,8 +11,9 @@ from collections.abc import Mapping
 from enum import IntEnum
 from typing import Final, NamedTuple
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
+from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId
 from flamenco_p2p.farm.patterns import lazy_pattern
 
@@ -116,3 +117,4 @@ class TaskResult(Struct, frozen=True, kw_only=True):
     epoch: int
     activity: str
     files: tuple[OutputFile, ...]
+    completion: Completion | UnsetType = UNSET

@@ -5,8 +5,9 @@ The rules for them are in `farm/decisions`.
 
 from __future__ import annotations
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
+from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.conditions import ConditionsChange
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import FileLocation, OutputFile, TaskResult
@@ -230,7 +231,10 @@ class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class CompleteTask(Decision, frozen=True, kw_only=True):
-    """Complete a worker's task. `attempt`: None means the worker's last attempt at this task."""
+    """Complete a worker's task. `attempt`: None means the worker's last attempt at this task.
+
+    `completion` is only stored from the level `store.database.FAIR_FAILURES` on.
+    """
 
     job: JobId
     task: int
@@ -238,6 +242,7 @@ class CompleteTask(Decision, frozen=True, kw_only=True):
     attempt: AttemptId | None
     activity: str
     outputs: tuple[str, ...] = ()
+    completion: Completion | UnsetType = UNSET
 
 
 class CompleteWithResults(Decision, frozen=True, kw_only=True):
@@ -256,6 +261,7 @@ class CompleteWithResults(Decision, frozen=True, kw_only=True):
     activity: str
     files: tuple[OutputFile, ...]
     batch: tuple[TaskResult, ...] = ()
+    completion: Completion | UnsetType = UNSET
 
 
 class FailTask(Decision, frozen=True, kw_only=True):
@@ -300,6 +306,7 @@ class UseSecondAttempt(Decision, frozen=True, kw_only=True):
     why: str
     activity: str
     blocked: WorkerId | None = None
+    completion: Completion | UnsetType = UNSET
 
 
 class RecordResults(Decision, frozen=True, kw_only=True):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct, structs
 
+from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.conditions import NO_CONDITIONS, Conditions
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import Checkout
@@ -170,6 +171,7 @@ class Attempt(Struct, frozen=True, kw_only=True):
     ended_ms: int | None
     outcome: str
     message: str
+    completion: Completion = Completion()
 
 
 class BatchTask(Struct, frozen=True, kw_only=True):

@@ -33,7 +33,7 @@ DEVICE_NEEDS = OVERRIDES = SECOND_ATTEMPTS = SEVERAL_TASKS = TASK_TIMES = LAST_W
 FAIR_FAILURES: Final = 9
 """From this level on, no number of failed tasks ends a job: the manager judges their causes.
 
-The rows also say which features jobs need and Blenders lack.
+The rows also say which features jobs need and Blenders lack, and what attempts have measured.
 """
 BATCHES = FAIR_FAILURES
 """From this level on, one decision completes several tasks with their results."""
@@ -61,6 +61,7 @@ EARLY_COLUMNS: Final[Mapping[int, Mapping[str, Mapping[str, str]]]] = {
             **{f"{column}_stamp": "BLOB NOT NULL DEFAULT x''"
                for column in ("after_jobs", "not_before", "max_machines", "limits")},
         },
+        "attempts": {"completion": "TEXT NOT NULL DEFAULT ''"},
     },
 }  # fmt: skip
 """Columns that exist before the farm has the level that uses them.

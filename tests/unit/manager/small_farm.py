@@ -22,6 +22,7 @@ from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, Job, JobSpec
@@ -123,10 +124,19 @@ class SmallFarm:
             request=clock.fresh_request_id(),
         )  # fmt: skip
         await attendance.sign_on(
-            known.id, name=name, address="127.0.0.1", software=software, task_types=types,
-            can_restart=False, blenders=blenders, node=node, can_fetch=node is not None,
-            request=clock.fresh_request_id(),
-        )  # fmt: skip
+            SignOnWorker(
+                worker=known.id,
+                name=name,
+                address="127.0.0.1",
+                software=software,
+                task_types=types,
+                can_restart=False,
+                blenders=blenders,
+                node=node,
+                can_fetch=node is not None,
+            ),
+            clock.fresh_request_id(),
+        )
         await attendance.record_status(known.id, WorkerStatus.AWAKE, clock.fresh_request_id())
         return known.id
 

@@ -8,19 +8,24 @@ from __future__ import annotations
 import random
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.devices import CPU_ALLOWED, DeviceNeed, RenderDevices
-from flamenco_p2p.farm.ids import TagId
+from flamenco_p2p.farm.ids import TagId, TaskKey
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule, StatusRequest
 from flamenco_p2p.store.database import FAIR_FAILURES, LAST_WRITE_WINS
+from flamenco_p2p.store.merge.payloads import collect_changes
+from flamenco_p2p.store.reads.task_history import TaskHistory
 from flamenco_p2p.store.state_hash import state_hash
 from tests.unit.store.branches import Branch
 from tests.unit.store.in_memory_farm import FarmOnPaper
+from tests.unit.store.reads.test_task_history import run_query
 
 OF_OLDER_MEMBERS = {
     (7, 0): "b1c7645c6724974ef8febb44e4740539893d2a5d",
@@ -184,3 +189,30 @@ def test_a_worker_that_has_the_requested_status_confirms_it_first(tmp_path: Path
     anna.assign(job, 1, worker)
     for each in (farm, anna, bert):
         each.close()
+
+
+@pytest.mark.parametrize("level", [7, 8, 9])
+def test_a_completion_is_stored_and_sent_once_all_members_know_it(
+    level: int, tmp_path: Path
+) -> None:
+    farm = FarmOnPaper(tmp_path / "farm.db", level)
+    try:
+        job, anna = farm.job(), farm.worker()
+        attempt = farm.assign(job, 1, anna).attempt
+        measured = Completion(5, TaskTimes(rendering=2.0), "It is dark.")
+        said = "Completed (rendering 1.00 s). It is late."
+        farm.decide(farm.completion(job, 1, anna, attempt, activity=said, completion=measured))
+        expected = measured if level == 9 else Completion(0, TaskTimes(1.0), "It is late.")
+        (read,) = run_query(farm, lambda reads: TaskHistory(reads).attempts(TaskKey(job, 1)))
+        assert (read.message, read.completion) == (said, expected)
+        remarks = run_query(farm, lambda reads: TaskHistory(reads).completion_remarks(job))
+        assert remarks == [expected.remarks]
+        sent = [
+            one
+            for part in collect_changes(farm.reader, 0)
+            for one in msgspec.msgpack.decode(part[1:])
+        ]
+        versions = [version for table, version, _ in sent if table == "attempts"]
+        assert versions == [3 if level == 9 else 1]  # released programs know no version 2
+    finally:
+        farm.close()

@@ -259,11 +259,13 @@ def _output_files(files: Iterable[ResultFile]) -> tuple[OutputFile, ...]:
 
 
 def _batch_result(result: wire.BatchResult) -> TaskResult:
+    report = TaskUpdate(activity=result.activity, times=result.times)
     return TaskResult(
         task=result.task,
         attempt=AttemptId(parse_id(result.attempt) or b""),
         epoch=result.epoch,
-        activity=TaskUpdate(activity=result.activity, times=result.times).message,
+        activity=report.message,
+        completion=report.completion,
         files=_output_files(result.files),
     )
 

@@ -73,8 +73,8 @@ class SecondAttempt(Struct):
     """A second attempt at a task. `first`: the worker of the first one.
 
     `frames`: the doubtful ones; none: the first attempt is slow. `pictures`: thumbnails that belong
-    to no result yet. `ended_ms`: when it had rendered everything. `last_progress_ms`: when it last
-    finished a step or sent a part of the log.
+    to no result yet. `ended_ms`, `report`: when it had rendered everything, and what it said then.
+    `last_progress_ms`: when it last finished a step or sent a part of the log.
     """
 
     task: TaskKey
@@ -88,7 +88,7 @@ class SecondAttempt(Struct):
     steps_done: int = 0
     files: list[OutputFile] = field(default_factory=list)
     pictures: dict[int, bytes] = field(default_factory=dict)
-    activity: str = ""
+    report: TaskUpdate = TaskUpdate()
     ended_ms: int | None = None
 
 
@@ -230,7 +230,7 @@ class SecondAttempts:
         second.files += update.files
         if update.status is TaskStatus.COMPLETED:
             self._end(worker)
-            second.activity, second.ended_ms = update.message, clock.now_ms()
+            second.report, second.ended_ms = update, clock.now_ms()
             if second.frames:
                 self._rendered.append(second)
                 await self._judge_rendered(clock.now_ms())
@@ -327,7 +327,8 @@ class SecondAttempts:
                     job=second.task.job, task=second.task.no, worker=second.worker,
                     attempt=second.attempt, started_ms=second.started_ms,
                     epoch=job.epoch + 1 if second.frames else second.epoch,
-                    files=tuple(second.files), why=why, activity=second.activity,
+                    files=tuple(second.files), why=why, activity=second.report.message,
+                    completion=second.report.completion,
                     blocked=second.first if second.frames and is_bad else None,
                 )
             )  # fmt: skip

@@ -9,6 +9,7 @@ from msgspec import UNSET, Struct, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
+from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import OutputFile, TaskResult
@@ -37,7 +38,11 @@ from flamenco_p2p.rules.frames.video_inputs import is_automatic_preview
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.store.database import BATCHES, DEVICE_NEEDS, TASK_TIMES
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.wire.jobs.completion_message import TaskTimes, add_times, read_completion
+from flamenco_p2p.wire.jobs.completion_message import (
+    add_times,
+    completion_message,
+    reported_completion,
+)
 from flamenco_p2p.wire.jobs.tasks import BatchLog
 
 
@@ -72,6 +77,11 @@ class TaskUpdate(Struct, frozen=True, kw_only=True):
         """The activity, with how the time was used."""
         activity = self.activity or ""
         return activity if self.times is None else add_times(activity, self.times)
+
+    @property
+    def completion(self) -> Completion:
+        """What a completed task has measured."""
+        return reported_completion(self.activity or "", self.times)
 
 
 class TaskUpdates:
@@ -173,7 +183,7 @@ class TaskUpdates:
                 self._trials.record_success(worker)
                 # An open Blender keeps more data than a frame needs.
                 if update.times is None or update.times.starting or update.times.reopening:
-                    await self._learn_memory(key, read_completion(activity).peak_bytes)
+                    await self._learn_memory(key, update.completion.peak_bytes)
             case TaskStatus.FAILED:
                 await self._failures.record(
                     worker, key, update.attempt, activity, needs=update.needs, request=request
@@ -192,11 +202,12 @@ class TaskUpdates:
                     )
                 is_full = update.cause is ReturnCause.NO_DISK_SPACE
                 if is_full and await self._is_impossible_preview(worker, key):
+                    remark = f"There is no preview video. {activity}"
                     await self._proposer.propose(
                         CompleteTask(
                             job=key.job, task=key.no, worker=worker, attempt=update.attempt,
-                            activity=f"Completed. There is no preview video. {activity}",
-                            outputs=(),
+                            activity=completion_message(0, [remark]),
+                            completion=Completion(remarks=remark),
                         )
                     )  # fmt: skip
                     return
@@ -227,6 +238,7 @@ class TaskUpdates:
                 CompleteWithResults(
                     job=key.job, task=key.no, worker=worker, attempt=update.attempt,
                     activity=update.message, files=update.files, batch=tuple(others.values()),
+                    completion=update.completion,
                 )
             )  # fmt: skip
             return
@@ -236,7 +248,7 @@ class TaskUpdates:
         await self._proposer.propose(
             CompleteTask(
                 job=key.job, task=key.no, worker=worker, attempt=update.attempt,
-                activity=activity, outputs=update.outputs,
+                activity=activity, outputs=update.outputs, completion=update.completion,
             )
         )  # fmt: skip
 

@@ -82,6 +82,10 @@ class TableMerge(Struct, frozen=True, dict=True):
         first = {column: since for column, (since, _) in self.later.items()}
         return tuple(column for column in self.columns if first.get(column, 1) <= version)
 
+    def version_until(self, newest: int) -> int:
+        """Return the last version, up to `newest`, in which the columns have changed."""
+        return max((since for since, _ in self.later.values() if since <= newest), default=1)
+
     def upgrade_row(self, row: Row, version: int) -> Row:
         """Return a row of an older version as one of this version."""
         values = dict(zip(self.columns_in_version(version), row, strict=True))
@@ -153,7 +157,7 @@ def _merge_task_state(a: Row, b: Row) -> Row:
 
 
 def merge_attempt_end(a: Row, b: Row) -> Row:
-    """Return the ending that is kept; both are (ended_ms, outcome, message)."""
+    """Return the ending that is kept; both are (ended_ms, outcome, message, completion)."""
 
     def rank(ending: Row) -> tuple[Any, ...]:
         return ending[1] != AttemptOutcome.COMPLETED, _nulls_last(ending)
@@ -276,8 +280,10 @@ _TABLE_MERGES: Final = (
         ("job_id", "task_no", "attempt_id"),
         (
             ColumnGroup(("epoch", "worker_id", "started_ms"), smallest),
-            ColumnGroup(("ended_ms", "outcome", "message"), merge_attempt_end),
+            ColumnGroup(("ended_ms", "outcome", "message", "completion"), merge_attempt_end),
         ),
+        version=3,
+        later={"completion": (3, "")},
     ),
     TableMerge(
         "failures",

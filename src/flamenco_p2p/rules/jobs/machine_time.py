@@ -11,7 +11,7 @@ from flamenco_p2p.farm.job_reports import MachineTime, RenderingReport, TimeUse
 PHASES: Final = (
     TimeUse.RENDERING, TimeUse.STARTING, TimeUse.REOPENING, TimeUse.COPYING, TimeUse.SAVING,
 )  # fmt: skip
-"""Of tasks that render, by their names in `wire.jobs.completion_message.TaskTimes`."""
+"""Of tasks that render, by their names in `farm.completion.TaskTimes`."""
 
 _NEGLIGIBLE: Final = 0.01  # as a share: does not change the percentage that people see
 _HIGH_SHARE: Final = 0.75  # with this much rendering, no advice is needed

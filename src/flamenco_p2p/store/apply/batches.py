@@ -33,15 +33,13 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
     ended_ms = work.now_ms - each_ms * len(others)
     insert_results(work, first, decision.attempt, decision.files)
     if epoch == first.epoch and first.state is not TaskState.DONE:
-        complete_attempt(
-            work, first, decision.worker, decision.attempt, decision.activity, ended_ms
-        )
+        complete_attempt(work, first, decision.worker, decision.attempt, decision, ended_ms)
     for task, result in others:
         begun = (result.attempt, work.mod, task.epoch, decision.worker, ended_ms)
         work.db.execute(TASKS["insert_attempt"], (*task.key, *begun))
         insert_results(work, task, result.attempt, result.files)
         ended_ms += each_ms
-        complete_attempt(work, task, decision.worker, result.attempt, result.activity, ended_ms)
+        complete_attempt(work, task, decision.worker, result.attempt, result, ended_ms)
     if epoch != first.epoch:
         raise Conflict("The task was requeued meanwhile; this result is of an earlier round.")
 

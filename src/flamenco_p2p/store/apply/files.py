@@ -133,7 +133,9 @@ def reclaim_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> None:
     _, epoch, worker, started_ms = attempt
     again = (*task.key, decision.again)
     work.db.execute(TASKS["insert_attempt"], (*again, work.mod, task.epoch, worker, started_ms))
-    work.db.execute(TASKS["complete_attempt"], (work.mod, work.now_ms, decision.activity, *again))
+    work.db.execute(
+        TASKS["complete_attempt"], (work.mod, work.now_ms, decision.activity, "", *again)
+    )
     work.db.execute(FILES["copy_results"], (*task.key, decision.attempt, decision.again, work.mod))
     moved = (work.mod, task.epoch, work.stamp, *task.key, epoch)
     work.db.execute(FILES["move_holdings"], moved)

@@ -46,8 +46,9 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
     )
     record_results(work, results)
     completion = jd.CompleteTask(
-        job=key.job, task=key.no, worker=worker, attempt=attempt, activity=decision.activity
-    )
+        job=key.job, task=key.no, worker=worker, attempt=attempt, activity=decision.activity,
+        completion=decision.completion,
+    )  # fmt: skip
     complete_task(work, completion)
     if decision.blocked is not None:
         epoch = work.job(key.job).epoch

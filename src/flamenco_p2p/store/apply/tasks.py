@@ -5,10 +5,13 @@ The manager may have chosen from an outdated view, so every node checks the choi
 
 from __future__ import annotations
 
+from msgspec import UNSET, json
+
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.events import TaskLeaseChanged
+from flamenco_p2p.farm.files import TaskResult
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, Tally
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
@@ -137,7 +140,7 @@ def complete_task(work: UnitOfWork, decision: jd.CompleteTask) -> None:
         raise Conflict("The task was requeued meanwhile; this result is of an earlier round.")
     if task.state is TaskState.DONE:
         return
-    complete_attempt(work, task, decision.worker, attempt, decision.activity, work.now_ms)
+    complete_attempt(work, task, decision.worker, attempt, decision, work.now_ms)
     work.db.executemany(
         TASKS["insert_output"],
         [(task.job.id, task.no, path, work.mod, epoch, attempt) for path in decision.outputs],
@@ -149,14 +152,17 @@ def complete_attempt(
     task: TaskRow,
     worker: WorkerId,
     attempt: AttemptId,
-    message: str,
+    report: jd.CompleteTask | jd.CompleteWithResults | TaskResult,
     ended_ms: int,
 ) -> None:
     """Complete a task with an attempt of its present epoch, whoever has it now."""
-    work.db.execute(TASKS["complete_attempt"], (work.mod, ended_ms, message, *task.key, attempt))
+    is_stored = work.fair_failures and report.completion is not UNSET
+    completion = json.encode(report.completion).decode() if is_stored else ""
+    ending = (work.mod, ended_ms, report.activity, completion)
+    work.db.execute(TASKS["complete_attempt"], (*ending, *task.key, attempt))
     work.end_lease(task, AttemptOutcome.CANCELED, "Another worker had finished it")
     task.worker, task.touched_ms = worker, ended_ms
-    _mark_done(work, task, message, worker)
+    _mark_done(work, task, report.activity, worker)
     record_new_results(work, task, worker)
 
 

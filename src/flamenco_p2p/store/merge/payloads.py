@@ -110,7 +110,7 @@ def _changed_rows(db: sqlite3.Connection, known: int) -> Iterator[tuple[str, int
 
 def _rows(db: sqlite3.Connection, merge: TableMerge, known: int) -> Iterator[tuple[str, int, Row]]:
     # While the farm has members that do not know the newest columns, rows are sent without them.
-    version = min(merge.version, 1 + last_write_wins(db) + has_fair_failures(db))
+    version = merge.version_until(1 + last_write_wins(db) + has_fair_failures(db))
     columns, condition = ", ".join(merge.columns_in_version(version)), "mod > :known"
     if merge.table == "jobs":
         columns = columns.replace("complete,", "arrived <= :known,")

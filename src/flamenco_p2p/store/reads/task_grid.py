@@ -11,7 +11,7 @@ from flamenco_p2p.rules.jobs.task_status import task_status
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.reader import Reads, query
 from flamenco_p2p.store.rows import JobRow
-from flamenco_p2p.wire.jobs.completion_message import read_completion
+from flamenco_p2p.wire.jobs.completion_message import stored_completion
 from flamenco_p2p.wire.jobs.task_grid import TaskCell, short_worker_id
 
 CELLS = queries("cells")
@@ -52,12 +52,14 @@ def _cells(
 
 def _summary(
     job: JobRow, no: int, name: str, type_: str, steps: int, state: int, leased: int,
-    failed_at: int, worker: bytes | None, commands: bytes, took_ms: float, message: str,
+    failed_at: int, worker: bytes | None, commands: bytes, took_ms: float,
+    completion: str, message: str,
 ) -> TaskCell:  # fmt: skip
     status = task_status(
         state=TaskState(state), leased=bool(leased), failed_workers=failed_at, job=job.status
     )
-    if (times := read_completion(message).times) is not None:  # only the time of its frames
+    times = stored_completion(completion, message).times
+    if times is not None:  # only the time of its frames
         took_ms -= 1000 * (times.starting + times.reopening + times.copying)
     done = steps if state == TaskState.DONE else 0
     tail = short_worker_id(None if worker is None else WorkerId(worker))

@@ -14,6 +14,7 @@ from typing import Final
 import msgspec
 from msgspec import structs
 
+from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Failure, JobGroup, MachineTime, TimeUse
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
@@ -25,7 +26,9 @@ from flamenco_p2p.rules.jobs.task_status import task_status
 from flamenco_p2p.rules.jobs.waiting_reasons import Dependency, TaskFacts
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.reader import Reads, query
-from flamenco_p2p.wire.jobs.completion_message import TaskTimes, read_completion
+from flamenco_p2p.wire.jobs.completion_message import (
+    stored_completion,
+)
 
 HISTORY = queries("history")
 
@@ -45,8 +48,9 @@ class TaskHistory(Reads):
             Attempt(
                 id=AttemptId(id_), epoch=epoch, worker=WorkerId(worker), started_ms=started,
                 ended_ms=ended, outcome=outcome, message=message,
+                completion=stored_completion(completion, message),
             )
-            for id_, epoch, worker, started, ended, outcome, message in db.execute(
+            for id_, epoch, worker, started, ended, outcome, message, completion in db.execute(
                 HISTORY["attempts"], task
             )
         ]  # fmt: skip
@@ -55,7 +59,7 @@ class TaskHistory(Reads):
     def completion_remarks(self, db: sqlite3.Connection, job: JobId) -> list[str]:
         """Return what finished tasks say is missing in their results."""
         rows = db.execute(HISTORY["remarks"], (job,))
-        return [read_completion(message).remarks for (message,) in rows]
+        return [remarks for row in rows if (remarks := stored_completion(*row).remarks)]
 
     @query
     def failures(self, db: sqlite3.Connection, job: JobId) -> list[Failure]:
@@ -173,14 +177,14 @@ def _with_uses(time: MachineTime, db: sqlite3.Connection, job: Job) -> MachineTi
     measured: list[TaskTimes] = []
     lost_attempts = 0
     for worker, lost, text in db.execute(HISTORY["machine_time_uses"], (job.id, job.epoch)):
-        attempts = msgspec.json.decode(text, type=list[tuple[int, str]])
+        attempts = msgspec.json.decode(text, type=list[tuple[int, str, str]])
         lost_attempts += len(attempts) if lost else 0
         if lost == TimeUse.FAILED:
             failures[worker] = len(attempts)
-        for milliseconds, message in attempts:
+        for milliseconds, completion, message in attempts:
             if lost:
                 use = TimeUse(lost)
-            elif (times := read_completion(message).times) is None:
+            elif (times := stored_completion(completion, message).times) is None:
                 use = TimeUse.UNKNOWN
             else:
                 use = TimeUse.REST if times.rendering else TimeUse.OTHER_TASKS

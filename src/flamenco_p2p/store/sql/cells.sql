@@ -1,9 +1,9 @@
 -- name: cells
 -- The job's tasks after number `after` that have changed after the log entry `since`. A finished one has
--- the duration and message of the attempt that completed it.
+-- the duration and report of the attempt that completed it.
 SELECT tasks.task_no, tasks.name, tasks.type, tasks.steps, tasks.state, tasks.attempt_id IS NOT NULL,
        tasks.failed_at, tasks.worker_id, task_commands.commands,
-       coalesce(done.ended_ms - done.started_ms, 0), coalesce(done.message, '')
+       coalesce(done.ended_ms - done.started_ms, 0), coalesce(done.completion, ''), coalesce(done.message, '')
   FROM tasks CROSS JOIN task_commands
     ON task_commands.job_id = tasks.job_id AND task_commands.task_no = tasks.task_no
   LEFT JOIN attempts AS done

@@ -1,8 +1,10 @@
 -- name: attempts
-SELECT attempt_id, epoch, worker_id, started_ms, ended_ms, outcome, message
+SELECT attempt_id, epoch, worker_id, started_ms, ended_ms, outcome, message, completion
   FROM attempts WHERE job_id = ? AND task_no = ? ORDER BY started_ms, attempt_id
 -- name: remarks
-SELECT activity FROM tasks WHERE job_id = ? AND activity LIKE 'Completed%. %' ORDER BY task_no
+SELECT completion, message FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
+ WHERE job_id = ? AND outcome = 'completed' AND (completion = '' OR instr(completion, '"remarks"'))
+ ORDER BY task_no
 -- name: failed_attempts
 -- Starts from the few tasks that failed, since a job may have a hundred thousand attempts.
 SELECT failures.task_no, attempts.attempt_id, attempts.worker_id, attempts.ended_ms, attempts.message
@@ -23,7 +25,7 @@ SELECT type FROM tasks WHERE job_id = ? AND task_no = ?
 SELECT worker_id, sum(coalesce(ended_ms, max(?2, started_ms)) - started_ms)
   FROM attempts WHERE job_id = ?1 GROUP BY worker_id
 -- name: machine_time_uses
--- Durations and messages as JSON, by worker and by why their time was lost, if it was: a busy node
+-- Durations and reports as JSON, by worker and by why their time was lost, if it was: a busy node
 -- would fetch many rows slowly. ?2: the job's epoch. Few tasks have an older one, so few are looked up.
 SELECT worker_id,
        CASE WHEN outcome IN ('failed', 'timed-out') THEN 'failed'
@@ -32,7 +34,7 @@ SELECT worker_id,
                 SELECT tasks.epoch FROM tasks
                  WHERE tasks.job_id = attempts.job_id AND tasks.task_no = attempts.task_no
             ) THEN 'repeated' END,
-       json_group_array(json_array(ended_ms - started_ms, message))
+       json_group_array(json_array(ended_ms - started_ms, completion, message))
   FROM attempts WHERE job_id = ?1 AND ended_ms IS NOT NULL GROUP BY 1, 2
 -- name: job_before
 -- The last completed job from the same file of the same project.

@@ -68,7 +68,7 @@ SELECT count(*) FROM tasks INDEXED BY tasks_ready WHERE job_id = ? AND ready = 1
 INSERT INTO attempts (job_id, task_no, attempt_id, mod, epoch, worker_id, started_ms)
 VALUES (?, ?, ?, ?, ?, ?, ?)
 -- name: complete_attempt
-UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'completed', message = ?
+UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'completed', message = ?, completion = ?
  WHERE job_id = ? AND task_no = ? AND attempt_id = ?
 -- name: end_attempts
 -- More than one can be open only after a merge of two branches of history.

@@ -14,7 +14,6 @@ from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
 from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import ErrorGroup, Repair
-from flamenco_p2p.wire.jobs.completion_message import read_completion
 from flamenco_p2p.wire.jobs.tasks import TaskWorker, render_task_worker
 from flamenco_p2p.wire.json import Timestamp, rfc3339
 
@@ -114,7 +113,7 @@ def render_attempts(
                 outcome=one.outcome or RUNNING,
                 epoch=one.epoch,
                 message=one.message,
-                memory_bytes=read_completion(one.message).peak_bytes or UNSET,
+                memory_bytes=one.completion.peak_bytes or UNSET,
             )
             for one in attempts
         ],

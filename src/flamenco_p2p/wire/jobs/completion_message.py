@@ -1,23 +1,27 @@
 """The message of a completed task: its memory, how its time was used, and what its result lacks.
 
-The farm's tables keep only the message, as members of all versions must hold the same rows; this
-module alone knows its form. The memory is that of the process, because Blender's own numbers are
-too low: 5 reports none for most scenes, 3 and 4 leave out much.
+People read it. Programs use the `Completion` that is stored beside it; this module alone knows the
+sentence, for reports of workers and for rows without a `Completion`. The memory is that of the
+process, because Blender's own numbers are too low: 5 reports none for most scenes, 3 and 4 leave
+out much.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import Annotated, Final
+from typing import Final
 
-from msgspec import Meta, Struct, structs
+import msgspec
+from msgspec import structs
 
+from flamenco_p2p.farm.completion import Completion
+from flamenco_p2p.farm.completion import TaskTimes as TaskTimes
 from flamenco_p2p.farm.patterns import lazy_pattern
 
 _GB: Final = 1e9
 _BEGINNING: Final = lazy_pattern(r"Completed(?: with up to [0-9.]+ GB of memory)?")
-_NUMBER: Final = r"([0-9]+\.[0-9]+)"
+_NUMBER: Final = r"([0-9]{1,9}\.[0-9]+)"  # so many gigabytes still fit into the log
 _MESSAGE: Final = lazy_pattern(
     rf"Completed(?: with up to {_NUMBER} GB of memory)?"
     rf"( \((?:no rendering|rendering {_NUMBER} s(?:, starting {_NUMBER} s)?"
@@ -26,30 +30,8 @@ _MESSAGE: Final = lazy_pattern(
     re.DOTALL,
 )
 
-_Seconds = Annotated[float, Meta(ge=0)]
 
-
-class TaskTimes(Struct, frozen=True, omit_defaults=True):
-    """How a completed task's time was used, in seconds. The rest of its time is not measured.
-
-    `rendering`: Blender computed frames. `starting`: Blender started and opened the file.
-    `reopening`: an open Blender opened it again. `copying`: the job's files came to the machine.
-    `saving`: frames and other results were saved.
-    """
-
-    rendering: _Seconds = 0.0
-    starting: _Seconds = 0.0
-    reopening: _Seconds = 0.0
-    copying: _Seconds = 0.0
-    saving: _Seconds = 0.0
-
-
-class Completion(Struct, frozen=True):
-    """What a message says. `peak_bytes`: 0 if unknown; `times`: None if unknown."""
-
-    peak_bytes: int = 0
-    times: TaskTimes | None = None
-    remarks: str = ""
+_completions = msgspec.json.Decoder(Completion)
 
 
 def completion_message(peak_bytes: int, remarks: Sequence[str] = ()) -> str:
@@ -73,6 +55,20 @@ def add_times(message: str, times: TaskTimes) -> str:
     ]
     text = ", ".join(phases) if times.rendering >= 0.005 else "no rendering"
     return f"{beginning[0]} ({text}){message[beginning.end() :]}"
+
+
+def reported_completion(message: str, times: TaskTimes | None) -> Completion:
+    """Return the facts of a worker's report, as exact as its message shows them."""
+    completion = read_completion(message)
+    if times is None:
+        return completion
+    shown = TaskTimes(*[round(seconds, 2) for seconds in structs.astuple(times)])
+    return structs.replace(completion, times=shown if shown.rendering else TaskTimes())
+
+
+def stored_completion(column: str, message: str) -> Completion:
+    """Return the facts of an attempt's row. Farms with older members store only the message."""
+    return _completions.decode(column) if column else read_completion(message)
 
 
 def read_completion(message: str) -> Completion:

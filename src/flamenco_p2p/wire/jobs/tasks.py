@@ -12,6 +12,7 @@ from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
+from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.ids import (
     MAX_TASK_NUMBER,
@@ -27,7 +28,6 @@ from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.farm.task_file_provider import ReturnCause
 from flamenco_p2p.wire.blender_versions import BlenderNeed, render_need
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, ContentName, ResultFile
-from flamenco_p2p.wire.jobs.completion_message import TaskTimes
 from flamenco_p2p.wire.json import LARGEST_INTEGER, BadBody, Timestamp, decode, rfc3339
 
 MAX_TO_CHANGE: Final = 10_000

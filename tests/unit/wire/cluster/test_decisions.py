@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, NewType, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, NewType, get_args, get_origin, get_type_hints
 
 import msgspec
 import pytest
@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.conditions import ConditionsChange, Link
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.errors import InternalError
@@ -55,6 +56,7 @@ DEVICES = RenderDevices(
     cards=(GraphicsCard(type="HIP", name="Radeon", memory_mib=9),), problem="problem",
     eevee=Drawing.IMPOSSIBLE, eevee_problem="another",
 )  # fmt: skip
+COMPLETION = Completion(1, TaskTimes(2.0, 3.0, 4.0, 5.0, 6.0), "remarks")
 BLENDER = InstalledBlender(major=5, minor=0, patch=1, kind="embedded")
 
 # One example of each decision, with a different value in every field. If a decision gets a new
@@ -157,6 +159,17 @@ EXAMPLES: list[d.AnyDecision] = [
     d.RaiseLevel(level=20),
     d.SaveHookProgress(hook="hook", progress="{}", previous=b"sha", job=JOB, note="note"),
     d.ChangeAccess(rows={"key": "1"}, deed="deed", name="name", detail="detail"),
+    jd.CompleteTask(
+        job=JOB, task=13, worker=WORKER, attempt=None, activity="activity", completion=COMPLETION
+    ),
+    jd.CompleteWithResults(
+        job=JOB, task=40, worker=WORKER, attempt=ATTEMPT, activity="activity", files=(),
+        batch=(TaskResult(task=42, attempt=ATTEMPT, epoch=43, activity="other", files=(),
+            completion=Completion(peak_bytes=44)),),
+        completion=COMPLETION,
+    ),
+    jd.UseSecondAttempt(job=JOB, task=12, worker=WORKER, attempt=ATTEMPT, started_ms=34, epoch=35,
+        files=(), why="why", activity="activity", completion=COMPLETION),
 ]  # fmt: skip
 TYPES = get_args(d.AnyDecision)
 FIRST = {example.__struct_config__.tag: example for example in reversed(EXAMPLES)}
@@ -209,6 +222,8 @@ def any_value(type_: Any) -> st.SearchStrategy[Any]:
         return st.integers(-(1 << 63), (1 << 63) - 1)
     if type_ is float:
         return st.floats(allow_nan=False)  # it equals nothing, not even itself
+    if get_origin(type_) is Annotated:
+        return st.floats(min_value=get_args(type_)[1].ge)
     if isinstance(type_, NewType):
         return any_value(type_.__supertype__)
     if isinstance(type_, type) and issubclass(type_, msgspec.Struct):

@@ -9,6 +9,7 @@ from flamenco_p2p.wire.jobs.completion_message import (
     add_times,
     completion_message,
     read_completion,
+    reported_completion,
 )
 
 GB = 1_000_000_000
@@ -57,3 +58,13 @@ def test_phases_that_took_no_time_are_left_out() -> None:
     message = add_times("Completed", TaskTimes(rendering=3.216, starting=0.001, saving=0.25))
     assert message == "Completed (rendering 3.22 s, saving 0.25 s)"
     assert add_times("Completed", TaskTimes(copying=3)) == "Completed (no rendering)"
+
+
+def test_reported_times_are_as_exact_as_the_message_shows_them() -> None:
+    message = completion_message(2 * GB, ["It is dark."])
+    for times in (TaskTimes(1.234, starting=0.004, saving=0.5), TaskTimes(0.001, copying=3)):
+        assert reported_completion(message, times) == read_completion(add_times(message, times))
+
+
+def test_an_absurd_amount_of_memory_is_unknown() -> None:
+    assert read_completion(f"Completed with up to {'9' * 30}.0 GB of memory").peak_bytes == 0

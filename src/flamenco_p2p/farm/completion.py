@@ -1,0 +1,32 @@
+"""Records of what a completed attempt has measured."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from msgspec import Meta, Struct
+
+_Seconds = Annotated[float, Meta(ge=0)]
+
+
+class TaskTimes(Struct, frozen=True, omit_defaults=True):
+    """How a completed task's time was used, in seconds. The rest of its time is not measured.
+
+    `rendering`: Blender computed frames. `starting`: Blender started and opened the file.
+    `reopening`: an open Blender opened it again. `copying`: the job's files came to the machine.
+    `saving`: frames and other results were saved.
+    """
+
+    rendering: _Seconds = 0.0
+    starting: _Seconds = 0.0
+    reopening: _Seconds = 0.0
+    copying: _Seconds = 0.0
+    saving: _Seconds = 0.0
+
+
+class Completion(Struct, frozen=True, omit_defaults=True):
+    """`peak_bytes`: 0 if unknown; `times`: None if unknown; `remarks`: what the result lacks."""
+
+    peak_bytes: int = 0
+    times: TaskTimes | None = None
+    remarks: str = ""
