@@ -5,7 +5,7 @@ The rules for them are in `farm/decisions`.
 
 from __future__ import annotations
 
-from msgspec import UNSET, Struct, UnsetType
+from msgspec import UNSET, Struct, UnsetType, field
 
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.conditions import ConditionsChange
@@ -67,11 +67,11 @@ class RequestDeletion(Decision, frozen=True, kw_only=True):
     job: JobId
 
 
-class BinJob(Decision, frozen=True, kw_only=True):
-    """Move a job to the bin, so that its work stops, or restore it as it was."""
+class SetDeleted(Decision, frozen=True, kw_only=True, tag="BinJob"):
+    """Delete a job, so that its work stops, or restore it as it was."""
 
     job: JobId
-    binned: bool
+    deleted: bool = field(name="binned")
 
 
 class SetDesiredState(Decision, frozen=True, kw_only=True, omit_defaults=True, tag="SetDesired"):
@@ -374,7 +374,7 @@ AnyJobDecision = (
     | AbandonJob
     | RemoveJob
     | RequestDeletion
-    | BinJob
+    | SetDeleted
     | SetDesiredState
     | SetPriority
     | SetJobTag

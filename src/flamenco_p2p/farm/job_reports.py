@@ -290,22 +290,6 @@ class RenderingReport(NamedTuple):
     advice: str
 
 
-class RunningAttempt(Struct, frozen=True, kw_only=True):
-    """A running task. `silent_ms`: since its last step or log line.
-
-    `usual_ms`: how long a step usually takes in this job; 0: unknown. `stuck`: why people should
-    look at it, or "".
-    """
-
-    worker: WorkerId
-    task: TaskKey
-    name: str
-    ran_ms: int
-    silent_ms: int
-    usual_ms: int
-    stuck: str
-
-
 class Failure(Struct, frozen=True, kw_only=True):
     """A failed attempt."""
 

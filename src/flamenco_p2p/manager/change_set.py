@@ -57,7 +57,7 @@ class ChangeSet:
                 self.jobs.pop(job.id, None)
                 self.removed.add(job.id)
             case JobChanged(job=job, refresh_tasks=refresh):
-                self.removed.discard(job.id)  # restored from the bin
+                self.removed.discard(job.id)  # it may have been restored
                 self.jobs[job.id] = job
                 self.tasks_reset = self.tasks_reset or (refresh and job.id == self.job)
             case JobRemoved(job=id_):

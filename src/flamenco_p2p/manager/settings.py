@@ -85,6 +85,8 @@ class Settings:
         }
         self.shared_folders = tuple(self.named_folders.values())
         self._allowed_networks = [ipaddress.ip_network(each) for each in self.now.allowed_networks]
+        for listener in self._listeners:
+            listener()
 
     def _normalize_path(self, path: str) -> str:
         """Return a folder with single separators of this platform, and none at its end."""
@@ -103,7 +105,6 @@ class Settings:
         """Load the present settings. No events may arrive meanwhile."""
         self._stored = await self._reads.settings()
         self._rebuild()
-        self._notify_listeners()
 
     def on_event(self, event: Event) -> None:
         """Update from an event."""
@@ -113,15 +114,10 @@ class Settings:
                 if text is None and key.startswith(ACCESS_PREFIX):
                     del self._stored[key]
             self._rebuild()
-            self._notify_listeners()
 
     def listen(self, listener: Callable[[], None]) -> None:
         """Call `listener` after each change of settings; it must be quick and must not fail."""
         self._listeners.append(listener)
-
-    def _notify_listeners(self) -> None:
-        for listener in self._listeners:
-            listener()
 
     def is_set(self, key: str) -> bool:
         """Return whether a setting, or a variable as `variables.NAME`, is set."""

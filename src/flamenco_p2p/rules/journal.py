@@ -126,8 +126,8 @@ def journal_action(decision: d.AnyDecision, level: int, *, by_person: bool) -> J
 
 def _job_action(decision: d.AnyDecision) -> JournalAction | None:
     match decision:
-        case jd.BinJob(job=job, binned=binned):
-            return JournalAction("binned" if binned else "restored", job)
+        case jd.SetDeleted(job=job, deleted=deleted):
+            return JournalAction("binned" if deleted else "restored", job)
         case jd.SetDesiredState(job=job, desired=desired):
             return JournalAction(_DESIRED_STATE_ACTIONS[desired], job)
         case jd.SetPriority(job=job, priority=priority):

@@ -52,7 +52,7 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     jd.AbandonJob: jobs.abandon_job,
     jd.RemoveJob: jobs.remove_job,
     jd.RequestDeletion: jobs.request_deletion,
-    jd.BinJob: jobs.bin_job,
+    jd.SetDeleted: jobs.set_deleted,
     jd.SetDesiredState: jobs.set_desired,
     jd.SetPriority: jobs.set_priority,
     jd.SetJobTag: jobs.set_job_tag,

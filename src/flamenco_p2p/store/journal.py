@@ -56,7 +56,7 @@ def job_end_id(job: bytes, since: int, action: str) -> bytes:
 
 def write_job_end(db: sqlite3.Connection, mod: int, hlc: int, job: JobRow) -> None:
     """Write that a job has ended, if it has done so by itself; once per round."""
-    if (action := JOB_END_ACTIONS.get(job.status)) is not None and not job.binned:
+    if (action := JOB_END_ACTIONS.get(job.status)) is not None and not job.deleted:
         id_ = job_end_id(job.id, job.since, action)
         texts = ("", "", action, job.id, job.spec.name, "")
         db.execute(JOURNAL["insert"], (id_, mod, hlc, *texts))

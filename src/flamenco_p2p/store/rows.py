@@ -58,7 +58,7 @@ class JobRow:
         (
             name, type_, settings, metadata, platform, submitter, owner, comment, zone, shaman_id,
             blender, checkout, created, tag, tag_stamp,
-            desired, desired_stamp, priority, priority_stamp, binned, binned_stamp,
+            desired, desired_stamp, priority, priority_stamp, deleted, deleted_stamp,
             overrides, overrides_stamp, warnings, complete, deletion,
             epoch, requeued, started, given_up, since, dismissed,
             after_jobs, not_before, max_machines, limits,
@@ -72,8 +72,8 @@ class JobRow:
         self.priority_stamp: bytes = priority_stamp
         self.tag = TagId(tag) if tag is not None else None
         self.tag_stamp: bytes = tag_stamp
-        self.binned = bool(binned)
-        self.binned_stamp: bytes = binned_stamp
+        self.deleted = bool(deleted)
+        self.deleted_stamp: bytes = deleted_stamp
         self.overrides = _overrides.decode(overrides) if overrides else {}
         self.overrides_stamp: bytes = overrides_stamp
         self.complete = bool(complete)
@@ -118,7 +118,7 @@ class JobRow:
         """Return the status that follows from the other columns."""
         return job_status(
             complete=self.complete,
-            desired=DesiredState.CANCELED if self.binned else self.desired,
+            desired=DesiredState.CANCELED if self.deleted else self.desired,
             failed=self.given_up >= self.since,
             started=self.started >= self.requeued,
             tally=Tally(**self.tally),
@@ -131,7 +131,7 @@ class JobRow:
             JOBS["save"],
             (
                 self.mod, self.desired, self.desired_stamp, self.priority, self.priority_stamp,
-                self.tag, self.tag_stamp, self.binned, self.binned_stamp,
+                self.tag, self.tag_stamp, self.deleted, self.deleted_stamp,
                 format_overrides(self.overrides), self.overrides_stamp, self.complete,
                 self.delete_requested_ms, self.epoch, self.requeued, self.started, self.given_up,
                 self.since, self.dismissed, self.activity, self.updated_ms, self.slices,
@@ -154,7 +154,7 @@ class JobRow:
             updated_ms=self.updated_ms, activity=self.activity, steps_total=self.steps_total,
             steps_done=self.steps_done, epoch=self.epoch, requeued=self.requeued,
             complete=self.complete, delete_requested_ms=self.delete_requested_ms,
-            binned_ms=stamps.time_of(self.binned_stamp) if self.binned else None,
+            binned_ms=stamps.time_of(self.deleted_stamp) if self.deleted else None,
             dismissed=self.dismissed >= self.epoch, conditions=self.conditions,
         )  # fmt: skip
 

@@ -48,7 +48,7 @@ async def test_an_incomplete_job_from_before_a_restart_is_completed_or_removed(
 
 async def test_jobs_are_deleted_from_the_bin_when_their_time_is_over(farm: SmallFarm) -> None:
     job, kept = await farm.job(Task()), await farm.job(Task())
-    await farm.replica.propose(jd.BinJob(job=job, binned=True))
+    await farm.replica.propose(jd.SetDeleted(job=job, deleted=True))
     now_ms = clock.now_ms()
     for minutes in (0, 11):
         await farm.manager.housekeeping.run_once(now_ms + minutes * MINUTE_MS)
@@ -67,7 +67,7 @@ async def test_a_manager_whose_clock_is_ahead_does_not_empty_the_bin_early(
     farm: SmallFarm, others_ahead_h: list[int], is_kept: bool
 ) -> None:
     job = await farm.job(Task())
-    await farm.replica.propose(jd.BinJob(job=job, binned=True))
+    await farm.replica.propose(jd.SetDeleted(job=job, deleted=True))
     await farm.set(**{"jobs.keep_deleted": "1h"})
     farm.nodes[:] = [
         NodeView(id=NodeId(bytes([no]) * 16), name=str(no), online=True, clock_ahead_s=hours * 3600)

@@ -241,7 +241,7 @@ class RandomHistory:
 
     def _bin(self, a: int, b: int, c: int) -> Any:
         job = self._one_job(a)
-        return job and jd.BinJob(job=job, binned=bool(b % 2))
+        return job and jd.SetDeleted(job=job, deleted=bool(b % 2))
 
     def _remove_job(self, a: int, b: int, c: int) -> Any:
         job = self._one_job(a)

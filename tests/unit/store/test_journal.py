@@ -37,7 +37,7 @@ def test_it_has_peoples_actions_and_the_ends_of_jobs(farm: FarmOnPaper) -> None:
     anna, job = farm.worker(), farm.job(name="shot 7")
     farm.decide(jd.SetPriority(job=job, priority=80), asker=ANA)
     farm.render(job, 1, worker=anna)
-    farm.decide(jd.BinJob(job=job, binned=True), asker=Requester("", "10.0.0.7"))
+    farm.decide(jd.SetDeleted(job=job, deleted=True), asker=Requester("", "10.0.0.7"))
     assert texts(farm) == [
         "somebody at 10.0.0.7 deleted “shot 7”",
         "the farm finished “shot 7”",

@@ -61,7 +61,7 @@ def apply_decisions(farm: FarmOnPaper, rng: random.Random, steps: int) -> None:
             activity=text),
             "priority": jd.SetPriority(job=job, priority=rng.choice((10, 90))),
             "tag of job": jd.SetJobTag(job=job, tag=rng.choice((None, *tags))),
-            "bin": jd.BinJob(job=job, binned=rng.random() < 0.3),
+            "bin": jd.SetDeleted(job=job, deleted=rng.random() < 0.3),
             "give up": jd.FailJob(job=job, epoch=epoch, activity=text),
             "requeue job": jd.RequeueJob(job=job, **again),
             "requeue": jd.RequeueTasks(job=job, tasks=(no,), **again),

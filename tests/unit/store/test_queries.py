@@ -30,7 +30,7 @@ SCANS_ALLOWED = {
     "lists.jobs": "each job may match; there are thousands, not millions",
     "lists.count_jobs": "as above",
     "lists.updated_jobs": "as above",
-    "lists.binned_before": "as above",
+    "lists.deleted_before": "as above",
     "cells.jobs_since": "as above, for a page that was offline",
     "cells.removed_since": "as above",
     "timeline.attempts": "as above",

@@ -34,7 +34,7 @@ async def delete_all(farm: SmallFarm, _: JobId) -> None:
 async def delete_for_a_while(farm: SmallFarm, job: JobId) -> None:
     """Delete a job so that it can be restored, but not for long."""
     await farm.set(**{"jobs.keep_deleted": "1m"})
-    await farm.manager.job_control.set_binned(job, clock.fresh_request_id(), binned=True)
+    await farm.manager.job_control.set_deleted(job, clock.fresh_request_id(), deleted=True)
 
 
 async def tidy(farm: SmallFarm) -> None:

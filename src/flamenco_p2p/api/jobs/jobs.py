@@ -223,16 +223,16 @@ async def delete_job(request: web.Request) -> None:
         # The first attempt of this request may have deleted the job.
 
 
-async def bin_job(request: web.Request) -> None:
+async def soft_delete_job(request: web.Request) -> None:
     """POST /api/p2p/v1/jobs/{job_id}/bin"""
     job_control = request.app[FARM].manager.job_control
-    await job_control.set_binned(job_in_path(request), request_id(request), binned=True)
+    await job_control.set_deleted(job_in_path(request), request_id(request), deleted=True)
 
 
 async def restore_job(request: web.Request) -> None:
     """DELETE /api/p2p/v1/jobs/{job_id}/bin"""
     job_control = request.app[FARM].manager.job_control
-    await job_control.set_binned(job_in_path(request), request_id(request), binned=False)
+    await job_control.set_deleted(job_in_path(request), request_id(request), deleted=False)
 
 
 async def set_job_status(request: web.Request) -> None:

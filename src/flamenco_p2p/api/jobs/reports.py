@@ -28,7 +28,7 @@ from flamenco_p2p.wire.files.artifact_urls import SaidInLogs
 from flamenco_p2p.wire.jobs import job_reports as wire
 from flamenco_p2p.wire.jobs.attempts import JobErrors, TaskAttempts, render_attempts, render_errors
 from flamenco_p2p.wire.json import encode
-from flamenco_p2p.wire.workers.running_tasks import RunningTasks, render_running_tasks
+from flamenco_p2p.wire.workers.running_tasks import RunningTasks
 from flamenco_p2p.wire.workers.timeline import render_timeline
 
 MAX_HOURS: Final = 24 * 31
@@ -87,11 +87,8 @@ async def fetch_forecast(request: web.Request) -> web.Response:
 
 async def fetch_running(request: web.Request) -> RunningTasks:
     """GET /api/p2p/v1/running"""
-    manager = request.app[FARM].manager
-    running = await manager.task_timeouts.running_tasks(clock.now_ms())
-    workers = {worker.id: worker.name for worker in manager.live_state.workers.values()}
-    jobs = {job.id: job.spec.name for job in manager.live_state.jobs.values()}
-    return render_running_tasks(running, workers, jobs)
+    task_timeouts = request.app[FARM].manager.task_timeouts
+    return RunningTasks(tasks=await task_timeouts.running_tasks(clock.now_ms()))
 
 
 async def explain_waiting_job(request: web.Request) -> wire.WhyWaiting:

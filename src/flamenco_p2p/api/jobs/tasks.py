@@ -22,9 +22,7 @@ from flamenco_p2p.api.request_context import (
 from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, JobId, TaskKey, WorkerId, format_task_id
-from flamenco_p2p.farm.jobs import Task
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.jobs.lookup import find_task
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.store.reads.lists import ListedTask, TaskQuery
@@ -82,26 +80,16 @@ def _render_page(
         )  # fmt: skip
 
 
-def _worker(farm: Farm, task: Task) -> Worker | None:
-    return None if task.worker is None else farm.manager.live_state.named_worker(task.worker)
-
-
-def _steps_done(farm: Farm, task: Task) -> int | None:
-    lease = farm.manager.live_state.lease_of(task.worker, task.key)
-    return None if lease is None else lease.steps_done
-
-
 async def fetch_task(request: web.Request) -> wire.Task:
     """GET /api/v3/tasks/{task_id}"""
     farm = request.app[FARM]
     task, _, failed = await find_task(farm.reads, task_in_path(request))
-    lease = farm.manager.live_state.lease_of(task.worker, task.key)
-    if lease is not None:
+    live_state = farm.manager.live_state
+    if (lease := live_state.lease_of(task.worker, task.key)) is not None:
         task = structs.replace(task, activity=lease.activity, touched_ms=lease.last_report_ms)
-    failed_by = [
-        worker for id_ in failed if (worker := farm.manager.live_state.workers.get(id_)) is not None
-    ]
-    return wire.render_task(task, _worker(farm, task), failed_by, _steps_done(farm, task))
+    worker = None if task.worker is None else live_state.named_worker(task.worker)
+    failed_by = [live_state.workers[id_] for id_ in failed if id_ in live_state.workers]
+    return wire.render_task(task, worker, failed_by, None if lease is None else lease.steps_done)
 
 
 async def set_task_status(request: web.Request) -> None:

@@ -81,7 +81,7 @@ def read_job_query(parameters: Mapping[str, str]) -> JobQuery | None:
         type=parameters.get("type") or None,
         tag=None if tag is None else TagId(tag),
         search=parameters.get("search", "").strip(),
-        binned=parameters.get("bin", "") == "true",
+        deleted=parameters.get("bin", "") == "true",
         order=(_enum_values(parameters, "order", JobOrder) or (JobOrder.OLDEST,))[0],
         after=None if after is None else JobId(after),
         limit=read_limit(parameters),

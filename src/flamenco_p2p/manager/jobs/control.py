@@ -16,7 +16,6 @@ from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
 from flamenco_p2p.farm.ids import FarmId, JobId, RequestId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import (
     AddDeviceNeed,
-    BinJob,
     CancelTasks,
     ClearBlock,
     FailJob,
@@ -25,6 +24,7 @@ from flamenco_p2p.farm.job_decisions import (
     RequestDeletion,
     RequeueJob,
     RequeueTasks,
+    SetDeleted,
     SetDesiredState,
     SetJobTag,
     SetOverrides,
@@ -150,10 +150,10 @@ class JobControl:
         await self.job(job_id)
         await self._proposer.propose(SetPriority(job=job_id, priority=priority), request=request)
 
-    async def set_binned(self, job_id: JobId, request: RequestId, *, binned: bool) -> None:
-        """Move a job into the bin, or restore it. Raises `Unknown`, `Conflict`."""
+    async def set_deleted(self, job_id: JobId, request: RequestId, *, deleted: bool) -> None:
+        """Delete a job, or restore it. Raises `Unknown`, `Conflict`."""
         await self.job(job_id)
-        await self._proposer.propose(BinJob(job=job_id, binned=binned), request=request)
+        await self._proposer.propose(SetDeleted(job=job_id, deleted=deleted), request=request)
 
     async def delete(
         self, job_id: JobId, request: RequestId, *, lose_results: bool = False
@@ -175,7 +175,7 @@ class JobControl:
         awaited = await self._files.awaiting_delivery(jobs)
         await self._propose_all(
             [
-                (BinJob(job=job, binned=True), derive_request_id(request, b"bin" + job))
+                (SetDeleted(job=job, deleted=True), derive_request_id(request, b"bin" + job))
                 for job in sorted(awaited)
             ]
         )

@@ -69,7 +69,7 @@ class JobRemoval:
             if not job.complete and now_ms - job.updated_ms > INCOMPLETE_JOB_TIMEOUT_MS:
                 await self._proposer.propose(AbandonJob(job=job.id))
         kept_since_ms = max(0, now_ms - self._settings.now.keep_deleted_ms)
-        for job_id in await Lists(self._reads).binned_before(kept_since_ms << 16):
+        for job_id in await Lists(self._reads).deleted_before(kept_since_ms << 16):
             await self._proposer.propose(RequestDeletion(job=job_id))
 
     async def delete_logs(self) -> None:

@@ -8,8 +8,7 @@ from __future__ import annotations
 import logging
 
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.ids import format_task_id
-from flamenco_p2p.farm.job_reports import RunningAttempt
+from flamenco_p2p.farm.ids import format_id, format_task_id
 from flamenco_p2p.manager.jobs.failures import Failures
 from flamenco_p2p.manager.live_state import Lease, LiveState
 from flamenco_p2p.manager.settings import Settings
@@ -24,6 +23,7 @@ from flamenco_p2p.rules.jobs.stalled_tasks import (
 )
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.task_history import TaskHistory
+from flamenco_p2p.wire.workers.running_tasks import RunningTask
 
 log = logging.getLogger(__name__)
 
@@ -61,7 +61,7 @@ class TaskTimeouts:
         """Return all leases but those whose machine is in use: these tasks wait."""
         return [one for one in self._live_state.leases.values() if one.held_since_ms is None]
 
-    async def running_tasks(self, now_ms: int) -> list[RunningAttempt]:
+    async def running_tasks(self, now_ms: int) -> list[RunningTask]:
         """Return the running tasks: first those that look stuck, then by run time."""
         leases = self._running_leases()
         long_running = [
@@ -73,32 +73,41 @@ class TaskTimeouts:
             for job_id, type_ in {(task.job, type_) for task, type_ in types.items()}
             if (job := self._live_state.jobs.get(job_id)) is not None
         }
-        running = []
-        for lease in leases:
-            times = {
-                "ran_ms": max(0, now_ms - lease.started_ms),
-                "silent_ms": max(0, now_ms - lease.last_progress_ms),
-                "usual_ms": usual_ms.get((lease.task.job, types.get(lease.task, "")), 0),
-            }
-            why = suspicious_reason(steps_done=lease.steps_done, **times)
-            running.append(
-                RunningAttempt(
-                    worker=lease.worker, task=lease.task, name=lease.name, stuck=why, **times
-                )
+        running = [
+            self._describe(
+                lease, now_ms, usual_ms.get((lease.task.job, types.get(lease.task, "")), 0)
             )
-        return sorted(
-            running, key=lambda attempt: (not attempt.stuck, -attempt.ran_ms, attempt.worker)
+            for lease in leases
+        ]
+        return sorted(running, key=lambda one: (not one.stuck, -one.ran_s, one.worker_id))
+
+    def _describe(self, lease: Lease, now_ms: int, usual_ms: int) -> RunningTask:
+        ran_ms = max(0, now_ms - lease.started_ms)
+        silent_ms = max(0, now_ms - lease.last_progress_ms)
+        job = self._live_state.jobs.get(lease.task.job)
+        worker = self._live_state.workers.get(lease.worker)
+        return RunningTask(
+            task_id=format_task_id(lease.task),
+            job_id=format_id(lease.task.job),
+            name=lease.name,
+            job_name="" if job is None else job.spec.name,
+            worker_id=format_id(lease.worker),
+            worker_name="" if worker is None else worker.name,
+            ran_s=ran_ms / 1000,
+            silent_s=silent_ms / 1000,
+            usual_s=usual_ms / 1000,
+            stuck=suspicious_reason(
+                steps_done=lease.steps_done, ran_ms=ran_ms, silent_ms=silent_ms, usual_ms=usual_ms
+            ),
         )
 
     async def _end_stalled(self, now_ms: int) -> None:
         for lease in self._running_leases():
             if now_ms - lease.last_progress_ms < MIN_STALLED_MS:
                 continue  # it cannot have stalled yet
-            task_and_job = await self._reads.task(lease.task)
+            found = await self._reads.task(lease.task)
             durations = (
-                []
-                if task_and_job is None
-                else await self._history.task_durations(task_and_job[1], task_and_job[0].type)
+                [] if found is None else await self._history.task_durations(found[1], found[0].type)
             )
             why = stalled_reason(
                 silent_ms=now_ms - lease.last_progress_ms,  # it may have progressed meanwhile

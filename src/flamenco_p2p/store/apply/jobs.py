@@ -196,20 +196,20 @@ def request_deletion(work: UnitOfWork, decision: jd.RequestDeletion) -> None:
     work.mark_changed(job, refresh_tasks=True)
 
 
-def bin_job(work: UnitOfWork, decision: jd.BinJob) -> None:
-    """Move the job into the bin, or restore it."""
+def set_deleted(work: UnitOfWork, decision: jd.SetDeleted) -> None:
+    """Delete the job, or restore it."""
     job = work.job(decision.job)
     if job.delete_requested_ms is not None:
         raise Conflict("The job is being deleted for good.", remedy="Submit it again.")
-    is_change = job.binned is not decision.binned
+    is_change = job.deleted is not decision.deleted
     if not is_change and not work.last_write_wins:
         return
-    job.binned, job.binned_stamp = decision.binned, work.stamp
+    job.deleted, job.deleted_stamp = decision.deleted, work.stamp
     if is_change:
         work.mark_changed(job, refresh_tasks=True)
-    elif job.binned:
+    elif job.deleted:
         work.has_effect = False
-        work.mark_dirty(job)  # its time in the bin has changed
+        work.mark_dirty(job)  # the time of its deletion has changed
     else:
         work.record_unchanged(job)
 

@@ -98,7 +98,7 @@ def _refuse_used_epoch(job: JobRow, epoch: int) -> None:
 
 def _refuse_canceled(job: JobRow) -> None:
     # If so, the job is only canceled because all its tasks are.
-    wanted = job.desired is not DesiredState.CANCELED and not job.binned
+    wanted = job.desired is not DesiredState.CANCELED and not job.deleted
     if job.status is JobStatus.CANCELED and not wanted:
         raise Conflict(
             "The job is canceled, so its tasks would not run.",

@@ -186,10 +186,13 @@ class FileReads(ResultReads):
         return found
 
     @query
-    def lost_results(self, db: sqlite3.Connection, limit: int = PAGE) -> list[LostResults]:
+    def lost_results(
+        self,
+        db: sqlite3.Connection,
+    ) -> list[LostResults]:
         """Return tasks that are queued again because their results were lost, with locations."""
         by_task: dict[TaskKey, LostResults] = {}
-        for job, no, attempt, epoch in db.execute(FILES["lost"], (limit,)):
+        for job, no, attempt, epoch in db.execute(FILES["lost"], (PAGE,)):
             task = TaskKey(JobId(job), no)
             if task not in by_task:
                 by_task[task] = LostResults(task, AttemptId(attempt), _locations(db, task, epoch))

@@ -36,15 +36,15 @@ class JobOrder(StrEnum):
 class JobQuery(Struct, frozen=True, kw_only=True):
     """Which jobs are wanted; None or an empty value selects all.
 
-    `search`: text in the name, the submitter or the metadata's values. `binned`: the jobs in the
-    bin instead of all others. `after`: a job of the same list.
+    `search`: text in the name, the submitter or the metadata's values. `deleted`: the deleted
+    jobs instead of all others. `after`: a job of the same list.
     """
 
     statuses: tuple[JobStatus, ...] = ()
     type: str | None = None
     tag: TagId | None = None
     search: str = ""
-    binned: bool = False
+    deleted: bool = False
     order: JobOrder = JobOrder.OLDEST
     after: JobId | None = None
     limit: int | None = None
@@ -90,7 +90,7 @@ class Lists(Reads):
         """
         statuses = msgspec.json.encode(query.statuses).decode() if query.statuses else None
         parameters = {
-            "binned": query.binned, "statuses": statuses, "type": query.type, "tag": query.tag,
+            "deleted": query.deleted, "statuses": statuses, "type": query.type, "tag": query.tag,
         }  # fmt: skip
         rows = db.execute(LISTS["jobs"], parameters).fetchall()
         if query.search:
@@ -127,9 +127,9 @@ class Lists(Reads):
         return [JobId(id_) for id_, status in rows if with_unended or status in ENDED_STATUSES]
 
     @query
-    def binned_before(self, db: sqlite3.Connection, hlc: int) -> list[JobId]:
-        """Return the jobs that were in the bin before then."""
-        rows = db.execute(LISTS["binned_before"], (hlc.to_bytes(8, "big"),)).fetchall()
+    def deleted_before(self, db: sqlite3.Connection, hlc: int) -> list[JobId]:
+        """Return the jobs that were deleted before then."""
+        rows = db.execute(LISTS["deleted_before"], (hlc.to_bytes(8, "big"),)).fetchall()
         return [JobId(id_) for (id_,) in rows]
 
     @query

@@ -1,6 +1,6 @@
 -- name: jobs
 SELECT job_id, priority, created_ms, name, metadata, submitter FROM jobs
- WHERE complete = 1 AND binned = :binned
+ WHERE complete = 1 AND binned = :deleted
    AND (:statuses IS NULL OR status IN (SELECT value FROM json_each(:statuses)))
    AND (:type IS NULL OR type = :type)
    AND (:tag IS NULL OR worker_tag = :tag)
@@ -9,7 +9,7 @@ SELECT status, count(*) FROM jobs WHERE complete = 1 AND binned = 0 GROUP BY sta
 -- name: updated_jobs
 SELECT job_id, status FROM jobs
  WHERE complete = 1 AND binned = 0 AND updated_ms <= ? AND delete_requested_ms IS NULL
--- name: binned_before
+-- name: deleted_before
 SELECT job_id FROM jobs WHERE binned = 1 AND binned_stamp < ? AND delete_requested_ms IS NULL
 -- part: condition
 -- 4 * state, plus 2 if a worker has the task, plus 1 if a worker failed it.

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Annotated, Final, Literal
 
-from msgspec import UNSET, Meta, Raw, Struct, UnsetType
+from msgspec import UNSET, Meta, Raw, Struct, UnsetType, structs
 
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
@@ -148,27 +148,6 @@ class TaskWorker(Struct, frozen=True, kw_only=True):
     address: str
 
 
-class Task(Struct, frozen=True, kw_only=True):
-    """A task. Its commands still contain variables."""
-
-    id: str
-    job_id: str
-    name: str
-    task_type: str
-    activity: str
-    created: Timestamp
-    updated: Timestamp
-    index_in_job: int
-    status: TaskStatus
-    priority: int
-    commands: Commands
-    steps_completed: int
-    steps_total: int
-    worker: TaskWorker
-    failed_by_workers: list[TaskWorker]
-    last_touched: Timestamp | UnsetType = UNSET
-
-
 class TaskSummary(Struct, frozen=True, kw_only=True):
     """A task in a list."""
 
@@ -182,6 +161,17 @@ class TaskSummary(Struct, frozen=True, kw_only=True):
     steps_completed: int
     steps_total: int
     worker: TaskWorker
+
+
+class Task(TaskSummary, frozen=True, kw_only=True):
+    """A task. Its commands still contain variables."""
+
+    job_id: str
+    activity: str
+    created: Timestamp
+    commands: Commands
+    failed_by_workers: list[TaskWorker]
+    last_touched: Timestamp | UnsetType = UNSET
 
 
 class JobTasksSummary(Struct, frozen=True, kw_only=True):
@@ -269,20 +259,11 @@ def render_task(
 ) -> Task:
     """Return a task with its details. `steps_done`: newer than the task's own number."""
     return Task(
-        id=format_task_id(task.key),
+        **structs.asdict(render_task_summary(task, worker, steps_done)),
         job_id=format_id(task.key.job),
-        name=task.name,
-        task_type=task.type,
         activity=task.activity,
         created=rfc3339(task.created_ms),
-        updated=rfc3339(task.updated_ms),
-        index_in_job=task.key.no,
-        status=task.status,
-        priority=task.priority,
         commands=Raw(task.commands),
-        steps_completed=task.steps_done if steps_done is None else steps_done,
-        steps_total=task.steps_total,
-        worker=render_task_worker(task.worker, worker),
         failed_by_workers=[render_task_worker(failed.id, failed) for failed in failed_by],
         last_touched=UNSET if task.touched_ms is None else rfc3339(task.touched_ms),
     )

@@ -6,7 +6,6 @@ A worker that has never signed on is shown as offline.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
 
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
@@ -215,7 +214,18 @@ def render_worker_summary(
     availability: farm_workers.Availability | None = None,
 ) -> WorkerSummary:
     """Return a worker as lists show it. `seen_ms`: when it was last heard of."""
-    return WorkerSummary(**_summary(worker, seen_ms, availability))
+    if worker.status in _AWAY and worker.status_set_ms:
+        seen_ms = worker.status_set_ms  # a new manager has not seen it before
+    return WorkerSummary(
+        id=format_id(worker.id),
+        name=worker.name,
+        status=visible_status(worker.status),
+        version=worker.software,
+        can_restart=worker.can_restart,
+        last_seen=UNSET if seen_ms is None else rfc3339(seen_ms),
+        status_change=render_status_request(worker.requested),
+        trouble=UNSET if availability is None else availability.trouble or UNSET,
+    )
 
 
 def render_workers(
@@ -244,7 +254,7 @@ def render_worker(
 ) -> Worker:
     """Return a worker with its details. `tags`: all tags of the farm."""
     return Worker(
-        **_summary(worker, seen_ms, availability),
+        **msgspec.structs.asdict(render_worker_summary(worker, seen_ms, availability)),
         ip_address=worker.address,
         platform=worker.platform,
         supported_task_types=worker.task_types,
@@ -277,26 +287,6 @@ def render_status_request(
 def visible_status(status: WorkerStatus) -> WorkerStatus:
     """Return a status that every client knows: offline for a worker that never signed on."""
     return WorkerStatus.OFFLINE if status is WorkerStatus.NEW else status
-
-
-def _summary(
-    worker: farm_workers.Worker,
-    seen_ms: int | None,
-    availability: farm_workers.Availability | None,
-) -> dict[str, Any]:
-    """Return the fields that `WorkerSummary` and `Worker` have in common."""
-    if worker.status in _AWAY and worker.status_set_ms:
-        seen_ms = worker.status_set_ms  # a new manager has not seen it before
-    return {
-        "id": format_id(worker.id),
-        "name": worker.name,
-        "status": visible_status(worker.status),
-        "version": worker.software,
-        "can_restart": worker.can_restart,
-        "last_seen": UNSET if seen_ms is None else rfc3339(seen_ms),
-        "status_change": render_status_request(worker.requested),
-        "trouble": UNSET if availability is None else availability.trouble or UNSET,
-    }
 
 
 def _worker_task(task: farm_jobs.Task, worker: farm_workers.Worker) -> WorkerTask:

@@ -106,7 +106,9 @@ def job_tag(tag: TagId | None) -> Request:
 
 
 def binned(*, yes: bool) -> Request:
-    return lambda part, job: part.job_control.set_binned(job, clock.fresh_request_id(), binned=yes)
+    return lambda part, job: part.job_control.set_deleted(
+        job, clock.fresh_request_id(), deleted=yes
+    )
 
 
 def worker_status(status: W) -> Request:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.ids import TaskKey, WorkerId
+from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
 from flamenco_p2p.manager.live_state import Lease
@@ -144,10 +144,11 @@ async def test_stuck_tasks_are_shown_before_the_farm_ends_them(farm: SmallFarm) 
     anna, lease = await busy_worker(farm)
     now_ms = clock.now_ms()
     (fine,) = await farm.manager.task_timeouts.running_tasks(now_ms)
-    assert (fine.worker, fine.task, fine.stuck) == (anna, lease.task, "")
+    assert (fine.worker_id, fine.task_id) == (format_id(anna), format_task_id(lease.task))
+    assert fine.stuck == ""
     (stuck,) = await farm.manager.task_timeouts.running_tasks(now_ms + 3 * MINUTE_MS)
     assert "silent for 3 minutes" in stuck.stuck
-    assert stuck.usual_ms < MINUTE_MS
+    assert stuck.usual_s < 60
 
 
 async def test_a_task_that_is_moved_goes_to_another_worker(farm: SmallFarm) -> None:

@@ -274,7 +274,7 @@ def test_a_record_is_the_same_before_and_after_a_restart(farm: FarmOnPaper) -> N
         lambda job: jd.SetDesiredState(job=job, desired=DesiredState.ACTIVE, activity="again"),
         lambda job: jd.SetPriority(job=job, priority=50),
         lambda job: jd.SetJobTag(job=job, tag=None),
-        lambda job: jd.BinJob(job=job, binned=False),
+        lambda job: jd.SetDeleted(job=job, deleted=False),
         lambda job: jd.RequeueTasks(job=job, tasks=(1,), epoch=2, activity="again", confirms=True),
         lambda job: jd.ClearBlock(job=job, worker=WorkerId(b"anna"), task_type="blender"),
     ],
@@ -367,15 +367,15 @@ def test_a_complete_job_cannot_be_abandoned(farm: FarmOnPaper) -> None:
 def test_a_job_in_the_bin_stops_and_is_restored_unchanged(farm: FarmOnPaper) -> None:
     anna, job = farm.worker(), farm.job(((), ()))
     farm.assign(job, 1, anna)
-    farm.decide(jd.BinJob(job=job, binned=True))
+    farm.decide(jd.SetDeleted(job=job, deleted=True))
     assert (farm.job_status(job), farm.held()) == (JobStatus.CANCELED, {})
-    farm.decide(jd.BinJob(job=job, binned=False))
+    farm.decide(jd.SetDeleted(job=job, deleted=False))
     assert farm.job_status(job) is JobStatus.ACTIVE
     assert farm.statuses(job) == ["queued", "queued"]
 
 
 def test_a_job_that_is_being_deleted_permanently_cannot_be_restored(farm: FarmOnPaper) -> None:
     job = farm.job()
-    farm.decide(jd.BinJob(job=job, binned=True))
+    farm.decide(jd.SetDeleted(job=job, deleted=True))
     farm.decide(jd.RequestDeletion(job=job))
-    assert "for good" in str(farm.refusal_of(jd.BinJob(job=job, binned=False)))
+    assert "for good" in str(farm.refusal_of(jd.SetDeleted(job=job, deleted=False)))

@@ -77,7 +77,7 @@ EXAMPLES: list[d.AnyDecision] = [
     jd.AbandonJob(job=JOB),
     jd.RemoveJob(job=JOB),
     jd.RequestDeletion(job=JOB),
-    jd.BinJob(job=JOB, binned=True),
+    jd.SetDeleted(job=JOB, deleted=True),
     jd.SetDesiredState(job=JOB, desired=DesiredState.CANCELED, activity="activity"),
     jd.SetPriority(job=JOB, priority=-4),
     jd.SetJobTag(job=JOB, tag=TAG),
