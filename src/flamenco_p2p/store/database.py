@@ -33,7 +33,7 @@ DEVICE_NEEDS = OVERRIDES = SECOND_ATTEMPTS = SEVERAL_TASKS = TASK_TIMES = LAST_W
 FAIR_FAILURES: Final = 9
 """From this level on, no number of failed tasks ends a job: the manager judges their causes.
 
-The rows also say which features jobs need and Blenders lack.
+The rows also say which features jobs need and Blenders lack, and what attempts have measured.
 """
 BATCHES = FAIR_FAILURES
 """From this level on, one decision completes several tasks with their results."""
@@ -61,6 +61,7 @@ EARLY_COLUMNS: Final[Mapping[int, Mapping[str, Mapping[str, str]]]] = {
             **{f"{column}_stamp": "BLOB NOT NULL DEFAULT x''"
                for column in ("after_jobs", "not_before", "max_machines", "limits")},
         },
+        "attempts": {"completion": "TEXT NOT NULL DEFAULT ''"},
     },
 }  # fmt: skip
 """Columns that exist before the farm has the level that uses them.
@@ -252,7 +253,13 @@ def damage_in_text(path: Path) -> str | None:
 
 @cache
 def queries(noun: str) -> Mapping[str, str]:
-    """Return the named queries of `sql/<noun>.sql`: each follows a line `-- name: some_name`."""
+    """Return the named queries of `sql/<noun>.sql`: each follows a line `-- name: some_name`.
+
+    What several queries share follows `-- part: some_part`, and stands for `@some_part`.
+    """
     text = (HERE / "sql" / f"{noun}.sql").read_text(encoding="utf-8")
-    parts = re.split(r"^-- name: (\w+)\n", text, flags=re.MULTILINE)
-    return MappingProxyType(dict(zip(parts[1::2], parts[2::2], strict=True)))
+    _, *pieces = re.split(r"^-- (name|part): (\w+)\n", text, flags=re.MULTILINE)
+    found: dict[str, dict[str, str]] = {"name": {}, "part": {}}
+    for kind, name, sql in zip(pieces[::3], pieces[1::3], pieces[2::3], strict=True):
+        found[kind][name] = re.sub(r"@(\w+)", lambda use: found["part"][use[1]], sql)
+    return MappingProxyType(found["name"])

@@ -44,11 +44,6 @@ def format_overrides(overrides: Overrides) -> str:
     return msgspec.json.encode(overrides).decode() if overrides else ""
 
 
-def parse_overrides(text: str) -> Overrides:
-    """Return what `format_overrides` has written."""
-    return _overrides.decode(text) if text else {}
-
-
 def format_warnings(warnings: tuple[str, ...]) -> str:
     """Return the stored form of a job's warnings; "" for none."""
     return msgspec.json.encode(warnings).decode() if warnings else ""
@@ -63,7 +58,7 @@ class JobRow:
         (
             name, type_, settings, metadata, platform, submitter, owner, comment, zone, shaman_id,
             blender, checkout, created, tag, tag_stamp,
-            desired, desired_stamp, priority, priority_stamp, binned, binned_stamp,
+            desired, desired_stamp, priority, priority_stamp, deleted, deleted_stamp,
             overrides, overrides_stamp, warnings, complete, deletion,
             epoch, requeued, started, given_up, since, dismissed,
             after_jobs, not_before, max_machines, limits,
@@ -77,9 +72,9 @@ class JobRow:
         self.priority_stamp: bytes = priority_stamp
         self.tag = TagId(tag) if tag is not None else None
         self.tag_stamp: bytes = tag_stamp
-        self.binned = bool(binned)
-        self.binned_stamp: bytes = binned_stamp
-        self.overrides = parse_overrides(overrides)
+        self.deleted = bool(deleted)
+        self.deleted_stamp: bytes = deleted_stamp
+        self.overrides = _overrides.decode(overrides) if overrides else {}
         self.overrides_stamp: bytes = overrides_stamp
         self.complete = bool(complete)
         self.delete_requested_ms: int | None = deletion
@@ -123,7 +118,7 @@ class JobRow:
         """Return the status that follows from the other columns."""
         return job_status(
             complete=self.complete,
-            desired=DesiredState.CANCELED if self.binned else self.desired,
+            desired=DesiredState.CANCELED if self.deleted else self.desired,
             failed=self.given_up >= self.since,
             started=self.started >= self.requeued,
             tally=Tally(**self.tally),
@@ -136,7 +131,7 @@ class JobRow:
             JOBS["save"],
             (
                 self.mod, self.desired, self.desired_stamp, self.priority, self.priority_stamp,
-                self.tag, self.tag_stamp, self.binned, self.binned_stamp,
+                self.tag, self.tag_stamp, self.deleted, self.deleted_stamp,
                 format_overrides(self.overrides), self.overrides_stamp, self.complete,
                 self.delete_requested_ms, self.epoch, self.requeued, self.started, self.given_up,
                 self.since, self.dismissed, self.activity, self.updated_ms, self.slices,
@@ -159,76 +154,47 @@ class JobRow:
             updated_ms=self.updated_ms, activity=self.activity, steps_total=self.steps_total,
             steps_done=self.steps_done, epoch=self.epoch, requeued=self.requeued,
             complete=self.complete, delete_requested_ms=self.delete_requested_ms,
-            binned_ms=stamps.time_of(self.binned_stamp) if self.binned else None,
+            binned_ms=stamps.time_of(self.deleted_stamp) if self.deleted else None,
             dismissed=self.dismissed >= self.epoch, conditions=self.conditions,
         )  # fmt: skip
 
 
-class TaskRow:
-    """A task's row, for the only writing thread."""
+class TaskRow(msgspec.Struct, eq=False):
+    """A task's row, for the only writing thread; from `name` to `failed_at` as in `for_apply`."""
 
-    __slots__ = (
-        "_tally_key",
-        "activity",
-        "attempt",
-        "before",
-        "done",
-        "epoch",
-        "failed_at",
-        "job",
-        "last_status",
-        "lost",
-        "name",
-        "no",
-        "priority",
-        "since",
-        "state",
-        "steps",
-        "stopped",
-        "stopped_as",
-        "touched_ms",
-        "type",
-        "unmet",
-        "updated_ms",
-        "worker",
-    )  # fmt: skip
+    job: JobRow
+    no: int
+    name: str
+    type: str
+    priority: int
+    steps: int
+    since: int
+    epoch: int
+    state: TaskState
+    done: bytes | None
+    lost: int
+    stopped: int
+    stopped_as: TaskState
+    worker: WorkerId | None
+    attempt: AttemptId | None
+    activity: str
+    updated_ms: int
+    touched_ms: int | None
+    before: int
+    unmet: int
+    failed_at: int
+    last_status: TaskStatus = TaskStatus.QUEUED
+    _tally_key: str = ""
 
-    def __init__(self, job: JobRow, no: int, columns: tuple[Any, ...]) -> None:
-        self.job = job
-        self.no = no
-        self.name: str
-        self.type: str
-        self.priority: int
-        self.steps: int
-        self.since: int
-        self.epoch: int
-        self.done: bytes | None
-        self.lost: int
-        self.stopped: int
-        self.worker: WorkerId | None
-        self.attempt: AttemptId | None
-        self.activity: str
-        self.updated_ms: int
-        self.touched_ms: int | None
-        self.before: int
-        self.unmet: int
-        self.failed_at: int
-        (
-            self.name, self.type, self.priority, self.steps, self.since, self.epoch, state,
-            self.done, self.lost, self.stopped, stopped_as, self.worker, self.attempt,
-            self.activity, self.updated_ms, self.touched_ms, self.before, self.unmet,
-            self.failed_at, _,
-        ) = columns  # fmt: skip
-        self.stopped_as = TaskState(stopped_as)
-        self.state = TaskState(state)
-        self._tally_key = self.tally_key()
-        self.last_status = self.status(job.status)
+    def __post_init__(self) -> None:
+        self.state, self.stopped_as = TaskState(self.state), TaskState(self.stopped_as)
+        self._tally_key, self.last_status = self.tally_key(), self.status(self.job.status)
 
     @classmethod
     def load(cls, db: sqlite3.Connection, job: JobRow, no: int) -> TaskRow | None:
         """Return the task's row, or None."""
         columns = db.execute(TASKS["for_apply"], (job.id, no)).fetchone()
-        return None if columns is None else cls(job, no, columns)
+        return None if columns is None else cls(job, no, *columns)
 
     @property
     def key(self) -> TaskKey:

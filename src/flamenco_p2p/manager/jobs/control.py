@@ -16,7 +16,6 @@ from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
 from flamenco_p2p.farm.ids import FarmId, JobId, RequestId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import (
     AddDeviceNeed,
-    BinJob,
     CancelTasks,
     ClearBlock,
     FailJob,
@@ -25,6 +24,7 @@ from flamenco_p2p.farm.job_decisions import (
     RequestDeletion,
     RequeueJob,
     RequeueTasks,
+    SetDeleted,
     SetDesiredState,
     SetJobTag,
     SetOverrides,
@@ -150,10 +150,10 @@ class JobControl:
         await self.job(job_id)
         await self._proposer.propose(SetPriority(job=job_id, priority=priority), request=request)
 
-    async def set_binned(self, job_id: JobId, request: RequestId, *, binned: bool) -> None:
-        """Move a job into the bin, or restore it. Raises `Unknown`, `Conflict`."""
+    async def set_deleted(self, job_id: JobId, request: RequestId, *, deleted: bool) -> None:
+        """Delete a job, or restore it. Raises `Unknown`, `Conflict`."""
         await self.job(job_id)
-        await self._proposer.propose(BinJob(job=job_id, binned=binned), request=request)
+        await self._proposer.propose(SetDeleted(job=job_id, deleted=deleted), request=request)
 
     async def delete(
         self, job_id: JobId, request: RequestId, *, lose_results: bool = False
@@ -175,7 +175,7 @@ class JobControl:
         awaited = await self._files.awaiting_delivery(jobs)
         await self._propose_all(
             [
-                (BinJob(job=job, binned=True), derive_request_id(request, b"bin" + job))
+                (SetDeleted(job=job, deleted=True), derive_request_id(request, b"bin" + job))
                 for job in sorted(awaited)
             ]
         )
@@ -221,7 +221,8 @@ class JobControl:
             )
             if tag is None:
                 raise NoSuchTag
-        self.check_tag(tag)
+        if tag is not None and tag not in self._live_state.tags:
+            raise NoSuchTag
         await self._proposer.propose(SetJobTag(job=job_id, tag=tag), request=request)
 
     async def allow_cpu(self, job_id: JobId, request: RequestId) -> None:
@@ -259,11 +260,6 @@ class JobControl:
                 for lease in leases
             ]
         )  # fmt: skip
-
-    def check_tag(self, tag: TagId | None) -> None:
-        """Raise `NoSuchTag` if there is no such tag."""
-        if tag is not None and tag not in self._live_state.tags:
-            raise NoSuchTag
 
     async def clear_blocks(
         self, job_id: JobId, blocks: Collection[tuple[WorkerId, str]], request: RequestId

@@ -18,7 +18,7 @@ from flamenco_p2p.farm.errors import NotAllowed
 from flamenco_p2p.farm.ids import NodeId, RequestId, WorkerId, parse_id
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.workers import InstalledBlender, StatusRequest, Worker
+from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.wake_ups import WakeUps
@@ -124,38 +124,19 @@ class WorkerSessions:
         self._live_state.mark_seen(worker, clock.now_ms())
         return self._live_state.worker(worker)
 
-    async def sign_on(
-        self,
-        worker: WorkerId,
-        *,
-        name: str,
-        address: str,
-        software: str,
-        task_types: tuple[str, ...],
-        can_restart: bool,
-        blenders: tuple[InstalledBlender, ...],
-        node: NodeId | None,
-        can_fetch: bool,
-        request: RequestId,
-    ) -> WorkerStatus:
+    async def sign_on(self, decision: SignOnWorker, request: RequestId) -> WorkerStatus:
         """Sign a worker on; return the status that it must take.
 
         Raises `NotAllowed` if its folder was copied from a machine that is in the farm, too.
         """
+        worker, node = decision.worker, decision.node
         before = self._live_state.worker(worker).node
         if node is not None and before not in (None, node) and self._is_up(before):
             raise NotAllowed(
                 "Another machine uses this worker's identity: its data folder was copied.",
                 remedy="Register as a new worker.",
             )
-        await self._proposer.propose(
-            SignOnWorker(
-                worker=worker, name=name, address=address, software=software,
-                task_types=task_types, can_restart=can_restart, blenders=blenders, node=node,
-                can_fetch=can_fetch,
-            ),
-            request=request,
-        )  # fmt: skip
+        await self._proposer.propose(decision, request=request)
         now_ms = clock.now_ms()
         self._live_state.mark_seen(worker, now_ms)
         await self.imported.hand_over(worker)
@@ -169,23 +150,20 @@ class WorkerSessions:
         self, worker: WorkerId, status: WorkerStatus, request: RequestId
     ) -> None:
         """Record the status that a worker reports."""
-        now_ms = clock.now_ms()
-        self._live_state.mark_seen(worker, now_ms)
-        missed = await self._sleep_scheduler.missed_request(self._live_state.worker(worker), now_ms)
         activity = f"Its machine changed to “{status}”"
-        await self._proposer.propose(
-            SetWorkerStatus(worker=worker, status=status, activity=activity), request=request
+        await self._record(
+            SetWorkerStatus(worker=worker, status=status, activity=activity), request
         )
-        await self._sleep_scheduler.repeat_missed_request(worker, missed)
 
     async def sign_off(self, worker: WorkerId, request: RequestId) -> None:
         """Sign a worker off."""
-        now_ms = clock.now_ms()
+        await self._record(SignOffWorker(worker=worker, activity="Its machine signed off"), request)
+
+    async def _record(self, report: SetWorkerStatus | SignOffWorker, request: RequestId) -> None:
+        worker, now_ms = report.worker, clock.now_ms()
         self._live_state.mark_seen(worker, now_ms)
         missed = await self._sleep_scheduler.missed_request(self._live_state.worker(worker), now_ms)
-        await self._proposer.propose(
-            SignOffWorker(worker=worker, activity="Its machine signed off"), request=request
-        )
+        await self._proposer.propose(report, request=request)
         await self._sleep_scheduler.repeat_missed_request(worker, missed)
 
     async def wait_for_requested_status(

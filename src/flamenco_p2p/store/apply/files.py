@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict, Refused
@@ -134,7 +133,9 @@ def reclaim_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> None:
     _, epoch, worker, started_ms = attempt
     again = (*task.key, decision.again)
     work.db.execute(TASKS["insert_attempt"], (*again, work.mod, task.epoch, worker, started_ms))
-    work.db.execute(TASKS["complete_attempt"], (work.mod, work.now_ms, decision.activity, *again))
+    work.db.execute(
+        TASKS["complete_attempt"], (work.mod, work.now_ms, decision.activity, "", *again)
+    )
     work.db.execute(FILES["copy_results"], (*task.key, decision.attempt, decision.again, work.mod))
     moved = (work.mod, task.epoch, work.stamp, *task.key, epoch)
     work.db.execute(FILES["move_holdings"], moved)
@@ -145,11 +146,3 @@ def reclaim_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> None:
     work.save_task(task)
     work.release_dependents(task)
     update_undelivered(work, task)
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    jd.RecordResults: record_results,
-    jd.UpdateFileLocations: hold_files,
-    jd.RequeueLostResults: lose_results,
-    jd.RestoreLostResults: reclaim_results,
-}

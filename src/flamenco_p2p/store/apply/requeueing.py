@@ -5,8 +5,7 @@ Each function checks first, and refuses before it has changed anything.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import Any
+from collections.abc import Iterable
 
 from msgspec import structs
 
@@ -99,7 +98,7 @@ def _refuse_used_epoch(job: JobRow, epoch: int) -> None:
 
 def _refuse_canceled(job: JobRow) -> None:
     # If so, the job is only canceled because all its tasks are.
-    wanted = job.desired is not DesiredState.CANCELED and not job.binned
+    wanted = job.desired is not DesiredState.CANCELED and not job.deleted
     if job.status is JobStatus.CANCELED and not wanted:
         raise Conflict(
             "The job is canceled, so its tasks would not run.",
@@ -235,11 +234,3 @@ def _add_dependencies(work: UnitOfWork, job: JobRow, no: int, predecessors: list
             new_count += 1
     work.write_task(task)
     return new_count > 0
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    jd.ChooseBlender: choose_blender,
-    jd.RequeueJob: requeue_job,
-    jd.RequeueTasks: requeue_tasks,
-    jd.ExtendJob: extend_job,
-}

@@ -8,7 +8,7 @@ the payload and not on the size of its jobs, except when many tasks depend on th
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Final
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.errors import Conflict, Refused
@@ -25,7 +25,7 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.files import JOB_INPUTS, ReplicaState
 from flamenco_p2p.farm.ids import FarmId, JobId, NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.workers import Tag
-from flamenco_p2p.rules.cluster.row_merge import LEGACY_TABLE_MERGES, TABLE_MERGES, Row
+from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, LEGACY_TABLE_MERGES, TABLE_MERGES, Row
 from flamenco_p2p.store.apply.jobs import MERGE_IN_PROGRESS, drop_job
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import queries
@@ -36,11 +36,6 @@ from flamenco_p2p.store.rows import WorkerRow
 FARM = queries("farm")
 JOBS = queries("jobs")
 
-JOB_TABLES: Final = frozenset(
-    table
-    for table, merge in TABLE_MERGES.items()
-    if merge.key[0] == "job_id" and table != "removed_jobs"
-)
 COMPLETE_COLUMN: Final = TABLE_MERGES["jobs"].columns.index("complete")
 
 
@@ -60,11 +55,6 @@ def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
             work.db.execute(FARM["set_meta"], ("events_merged_index", work.mod))
             work.db.execute(FARM["set_meta"], ("events_merged_ms", work.now_ms))
     merge.update_derived()
-
-
-HANDLERS: dict[type, Callable[[UnitOfWork, Any], None]] = {
-    d.MergeRows: merge_rows,
-}
 
 
 class _Statements:

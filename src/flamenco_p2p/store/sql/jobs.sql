@@ -1,11 +1,18 @@
--- name: for_apply
-SELECT name, type, settings, metadata, submitter_platform, submitter, owner, comment, time_zone,
+-- part: row
+-- The columns of `JobRow`.
+       name, type, settings, metadata, submitter_platform, submitter, owner, comment, time_zone,
        shaman_checkout_id, blender, checkout, created_ms, worker_tag, worker_tag_stamp,
        desired, desired_stamp, priority, priority_stamp, binned, binned_stamp, overrides,
        overrides_stamp, warnings, complete, delete_requested_ms, epoch, requeued, started, given_up, since, dismissed,
        after_jobs, not_before, max_machines, limits,
        activity, updated_ms, slices, arrived, status, n_total, n_ready, n_active, n_done, n_failed, n_canceled, steps_total, steps_done
-  FROM jobs WHERE job_id = ?
+-- name: for_apply
+SELECT @row FROM jobs WHERE job_id = ?
+-- name: page
+SELECT job_id, @row FROM jobs WHERE job_id > ? AND complete = 1 AND binned = 0 ORDER BY job_id LIMIT ?
+-- name: unfinished
+SELECT job_id, @row FROM jobs
+ WHERE status NOT IN ('completed', 'failed', 'canceled') OR delete_requested_ms IS NOT NULL
 -- name: insert
 INSERT INTO jobs (job_id, mod, name, type, settings, metadata, submitter_platform, submitter, owner,
                   comment, time_zone, shaman_checkout_id, blender, checkout, created_ms,
@@ -33,30 +40,10 @@ SELECT jobs.job_id FROM jobs AS this CROSS JOIN jobs
 UPDATE jobs SET blender = ? WHERE job_id = ?
 -- name: set_whole
 UPDATE jobs SET complete = 1, arrived = ?, slices = 0 WHERE job_id = ?
--- name: delete
-DELETE FROM jobs WHERE job_id = ?
 -- name: is_removed
 SELECT 1 FROM removed_jobs WHERE job_id = ?
 -- name: insert_removed
 INSERT OR IGNORE INTO removed_jobs (job_id, mod, hlc) VALUES (?, ?, ?)
--- name: delete_tasks
-DELETE FROM tasks WHERE job_id = ?
--- name: delete_task_commands
-DELETE FROM task_commands WHERE job_id = ?
--- name: delete_dependencies
-DELETE FROM dependencies WHERE job_id = ?
--- name: delete_attempts
-DELETE FROM attempts WHERE job_id = ?
--- name: delete_failures
-DELETE FROM failures WHERE job_id = ?
--- name: delete_blocks
-DELETE FROM blocks WHERE job_id = ?
--- name: delete_outputs
-DELETE FROM outputs WHERE job_id = ?
--- name: delete_results
-DELETE FROM results WHERE job_id = ?
--- name: delete_holdings
-DELETE FROM holdings WHERE job_id = ?
 -- name: insert_block
 INSERT INTO blocks (job_id, worker_id, task_type, mod, epoch, blocked, stamp)
 VALUES (?, ?, ?, ?, ?, ?, ?)

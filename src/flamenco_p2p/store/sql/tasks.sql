@@ -1,7 +1,7 @@
 -- name: for_apply
 SELECT name, type, priority, steps, since, epoch, state, done, lost, stopped, stopped_as,
        worker_id, attempt_id, activity,
-       updated_ms, touched_ms, before, unmet, failed_at, ready
+       updated_ms, touched_ms, before, unmet, failed_at
   FROM tasks WHERE job_id = ? AND task_no = ?
 -- name: insert
 INSERT INTO tasks (job_id, task_no, mod, name, type, priority, steps, epoch, state, updated_ms,
@@ -68,7 +68,7 @@ SELECT count(*) FROM tasks INDEXED BY tasks_ready WHERE job_id = ? AND ready = 1
 INSERT INTO attempts (job_id, task_no, attempt_id, mod, epoch, worker_id, started_ms)
 VALUES (?, ?, ?, ?, ?, ?, ?)
 -- name: complete_attempt
-UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'completed', message = ?
+UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'completed', message = ?, completion = ?
  WHERE job_id = ? AND task_no = ? AND attempt_id = ?
 -- name: end_attempts
 -- More than one can be open only after a merge of two branches of history.

@@ -107,6 +107,19 @@ class JobRepair(Struct, frozen=True, kw_only=True):
     kind: RepairKind
 
 
+class FramesWanted(Struct, frozen=True, kw_only=True):
+    """The frames to re-render or add, such as "12, 40-45"."""
+
+    frames: str
+
+
+class FramesAskedFor(Struct, frozen=True, kw_only=True):
+    """The ids of the tasks that were requeued and of those that were added."""
+
+    requeued: list[str]
+    added: list[str]
+
+
 class JobTagChange(Struct, frozen=True, kw_only=True):
     """A request that only workers with a tag render a job. Without `id` and `name`: all workers.
 
@@ -150,17 +163,6 @@ class JobBlocklistEntry(Struct, frozen=True, kw_only=True):
     worker_name: str = ""
 
 
-class Tally(Struct, frozen=True, kw_only=True):
-    """The number of a job's tasks in each state. `ready`: a worker could get them now."""
-
-    total: int
-    ready: int
-    active: int
-    done: int
-    failed: int
-    canceled: int
-
-
 class Job(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A job. `binned_at`: when it was deleted; it can still be restored, but no list shows it."""
 
@@ -177,7 +179,7 @@ class Job(Struct, frozen=True, kw_only=True, omit_defaults=True):
     activity: str
     steps_completed: int
     steps_total: int
-    tally: Tally
+    tally: farm_jobs.Tally
     summary: JobSummary
     storage: JobStorageInfo | UnsetType = UNSET
     worker_tag: str | UnsetType = UNSET
@@ -222,35 +224,10 @@ def parse_submitted_job(body: bytes) -> SubmittedJob:
     return job
 
 
-def parse_job_status_change(body: bytes) -> JobStatusChange:
-    """Return a request to change a job's status. Raises `BadBody`."""
-    return decode(body, JobStatusChange, "status change")
-
-
-def parse_job_priority_change(body: bytes) -> JobPriorityChange:
-    """Return a request to change a job's priority. Raises `BadBody`."""
-    return decode(body, JobPriorityChange, "priority change")
-
-
 def parse_job_tag_change(body: bytes) -> JobTagChange:
     """Return a request to change a job's worker tag. Raises `BadBody`."""
     change = decode(body, JobTagChange, "tag change")
     return msgspec.structs.replace(change, name=normalize_name(change.name))
-
-
-def parse_repair_request(body: bytes) -> RepairKind:
-    """Return the kind of repair that a job shall have. Raises `BadBody`."""
-    return decode(body, JobRepair, "repair").kind
-
-
-def parse_overrides_change(body: bytes) -> Overrides:
-    """Return the overrides that a job shall have. Raises `BadBody`."""
-    return decode(body, JobOverrides, "overrides").overrides
-
-
-def parse_mass_deletion(body: bytes) -> JobMassDeletionSelection:
-    """Return which jobs to delete. Raises `BadBody`."""
-    return decode(body, JobMassDeletionSelection, "selection")
 
 
 def parse_blocklist(body: bytes) -> list[JobBlocklistEntry]:
@@ -300,7 +277,7 @@ def render_job(job: farm_jobs.Job, summary: JobSummary) -> Job:
         activity=job.activity,
         steps_completed=job.steps_done,
         steps_total=job.steps_total,
-        tally=msgspec.convert(job.tally, Tally, from_attributes=True),
+        tally=job.tally,
         summary=summary,
         storage=_storage(spec),
         worker_tag=UNSET if spec.worker_tag is None else format_id(spec.worker_tag),
