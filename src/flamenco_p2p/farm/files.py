@@ -1,7 +1,7 @@
 """Records of a job's files: what it needs, what it produced, and which nodes have it.
 
 A node that *holds* files has all blobs of a job's inputs or of a task's results. Results are
-delivered to the output folder on the artist's machine (`home`). Only that node knows the folder's
+delivered to the output folder on the artist's machine. Only that node knows the folder's
 path; the farm knows a random id for it.
 """
 
@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from enum import IntEnum
 from typing import Final, NamedTuple
 
-from msgspec import UNSET, Struct, UnsetType
+from msgspec import UNSET, Struct, UnsetType, field
 
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId
@@ -54,15 +54,15 @@ RANGES_FOLDER: Final = ".ranges"
 class Checkout(Struct, frozen=True, kw_only=True):
     """A job's input files. `manifest`: the blob that lists them.
 
-    `home`: the node with the output folder; None: results stay in the farm until they are
-    downloaded. `home_id`: the output folder's id, which only that node can resolve.
+    `submitting_node` has the output folder; None: results stay in the farm until they are
+    downloaded. `folder_id`: the output folder's id, which only that node can resolve.
     """
 
     manifest: Blob
     files: int = 0
     size_bytes: int = 0
-    home: NodeId | None = None
-    home_id: str = ""
+    submitting_node: NodeId | None = field(default=None, name="home")
+    folder_id: str = field(default="", name="home_id")
 
 
 class OutputFile(Struct, frozen=True):

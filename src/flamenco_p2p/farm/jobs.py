@@ -105,7 +105,7 @@ class Tally(Struct, frozen=True, kw_only=True):
 class Job(Struct, frozen=True, kw_only=True):
     """The present state of a job.
 
-    `binned_ms`: since when it is in the bin. `dismissed`: its failure needs no attention any more.
+    `deleted_ms`: when it was deleted. `dismissed`: its failure needs no attention any more.
     """
 
     id: JobId
@@ -123,14 +123,14 @@ class Job(Struct, frozen=True, kw_only=True):
     requeued: int
     complete: bool
     delete_requested_ms: int | None = None
-    binned_ms: int | None = None
+    deleted_ms: int | None = None
     dismissed: bool = False
     conditions: Conditions = NO_CONDITIONS
 
     @property
     def is_deleted(self) -> bool:
         """Whether it was deleted, permanently or not."""
-        return self.binned_ms is not None or self.delete_requested_ms is not None
+        return self.deleted_ms is not None or self.delete_requested_ms is not None
 
 
 class Task(Struct, frozen=True, kw_only=True):

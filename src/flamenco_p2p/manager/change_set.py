@@ -53,7 +53,7 @@ class ChangeSet:
     def add(self, event: Event) -> None:  # noqa: C901 -- a few lines per kind of event
         """Note what an event changed."""
         match event:
-            case JobChanged(job=job) if job.binned_ms is not None:
+            case JobChanged(job=job) if job.deleted_ms is not None:
                 self.jobs.pop(job.id, None)
                 self.removed.add(job.id)
             case JobChanged(job=job, refresh_tasks=refresh):

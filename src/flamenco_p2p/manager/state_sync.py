@@ -50,7 +50,7 @@ class StateSync:
         """Return everything except the task summaries, which clients request for each job."""
         newest, total = await self._lists.job_ids(JobQuery(order=JobOrder.NEWEST, limit=MAX_JOBS))
         jobs = {job.id: job for job in await self._lists.jobs(newest)} | {
-            job.id: job for job in self._live_state.jobs.values() if job.binned_ms is None
+            job.id: job for job in self._live_state.jobs.values() if job.deleted_ms is None
         }
         return structs.replace(
             self._workers_and_tags(),
@@ -68,10 +68,10 @@ class StateSync:
             cells = await self._task_summaries.page(job, since=index, limit=MAX_TASK_SUMMARIES + 1)
             followed = self._followed_job(job, cells)
         jobs = await self._lists.jobs(list({*changed, *running}))
-        gone += [job.id for job in jobs if job.binned_ms is not None]
+        gone += [job.id for job in jobs if job.deleted_ms is not None]
         return structs.replace(
             self._workers_and_tags(),
-            jobs=self._jobs(job for job in jobs if job.binned_ms is None),
+            jobs=self._jobs(job for job in jobs if job.deleted_ms is None),
             gone=[format_id(id_) for id_ in gone],
             job=followed,
         )
@@ -134,7 +134,7 @@ class StateSync:
         at_work = {
             id_: job
             for id_ in changes.worked_on | waiting
-            if (job := self._live_state.jobs.get(id_)) is not None and job.binned_ms is None
+            if (job := self._live_state.jobs.get(id_)) is not None and job.deleted_ms is None
         }
         return (at_work | changes.jobs).values()
 

@@ -154,7 +154,7 @@ class JobRow:
             updated_ms=self.updated_ms, activity=self.activity, steps_total=self.steps_total,
             steps_done=self.steps_done, epoch=self.epoch, requeued=self.requeued,
             complete=self.complete, delete_requested_ms=self.delete_requested_ms,
-            binned_ms=stamps.time_of(self.deleted_stamp) if self.deleted else None,
+            deleted_ms=stamps.time_of(self.deleted_stamp) if self.deleted else None,
             dismissed=self.dismissed >= self.epoch, conditions=self.conditions,
         )  # fmt: skip
 

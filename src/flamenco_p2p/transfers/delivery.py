@@ -151,7 +151,7 @@ class Delivery:
 
     def on_event(self, event: ResultsUndelivered) -> None:
         """Wake up when results for this machine are ready."""
-        if event.checkout.home == self._node:
+        if event.checkout.submitting_node == self._node:
             self._wake_up.set()
 
     async def run(self) -> None:
@@ -175,7 +175,7 @@ class Delivery:
         await self._claim_output_folders()
         self._lost_folders = await asyncio.to_thread(self._output_folders.lost_folders)
         seen: set[tuple[TaskKey, int]] = set()
-        async for page in self._files.undelivered_pages(home=self._node):
+        async for page in self._files.undelivered_pages(submitting_node=self._node):
             async with asyncio.TaskGroup() as together:
                 for group in await self._groups(page):
                     together.create_task(self._try_delivery(group))
@@ -196,10 +196,10 @@ class Delivery:
         self._jobs = {job.job for job in jobs}
         self._unfinished_jobs = {job.job for job in jobs if not job.ended}
         for job in jobs:
-            if job.checkout.home == self._node and job.job not in self._claimed_jobs:
+            if job.checkout.submitting_node == self._node and job.job not in self._claimed_jobs:
                 self._claimed_jobs.add(job.job)
                 await asyncio.to_thread(
-                    self._output_folders.claim_folder, job.checkout.home_id, job.job
+                    self._output_folders.claim_folder, job.checkout.folder_id, job.job
                 )
 
     async def _groups(self, page: Sequence[UndeliveredResults]) -> list[list[UndeliveredResults]]:
@@ -315,7 +315,7 @@ class Delivery:
 
         Raises `OutputFolderUnknown`, `DiskNotMounted`.
         """
-        home_id = checkout.home_id
+        home_id = checkout.folder_id
         if (folder := self._output_folders.claim_folder(home_id, job)) is None:
             raise OutputFolderUnknown
         disk = self._output_folders.mount_point(home_id)

@@ -184,7 +184,7 @@ class Replicator:
                 location = FileLocation(
                     results.task.job, results.task.no, results.epoch, ReplicaState.HELD
                 )
-                artist_node = results.checkout.home
+                artist_node = results.checkout.submitting_node
                 await self._check_results(results)
                 if artist_node == self._node:
                     continue  # `delivery` downloads them

@@ -70,7 +70,9 @@ class ResultRecovery:
     async def recover(self) -> None:
         """Get the missing results of all jobs that were submitted here."""
         jobs = [
-            job for job in await self._files.jobs_with_files() if job.checkout.home == self._node
+            job
+            for job in await self._files.jobs_with_files()
+            if job.checkout.submitting_node == self._node
         ]
         self._complete &= {job.job for job in jobs if job.ended}
         for job in jobs:
@@ -83,7 +85,7 @@ class ResultRecovery:
     async def _recover(self, job: JobWithFiles) -> bool:
         """Return whether nothing is lost."""
         claim = self._output_folders.claim_folder
-        if (folder := await asyncio.to_thread(claim, job.checkout.home_id, job.job)) is None:
+        if (folder := await asyncio.to_thread(claim, job.checkout.folder_id, job.job)) is None:
             return True
         is_complete, after = True, (0, "")
         while page := await self._files.result_details(job.job, after):

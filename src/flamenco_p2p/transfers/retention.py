@@ -171,7 +171,7 @@ class RetentionFinder:
         return named
 
     async def _add_inputs(self, job: JobWithFiles, retained: RetainedBlobs) -> None:
-        is_submitted_here = job.checkout.home == self._node
+        is_submitted_here = job.checkout.submitting_node == self._node
         if not is_submitted_here and self._node not in await self._files.locations(
             job.job, JOB_INPUTS
         ):

@@ -216,7 +216,7 @@ def _message(topic: str, name: str, payload: Struct) -> Message:
 
 def _job(event: farm.JobChanged) -> EventJobUpdate | EventJobRemoved:
     job = event.job
-    if job.binned_ms is not None:
+    if job.deleted_ms is not None:
         return EventJobRemoved(id=format_id(job.id))
     return EventJobUpdate(
         id=format_id(job.id),

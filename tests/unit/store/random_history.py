@@ -147,7 +147,7 @@ class RandomHistory:
     def _brings_files(self, a: int, b: int, c: int) -> list[d.AnyDecision]:
         begin, *rest = self._arrival(a, b)
         assert isinstance(begin, jd.BeginJob)
-        checkout = Checkout(manifest=Blob("ab" * 32, a), home=_node(c) if c else None)
+        checkout = Checkout(manifest=Blob("ab" * 32, a), submitting_node=_node(c) if c else None)
         spec_ = msgspec.structs.replace(begin.spec, checkout=checkout)
         return [msgspec.structs.replace(begin, spec=spec_), *rest]
 

@@ -157,7 +157,7 @@ class Member:
         size = sum(map(len, files.values()))
         checkout = Checkout(
             manifest=manifest, files=len(files), size_bytes=size,
-            home=self.id if has_output_folder else None, home_id=home_id,
+            submitting_node=self.id if has_output_folder else None, folder_id=home_id,
         )  # fmt: skip
         return await self.farm.job(*(tasks or (Task(),)), checkout=checkout)
 

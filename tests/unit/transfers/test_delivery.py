@@ -228,7 +228,7 @@ async def test_a_job_cannot_use_the_folder_id_of_another_job(
     job = await farm.shown(await anna.submit())
     await anna.run_background_tasks()
     assert job.spec.checkout is not None
-    await anna.submit(home_id=job.spec.checkout.home_id)
+    await anna.submit(home_id=job.spec.checkout.folder_id)
     await bert.render(one=b"1")
     await bert.render(two=b"2")
     await anna.run_background_tasks()

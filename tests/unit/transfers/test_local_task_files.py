@@ -111,7 +111,7 @@ async def submit_manifest(member: Member, farm: SmallFarm, lines: Sequence[objec
         return member.blobs.put_pieces([text])
 
     manifest = await asyncio.to_thread(store)
-    await farm.job(Task(), checkout=Checkout(manifest=manifest, home=member.id))
+    await farm.job(Task(), checkout=Checkout(manifest=manifest, submitting_node=member.id))
 
 
 @pytest.mark.parametrize("kind", HOSTILE)

@@ -55,9 +55,9 @@ async def _frames_folder(request: web.Request) -> str:
     if (checkout := job.spec.checkout) is None:
         folder = _parent(path) if isinstance(path, str) else settings.get(_FOLDER_SETTING)
         return folder if isinstance(folder, str) and not folder.startswith("{") else ""
-    if checkout.home != farm.node_id:
+    if checkout.submitting_node != farm.node_id:
         return ""
-    outputs = await asyncio.to_thread(farm.output_folders.folder, checkout.home_id)
+    outputs = await asyncio.to_thread(farm.output_folders.folder, checkout.folder_id)
     if outputs is None:
         return ""
     known = local_path(path, str(outputs)) if isinstance(path, str) else path

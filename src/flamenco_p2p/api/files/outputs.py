@@ -60,8 +60,8 @@ async def fetch_job_outputs(request: web.Request) -> MadeFiles:
     with_ranges = request.query.get("ranges") == "true"
     shown = [one for one in details if with_ranges or not is_range_file(one.result.file.path)]
     page = MadeFiles(outputs=[_render_output(detail) for detail in shown])
-    if checkout is not None and checkout.home == farm.node_id:
-        await asyncio.to_thread(_add_places, farm, job, checkout.home_id, page.outputs)
+    if checkout is not None and checkout.submitting_node == farm.node_id:
+        await asyncio.to_thread(_add_places, farm, job, checkout.folder_id, page.outputs)
     if not after:
         page.total = (await files.count_results(job)).files
     if len(details) == limit:

@@ -71,7 +71,7 @@ async def _output_folder(request: web.Request, checkout: Checkout) -> str | Unse
     farm = request.app[FARM]
     if not is_local_user(request, farm.token):
         return UNSET
-    folder = await asyncio.to_thread(farm.output_folders.folder, checkout.home_id)
+    folder = await asyncio.to_thread(farm.output_folders.folder, checkout.folder_id)
     return UNSET if folder is None else str(folder)
 
 

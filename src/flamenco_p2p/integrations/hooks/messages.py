@@ -74,9 +74,9 @@ class Messages:
     async def _output_folder(self, job: Job) -> str:
         """Return the folder to which this node delivers a job's results, if the hook stays here."""
         checkout = job.spec.checkout
-        if checkout is None or not self._hook.node or not checkout.home_id:
+        if checkout is None or not self._hook.node or not checkout.folder_id:
             return ""
-        folder = await asyncio.to_thread(self._context.output_folders().folder, checkout.home_id)
+        folder = await asyncio.to_thread(self._context.output_folders().folder, checkout.folder_id)
         return "" if folder is None else str(folder)
 
     def _job(self, job: Job, output: str) -> EventJob:

@@ -79,7 +79,7 @@ class OutputTracking:
     ) -> None:
         """Requeue the tasks whose delivered results the artist's node has reported as gone."""
         job = await self._reads.job(job_id)
-        if job is None or job.spec.checkout is None or job.binned_ms is not None:
+        if job is None or job.spec.checkout is None or job.deleted_ms is not None:
             return
         if await self._files.delivery_node(job.spec.checkout) != node:
             return
@@ -150,7 +150,7 @@ class OutputTracking:
         If their job has ended and they are only on machines that are off, they can wait while the
         artist's machine is off, too. Else a farm would render old jobs again every night.
         """
-        artist_node = results.checkout.home
+        artist_node = results.checkout.submitting_node
         can_wait = (
             results.ended
             and results.holders

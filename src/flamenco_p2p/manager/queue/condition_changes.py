@@ -76,7 +76,7 @@ class ConditionChanges:
         if awaited == job:
             raise Refused("A job cannot wait for itself.", remedy="Choose another job.")
         first = await self._reads.job(awaited)
-        if first is None or first.binned_ms is not None or first.delete_requested_ms is not None:
+        if first is None or first.is_deleted:
             raise Refused(
                 f"There is no job {format_id(awaited)} to wait for.",
                 remedy="It may have been deleted; look at the list of jobs.",

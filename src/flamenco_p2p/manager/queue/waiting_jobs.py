@@ -57,7 +57,7 @@ class WaitingJobs:
         if job.status is JobStatus.COMPLETED:
             self.unfinished.pop(job.id, None)
         else:
-            is_deleted = job.binned_ms is not None or job.delete_requested_ms is not None
+            is_deleted = job.is_deleted
             now = Unfinished.of(job.spec.name, job.status, is_deleted=is_deleted)
             self.unfinished[job.id] = now
         self._forget_links(job.id)

@@ -147,10 +147,20 @@ def complete_job(work: UnitOfWork, decision: jd.CompleteJob) -> None:
     job.complete, job.arrived = True, work.mod
     work.mark_changed(job)
     checkout = job.spec.checkout
-    if checkout is not None and checkout.home is not None:
-        row = (job.id, JOB_INPUTS, checkout.home, work.mod, 0, ReplicaState.HELD, work.stamp)
+    if checkout is not None and checkout.submitting_node is not None:
+        row = (
+            job.id,
+            JOB_INPUTS,
+            checkout.submitting_node,
+            work.mod,
+            0,
+            ReplicaState.HELD,
+            work.stamp,
+        )
         work.db.execute(FILES["hold"], row)  # it was submitted there
-        work.emit(FileLocationChanged(job=job.id, node=checkout.home, how=ReplicaState.HELD))
+        work.emit(
+            FileLocationChanged(job=job.id, node=checkout.submitting_node, how=ReplicaState.HELD)
+        )
 
 
 def abandon_job(work: UnitOfWork, decision: jd.AbandonJob) -> None:

@@ -123,9 +123,9 @@ class FileReads(ResultReads):
         after: TaskKey | None = None,
         limit: int = PAGE,
         *,
-        home: NodeId | None = None,
+        submitting_node: NodeId | None = None,
     ) -> list[UndeliveredResults]:
-        """Return a page of tasks with undelivered results; `home`: only those for this node."""
+        """Return a page of tasks with undelivered results; `submitting_node`: only its own."""
         results: list[UndeliveredResults] = []
         successors = _successors(db)
         start = after or TaskKey(JobId(b""), 0)
@@ -134,7 +134,7 @@ class FileReads(ResultReads):
             for job, no, epoch, text, ended in rows:
                 start = TaskKey(JobId(job), no)
                 checkout = _present_checkout(text, successors)
-                if home is None or checkout.home == home:
+                if submitting_node is None or checkout.submitting_node == submitting_node:
                     holders = _locations(db, start, epoch)
                     results.append(UndeliveredResults(start, epoch, checkout, holders, bool(ended)))
             if len(rows) < limit:
@@ -142,11 +142,11 @@ class FileReads(ResultReads):
         return results[:limit]
 
     async def undelivered_pages(
-        self, *, home: NodeId | None = None
+        self, *, submitting_node: NodeId | None = None
     ) -> AsyncIterator[list[UndeliveredResults]]:
         """Yield all tasks with undelivered results, page by page; see `undelivered`."""
         after: TaskKey | None = None
-        while page := await self.undelivered(after, home=home):
+        while page := await self.undelivered(after, submitting_node=submitting_node):
             yield page
             if len(page) < PAGE:
                 return
@@ -179,7 +179,9 @@ class FileReads(ResultReads):
             for results in page:
                 holders = [one for one in results.holders if members is None or one in members]
                 if holders == [node] or (
-                    results.holders and results.checkout.home == node and not has_successor
+                    results.holders
+                    and results.checkout.submitting_node == node
+                    and not has_successor
                 ):
                     async for files in self.output_pages(results.task):
                         found.setdefault(results.task.job, []).extend(file.path for file in files)
@@ -225,7 +227,7 @@ class FileReads(ResultReads):
     @query
     def delivery_node(self, db: sqlite3.Connection, checkout: Checkout) -> NodeId | None:
         """Return the node that delivers a job's results now; None if people fetch them."""
-        return _present_node(checkout.home, _successors(db))
+        return _present_node(checkout.submitting_node, _successors(db))
 
 
 def _successors(db: sqlite3.Connection) -> _Successors:
@@ -247,7 +249,9 @@ def _present_node(node: NodeId | None, successors: _Successors) -> NodeId | None
 def _present_checkout(text: str, successors: _Successors) -> Checkout:
     """Return a job's checkout with the node that delivers its results now."""
     checkout = _checkout.decode(text)
-    return structs.replace(checkout, home=_present_node(checkout.home, successors))
+    return structs.replace(
+        checkout, submitting_node=_present_node(checkout.submitting_node, successors)
+    )
 
 
 def _locations(db: sqlite3.Connection, task: TaskKey, epoch: int) -> tuple[NodeId, ...]:

@@ -211,8 +211,8 @@ def parse_checkout(checkout: JobCheckout) -> farm_files.Checkout:
         manifest=check_manifest_size(Blob(checkout.sha, checkout.size)),
         files=checkout.files,
         size_bytes=checkout.total_bytes,
-        home=None if home is None else NodeId(home),
-        home_id=checkout.home_id,
+        submitting_node=None if home is None else NodeId(home),
+        folder_id=checkout.home_id,
     )
 
 
@@ -223,8 +223,8 @@ def render_checkout(checkout: farm_files.Checkout) -> JobCheckout:
         size=checkout.manifest.size,
         files=checkout.files,
         total_bytes=checkout.size_bytes,
-        home="" if checkout.home is None else format_id(checkout.home),
-        home_id=checkout.home_id,
+        home="" if checkout.submitting_node is None else format_id(checkout.submitting_node),
+        home_id=checkout.folder_id,
     )
 
 

@@ -15,8 +15,7 @@ from typing import Final
 import msgspec
 from msgspec import structs
 
-from flamenco_p2p.farm.completion import Completion
-from flamenco_p2p.farm.completion import TaskTimes as TaskTimes
+from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.patterns import lazy_pattern
 
 _GB: Final = 1e9

@@ -284,7 +284,7 @@ def render_job(job: farm_jobs.Job, summary: JobSummary) -> Job:
         delete_requested_at=(
             UNSET if job.delete_requested_ms is None else rfc3339(job.delete_requested_ms)
         ),
-        binned_at=UNSET if job.binned_ms is None else rfc3339(job.binned_ms),
+        binned_at=UNSET if job.deleted_ms is None else rfc3339(job.deleted_ms),
         blender=UNSET if spec.blender is None else render_need(spec.blender),
         device=UNSET if spec.device == NO_DEVICE_NEED else spec.device,
         overrides=spec.overrides,

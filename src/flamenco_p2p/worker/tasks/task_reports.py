@@ -20,6 +20,7 @@ from typing import Any, Final
 import msgspec
 
 from flamenco_p2p.clock import steady_s
+from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.job_reports import Preparation
@@ -28,7 +29,6 @@ from flamenco_p2p.farm.task_file_provider import StorageUnfit
 from flamenco_p2p.rules.durations import describe_duration
 from flamenco_p2p.store.local.outbox import Update
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
-from flamenco_p2p.wire.jobs.completion_message import TaskTimes
 from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.outbox import DeliveryResult
 

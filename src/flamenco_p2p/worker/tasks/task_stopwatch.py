@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from typing import Literal
 
 from flamenco_p2p.clock import steady_s
+from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.job_reports import Preparation
-from flamenco_p2p.wire.jobs.completion_message import TaskTimes
 
 Phase = Literal["rendering", "starting", "reopening", "copying", "saving"]
 

@@ -32,7 +32,9 @@ from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOME, OTHER, THIRD = (NodeId(name * 16) for name in (b"h", b"o", b"t"))
-CHECKOUT = Checkout(manifest=Blob("ab" * 32, 24), files=1, size_bytes=9, home=HOME, home_id="x")
+CHECKOUT = Checkout(
+    manifest=Blob("ab" * 32, 24), files=1, size_bytes=9, submitting_node=HOME, folder_id="x"
+)
 FILM = """
 const JOB_TYPE = { label: "Film", settings: [{ key: "frames", type: "string", required: true }] };
 function compileJob(job) {
@@ -121,7 +123,7 @@ async def test_results_are_undelivered_until_the_artists_node_has_them(farm: Sma
     worker = await farm.worker(node=OTHER)
     job = await job_with_files(farm)
     task = await renders(farm, worker, FRAME)
-    (results,) = await farm.manager.files.undelivered(home=HOME)
+    (results,) = await farm.manager.files.undelivered(submitting_node=HOME)
     assert (results.task, results.holders) == (task, (OTHER,))
     assert await farm.manager.files.outputs(task) == [FRAME]
     home = [FileLocation(job, task.no, results.epoch, ReplicaState.DELIVERED)]
@@ -171,7 +173,7 @@ async def test_an_old_job_is_not_rendered_again_because_machines_are_off_at_nigh
 ) -> None:
     up(farm, HOME, OTHER, THIRD)
     worker = await farm.worker(node=OTHER)
-    await job_with_files(farm, checkout=msgspec.structs.replace(CHECKOUT, home=home))
+    await job_with_files(farm, checkout=msgspec.structs.replace(CHECKOUT, submitting_node=home))
     task = await renders(farm, worker, FRAME)
     up(farm, THIRD, down=(HOME, OTHER))
     await run_checks(farm, 9000)
@@ -208,7 +210,7 @@ async def test_lost_results_that_reappear_in_time_are_restored(farm: SmallFarm) 
     up(farm, HOME, OTHER)
     await run_checks(farm, 900)
     assert (await farm.shown(job)).status is JobStatus.COMPLETED
-    (results,) = await farm.manager.files.undelivered(home=HOME)
+    (results,) = await farm.manager.files.undelivered(submitting_node=HOME)
     assert results.holders == (OTHER,)
     assert await farm.manager.files.outputs(task) == [FRAME]
 

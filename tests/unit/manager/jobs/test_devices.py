@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
@@ -14,7 +15,6 @@ from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
 from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
 from flamenco_p2p.store.database import LAST_WRITE_WINS
-from flamenco_p2p.wire.jobs.completion_message import TaskTimes
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 GPU = DeviceNeed(gpu=True)

@@ -192,7 +192,7 @@ def state(part: FarmOnPaper, kind: str, about: Any) -> object:
     """Return what people see of a subject."""
     if kind in ("jobs", "priorities", "job tags"):
         job = part.job_record(about)
-        seen = job.status, job.priority, job.spec.worker_tag, job.binned_ms is not None
+        seen = job.status, job.priority, job.spec.worker_tag, job.deleted_ms is not None
         return seen, part.statuses(about)
     if kind == "variables":
         rows = part.query("SELECT value FROM settings WHERE key = ?", f"variables.{about}")

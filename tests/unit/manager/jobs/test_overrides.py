@@ -14,7 +14,9 @@ from flamenco_p2p.store.database import LAST_WRITE_WINS
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOME = NodeId(b"h" * 16)
-CHECKOUT = Checkout(manifest=Blob("ab" * 32, 24), files=1, size_bytes=9, home=HOME, home_id="x")
+CHECKOUT = Checkout(
+    manifest=Blob("ab" * 32, 24), files=1, size_bytes=9, submitting_node=HOME, folder_id="x"
+)
 
 
 async def given(farm: SmallFarm, worker: bytes) -> Assignment:

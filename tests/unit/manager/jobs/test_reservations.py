@@ -16,7 +16,9 @@ from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
 LONG_S = 30.0
 HOME = NodeId(b"h" * 16)
-CHECKOUT = Checkout(manifest=Blob("ab" * 32, 24), files=1, size_bytes=9, home=HOME, home_id="x")
+CHECKOUT = Checkout(
+    manifest=Blob("ab" * 32, 24), files=1, size_bytes=9, submitting_node=HOME, folder_id="x"
+)
 
 
 @pytest.fixture(autouse=True)

@@ -25,7 +25,9 @@ from flamenco_p2p.worker.tasks.preview_uploads import encode_image
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOME = NodeId(b"h" * 16)
-CHECKOUT = Checkout(manifest=Blob("ab" * 32, 24), files=1, size_bytes=9, home=HOME, home_id="x")
+CHECKOUT = Checkout(
+    manifest=Blob("ab" * 32, 24), files=1, size_bytes=9, submitting_node=HOME, folder_id="x"
+)
 CELLS = WIDTH * HEIGHT * 3
 GOOD = bytes(random.Random(1).choices(range(60, 200), k=CELLS))
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.events import TaskChanged
 from flamenco_p2p.farm.ids import TaskKey
@@ -15,7 +16,6 @@ from flamenco_p2p.farm.task_file_provider import ReturnCause
 from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
 from flamenco_p2p.store.database import LAST_WRITE_WINS
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.wire.jobs.completion_message import TaskTimes
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 

@@ -49,7 +49,7 @@ SPEC = JobSpec(
     time_zone="Europe/Amsterdam", shaman_checkout_id="a/b", worker_tag=TagId(b"tag"),
     blender=BlenderNeed(major=4, minor=2, newer_allowed=False), desired=DesiredState.PAUSED,
 )  # fmt: skip
-CHECKOUT = Checkout(manifest=Blob("ab" * 32, 24), home=NODE, home_id="home")
+CHECKOUT = Checkout(manifest=Blob("ab" * 32, 24), submitting_node=NODE, folder_id="home")
 DEVICE_NEED = DeviceNeed(gpu=True, cpu_allowed=True, larger_than_mib=8, eevee=True)
 OVERRIDES = {"samples": 64, "camera": "Left", "scene.cursor.location": (1, 2.5, 3)}
 DEVICES = RenderDevices(

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.wire.jobs.completion_message import (
-    TaskTimes,
     add_times,
     completion_message,
     read_completion,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.wire.jobs.completion_message import TaskTimes
+from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.worker.tasks import task_stopwatch
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
