@@ -281,6 +281,9 @@ class _Node:
                 folder=await asyncio.to_thread(_emptied_folder, folder / "submitting"),
                 threads=self._threads(AT_ONCE, "submitting"),
                 start_blender=self._start_blender,
+                waiting_blender=lambda argv: (
+                    None if self.worker is None else self.worker.waiting_blender(argv)
+                ),
                 head_start=partial(self.transfers.head_start.offering, self.manager.would_begin),
             )
         )

@@ -20,6 +20,8 @@ from flamenco_p2p.wire.files.transferred_files import Holdings
 from flamenco_p2p.wire.jobs.submissions import (
     Preflight,
     PreflightWanted,
+    SceneQuestion,
+    SceneReply,
     Submission,
     SubmissionWanted,
 )
@@ -37,6 +39,11 @@ class FileMethods(BaseClient):
         # No limit: a .blend of many GB, with libraries, may lie on a slow disk.
         path = "/api/p2p/v1/preflight"
         return await self._ask(Preflight, path, wanted, headers=as_user(token), limit_s=math.inf)
+
+    async def ask_about_scene(self, token: str, question: SceneQuestion) -> SceneReply:
+        """Let the node's waiting Blender read the settings of a scene."""
+        path = "/api/p2p/v1/scene-questions"
+        return await self._ask(SceneReply, path, question, headers=as_user(token))
 
     async def existing_output(self, token: str, wanted: ExistingOutputWanted) -> ExistingOutput:
         """Find the files that a new job would replace, and let it replace those of the farm."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Mapping
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -16,6 +16,7 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import Overrides
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.files.blend_file import check_blend_file, require_utf8_path
+from flamenco_p2p.library.announcement import announce_submission
 from flamenco_p2p.library.scene_output import existing_frames, skipped_text, without_frames
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.presence.person import user_and_host, user_name
@@ -32,6 +33,7 @@ from flamenco_p2p.submit.job_settings import (
 )
 from flamenco_p2p.submit.output_folder import is_path_of_other_system
 from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
+from flamenco_p2p.wire.jobs.submissions import WantedWay
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
     BlenderRequirement,
@@ -115,14 +117,29 @@ async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
         ) from None
 
 
-def scene_in_blender(
-    request: JobRequest, scene: Scene, programs: Programs
-) -> AbstractAsyncContextManager[OpenScene]:
-    """Return `opened_scene` in the Blender that the job needs. Raises `Refused`."""
+@asynccontextmanager
+async def scene_in_blender(
+    request: JobRequest,
+    scene: Scene,
+    programs: Programs,
+    node: TargetNode | None = None,
+    way: WantedWay = "auto",
+) -> AsyncIterator[OpenScene]:
+    """Provide `opened_scene` in the Blender that the job needs. Raises `Refused`.
+
+    `node`: the one to which the submission is announced.
+    """
     blender = _choose_blender(request, scene, programs)
     if isinstance(blender, NoBlender):
         raise Refused(f"The scene's settings cannot be read on this machine. {blender.reason}")
-    return opened_scene(blender.argv, scene.path)
+    ask_node = None
+    if node is not None and not request.paused:
+        # Settings of other job types may read this program's environment.
+        is_shipped = request.job_type in (DEFAULT_JOB_TYPE, IMAGE_JOB_TYPE)
+        reader = blender.argv if is_shipped else ()
+        ask_node = await asyncio.to_thread(announce_submission, node, scene.path, way, reader)
+    async with opened_scene(blender.argv, scene.path, ask_node) as open_scene:
+        yield open_scene
 
 
 def _choose_blender(

@@ -21,7 +21,6 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import OverrideValue
 from flamenco_p2p.library import job_builder, scene_output
 from flamenco_p2p.library.addon_consent import with_consent
-from flamenco_p2p.library.announcement import announce_submission
 from flamenco_p2p.library.arguments import AnyPath, path_text, require
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.node_submission import submit_scene
@@ -116,9 +115,7 @@ async def submit(members: Members, file: AnyPath | None, options: SubmitOptions)
         return (await members.call(lambda farm: farm.submit_job(job, idempotency_key=key))).id, ""
     own, way = members.named[0], options.get("way", "auto")
     programs = await job_builder.own_blenders(own)
-    async with job_builder.scene_in_blender(request, scene, programs) as open_scene:
-        if not request.paused:
-            await asyncio.to_thread(announce_submission, own, scene.path, way)
+    async with job_builder.scene_in_blender(request, scene, programs, own, way) as open_scene:
         job, profile = await asyncio.gather(
             prepare(open_scene), job_builder.scene_profile(request, scene, programs)
         )

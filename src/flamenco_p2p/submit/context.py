@@ -25,6 +25,9 @@ from flamenco_p2p.submit.file_upload import (
 )
 from flamenco_p2p.submit.progress import Progress
 
+CallScript = Callable[[Path, str, Sequence[object]], Awaitable[None]]
+"""Calls a function of a script in Blender with these arguments."""
+
 
 async def start_nothing(_version: tuple[int, int], _need: DeviceNeed) -> None:
     """Start no Blender, as this program renders nothing."""
@@ -41,7 +44,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     on this machine. `register_output_folder`: returns the job's fields `home` and `home_id` for a
     folder of this machine; it blocks. `folder`: for temporary files. `start_blender`: starts the
     given version for the job's first frame, if this machine is free to render it; again with what
-    the scene needs, once that is known.
+    the scene needs, once that is known. `waiting_blender`: that one, if it has this command.
     `head_start`: copies stored files to other machines while its context is open.
     `find_output_folder`: returns the folder of a `home_id`, if it is on this machine; it blocks.
     """
@@ -54,6 +57,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     folder: Path
     threads: Executor
     start_blender: Callable[[tuple[int, int], DeviceNeed], Awaitable[None]] = start_nothing
+    waiting_blender: Callable[[Sequence[str]], CallScript | None] = lambda _: None
     head_start: Callable[[ExpectedJob], AbstractAsyncContextManager[OnStored]] = _offer_nothing
     find_output_folder: Callable[[str], Path | None] = lambda _: None
 

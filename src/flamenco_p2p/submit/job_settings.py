@@ -10,9 +10,10 @@ import math
 import os
 import signal
 import sys
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Final, TypeVar
@@ -28,9 +29,12 @@ from flamenco_p2p.process_activity import idle_timeout
 from flamenco_p2p.rules.durations import describe_duration
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 
-_SCRIPT: Final = Path(__file__).with_name("read_scene.py")
-_ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
+READ_SCENE: Final = Path(__file__).with_name("read_scene.py")
+ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
 Number = TypeVar("Number", int, float)
+
+AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
+"""Returns the answer of `read_scene` in the Blender of this machine's node; b"": there is none."""
 
 IDLE_S: Final = 300.0
 
@@ -110,17 +114,22 @@ def parse_setting(job_type: Mapping[str, Any], key: str, text: str) -> str | int
 
 
 @asynccontextmanager
-async def opened_scene(blender_argv: Sequence[str], blendfile: Path) -> AsyncIterator[OpenScene]:
+async def opened_scene(
+    blender_argv: Sequence[str], blendfile: Path, ask_node: AskNode | None = None
+) -> AsyncIterator[OpenScene]:
     """Start a Blender that opens `blendfile`, and end it with this context.
 
-    Raises `Refused` if the file is not a .blend, or if Blender cannot be started.
+    With `ask_node`, it only starts if that gives no answer, or one with errors: they may have to do
+    with the node's environment. Raises `Refused` if the file is not a .blend, or if Blender cannot
+    be started.
     """
     blendfile, saved_by = await asyncio.to_thread(check_blend_file, blendfile)
-    async with temporary_folder() as folder:
+    async with temporary_folder() as folder, AsyncExitStack() as stack:
         exchange = _Exchange(folder)
-        argv = [*blender_argv, *exchange.arguments(blendfile)]
-        async with running_blender(argv, exchange.log) as process:
-            yield OpenScene(blendfile, saved_by, exchange, process)
+        blender = running_blender([*blender_argv, *exchange.arguments(blendfile)], exchange.log)
+        start = partial(stack.enter_async_context, blender)
+        process = None if ask_node else await start()
+        yield OpenScene(blendfile, saved_by, exchange, ask_node, process, start)
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,7 +139,9 @@ class OpenScene:
     blendfile: Path
     saved_by: tuple[int, int]
     exchange: _Exchange
-    process: asyncio.subprocess.Process
+    ask_node: AskNode | None
+    process: asyncio.subprocess.Process | None
+    start: Callable[[], Awaitable[asyncio.subprocess.Process]]
 
     async def evaluate(
         self,
@@ -172,19 +183,10 @@ class OpenScene:
             "overrides": {
                 name: override_script({name: value}) for name, value in overrides.items()
             },
-            "core": str(_ADDON_CORE),
+            "core": str(ADDON_CORE),
             "scene_output": scene_output,
         }
-        try:
-            async with idle_timeout(idle_s, on_wait) as watch:
-                watch(self.process.pid)
-                status = await self._send(msgspec.json.encode(request) + b"\n")
-        except TimeoutError:
-            raise _blender_hangs(self.blendfile, idle_s) from None
-        answer = await asyncio.to_thread(self.exchange.read_answer)
-        if answer is None:
-            log = await asyncio.to_thread(self.exchange.last_error_line)
-            raise _no_answer(self.blendfile, self.saved_by, status, log)
+        answer = await self._ask_node(request) or await self._ask_blender(request, idle_s, on_wait)
         if chosen and chosen != answer.scene.name:
             scenes = ", ".join(answer.scene.scenes)
             raise Refused(
@@ -200,14 +202,33 @@ class OpenScene:
             raise _missing_values(answer.errors)
         return SceneAnswer(answer.values, answer.blender_version, answer.scene)
 
-    async def _send(self, request: bytes) -> int:
-        """Send the request; return Blender's exit status."""
-        if self.process.stdin is None:
+    async def _ask_node(self, request: dict[str, Any]) -> _Answer | None:
+        if self.ask_node is not None:
+            with suppress(msgspec.DecodeError):
+                answer = msgspec.json.decode(await self.ask_node(request), type=_Answer)
+                return None if answer.errors or answer.wrong_overrides else answer
+        return None
+
+    async def _ask_blender(
+        self, request: dict[str, Any], idle_s: float, on_wait: Callable[[float], None]
+    ) -> _Answer:
+        process = self.process or await self.start()
+        if process.stdin is None:
             raise AssertionError("started without a pipe")
-        with suppress(ConnectionError):  # the status tells why it has ended
-            self.process.stdin.write(request)
-            await self.process.stdin.drain()
-        return await self.process.wait()
+        try:
+            async with idle_timeout(idle_s, on_wait) as watch:
+                watch(process.pid)
+                with suppress(ConnectionError):  # the status tells why it has ended
+                    process.stdin.write(msgspec.json.encode(request) + b"\n")
+                    await process.stdin.drain()
+                status = await process.wait()
+        except TimeoutError:
+            raise _blender_hangs(self.blendfile, idle_s) from None
+        answer = await asyncio.to_thread(self.exchange.read_answer)
+        if answer is None:
+            log = await asyncio.to_thread(self.exchange.last_error_line)
+            raise _no_answer(self.blendfile, self.saved_by, status, log)
+        return answer
 
 
 def _chosen_scene(settings: Sequence[Mapping[str, Any]], given: Mapping[str, Any]) -> str:
@@ -236,7 +257,7 @@ class _Exchange:
         Their order matters: options apply to later arguments only.
         """
         before = ["-b", "--factory-startup", "--disable-autoexec", str(blendfile)]
-        return [*before, "--python", str(_SCRIPT), "--", str(self.answer)]
+        return [*before, "--python", str(READ_SCENE), "--", str(self.answer)]
 
     def read_answer(self) -> _Answer | None:
         try:

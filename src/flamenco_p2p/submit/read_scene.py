@@ -5,7 +5,8 @@ same values wherever a job is submitted. `job_settings` starts it. It never save
 
     blender -b FILE.blend --python read_scene.py -- answer.json
 
-Blender starts while the request is still being prepared, which is a line on stdin.
+Blender starts while the request is still being prepared, which is a line on stdin. Or a Blender
+that waits for the job calls `answer_and_forget`; see `scene_questions`.
 
 request  {"job_name": str, "blendfile": path, "settings": […], "given": {key: value},
           "overrides": {name: script}, "core": folder of these modules,
@@ -83,7 +84,29 @@ def main(answer_path: str) -> None:
 
     if not bpy.data.filepath or not (line := sys.stdin.buffer.readline()):
         return
-    request = json.loads(line)
+    write_answer(bpy, json.loads(line), answer_path)
+    os._exit(0)  # Blender would first free its memory
+
+
+def answer_and_forget(request: dict[str, Any], folder: str, answer_path: str) -> None:
+    """Answer in a Blender that renders afterwards: leave nothing behind. `folder`: to work in."""
+    import bpy
+
+    own_folder, paths = Path.cwd(), [*sys.path]
+    try:
+        os.chdir(folder)
+        bpy.ops.wm.open_mainfile(filepath=request["blendfile"], load_ui=False, use_scripts=False)
+        write_answer(bpy, request, answer_path)
+    finally:
+        os.chdir(own_folder)
+        sys.path[:] = paths
+        for name in ("setting_values", "scene_output"):
+            sys.modules.pop(name, None)
+        bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True, load_ui=False)
+
+
+def write_answer(bpy: Any, request: dict[str, Any], answer_path: str) -> None:
+    """Answer a request about the open file."""
     chosen = bpy.data.scenes.get(request["scene"])
     # The open scene may be linked, and have the name of another one.
     if chosen is not None and chosen.name != bpy.context.scene.name:
@@ -103,7 +126,6 @@ def main(answer_path: str) -> None:
         "scene": describe_scene(bpy),
     }
     Path(answer_path).write_text(json.dumps(answer), encoding="utf-8")
-    os._exit(0)  # Blender would first free its memory
 
 
 if __name__ == "__main__":

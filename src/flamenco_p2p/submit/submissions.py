@@ -12,6 +12,7 @@ from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Conflict, TemporarilyUnavailable, Unknown
+from flamenco_p2p.submit import scene_questions
 from flamenco_p2p.submit.blend.early_scan import EarlyScan
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.preflight import preflight
@@ -21,6 +22,8 @@ from flamenco_p2p.wire.jobs.submissions import (
     ExpectedSubmission,
     Preflight,
     PreflightWanted,
+    SceneQuestion,
+    SceneReply,
     Submission,
     SubmissionWanted,
 )
@@ -68,11 +71,16 @@ class Submissions:
         """Return what submitting a .blend would involve."""
         return await preflight(request, self._context)
 
-    def expect(self, request: ExpectedSubmission) -> None:
-        """Prepare a submission that will begin soon."""
+    async def expect(self, request: ExpectedSubmission) -> bool:
+        """Prepare a submission that will begin soon; return whether `answer` can read its scene."""
         if self._group is not None:
             preparation = self._group.create_task(prepare(request, self._context))
             self._prepared = request.blendfile, preparation
+        return await scene_questions.takes_questions(request, self._context)
+
+    async def answer(self, question: SceneQuestion) -> SceneReply:
+        """Let the Blender that waits for a submission read its scene."""
+        return await scene_questions.answer(question, self._context)
 
     def begin(self, request: SubmissionWanted, key: str) -> Submission:
         """Start to submit a .blend, or continue the submission with this key; return its progress.

@@ -19,6 +19,7 @@ from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.task_file_provider import TaskFileProvider
+from flamenco_p2p.worker.blender.early_blender import EarlyBlender
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.giving_way import GivingWay, Sensor
 from flamenco_p2p.worker.keep_awake import KeepAwake
@@ -184,11 +185,16 @@ class WorkerLoop:
         if self._long_poll is not None and not self._long_poll.expired():
             self._long_poll.reschedule(0)
 
+    @property
+    def early_blender(self) -> EarlyBlender:
+        """The Blender that waits for a job."""
+        return self._slot.resident_blender.early
+
     async def start_blender_early(self, argv: Sequence[str]) -> None:
         """Start a Blender without a file for the next task, unless the worker is busy."""
-        self._slot.resident_blender.early.want_spare(argv)
+        self.early_blender.want_spare(argv)
         if self._machine.waits_for_task:
-            await self._slot.resident_blender.early.start(argv)
+            await self.early_blender.start(argv)
 
     async def run(self) -> State:
         """Run tasks until the worker leaves; return `OFFLINE` (told to, or stopped) or `RESTART`.
@@ -238,8 +244,7 @@ class WorkerLoop:
             if not self._machine.waits_for_task:
                 _cancel(self._spare_task)
             elif isinstance(event, TaskEnded):
-                early = self._slot.resident_blender.early
-                self._spare_task = self._tasks.create_task(early.start_spare())
+                self._spare_task = self._tasks.create_task(self.early_blender.start_spare())
 
     def _execute(self, instruction: Action) -> None:
         match instruction:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -122,6 +122,11 @@ class WorkerService:
             log.info("Blender is not started early: %s", error)
         else:
             await self._worker.start_blender_early(argv)
+
+    def waiting_blender(self, program: Sequence[str]) -> Callable[..., Awaitable[None]] | None:
+        """Return `OpenBlender.call` of that Blender, if it is this program."""
+        blender = None if self._worker is None else self._worker.early_blender.waiting(program)
+        return None if blender is None else blender.call
 
     async def change_use(self, values: Mapping[str, Any]) -> None:
         """Change when this machine renders for others, also after restarts. Raises `Conflict`."""

@@ -28,6 +28,8 @@ from flamenco_p2p.wire.jobs.submissions import (
     ExpectedSubmission,
     Preflight,
     PreflightWanted,
+    SceneQuestion,
+    SceneReply,
     Submission,
     SubmissionWanted,
 )
@@ -40,10 +42,17 @@ async def preflight(request: web.Request) -> Preflight:
     return await submissions.preflight(body)
 
 
-async def expect_submission(request: web.Request) -> None:
+async def expect_submission(request: web.Request) -> web.Response:
     """POST /api/p2p/v1/expected-submissions"""
     submissions = _local_submissions(request)
-    submissions.expect(await read_record(request, ExpectedSubmission, "request"))
+    expected = await read_record(request, ExpectedSubmission, "request")
+    return web.Response(status=202 if await submissions.expect(expected) else 204)
+
+
+async def ask_about_scene(request: web.Request) -> SceneReply:
+    """POST /api/p2p/v1/scene-questions"""
+    submissions = _local_submissions(request)
+    return await submissions.answer(await read_record(request, SceneQuestion, "question"))
 
 
 async def submit(request: web.Request) -> web.Response:

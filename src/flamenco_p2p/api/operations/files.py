@@ -28,6 +28,8 @@ from flamenco_p2p.wire.jobs.submissions import (
     ExpectedSubmission,
     Preflight,
     PreflightWanted,
+    SceneQuestion,
+    SceneReply,
     Submission,
     SubmissionWanted,
 )
@@ -100,8 +102,13 @@ UPLOADS: Final[tuple[Operation, ...]] = (
               {200: Preflight, 403: Error}, body=PreflightWanted, role=Role.MACHINE),
     Operation("jobs.submissions.expect_submission", "POST", "/api/p2p/v1/expected-submissions",
               "Announce that a .blend will be submitted soon, so that this machine starts Blender "
-              "meanwhile; only for this machine's user, with the node's token.",
-              {204: None, 403: Error}, body=ExpectedSubmission, role=Role.MACHINE),
+              "meanwhile; 202 if it is the named one. Only for this machine's user, with the "
+              "node's token.",
+              {202: None, 204: None, 403: Error}, body=ExpectedSubmission, role=Role.MACHINE),
+    Operation("jobs.submissions.ask_about_scene", "POST", "/api/p2p/v1/scene-questions",
+              "Let that Blender read the settings of a scene; only for this machine's user, with "
+              "the node's token.",
+              {200: SceneReply, 403: Error}, body=SceneQuestion, role=Role.MACHINE),
     Operation("jobs.submissions.submit", "POST", "/api/p2p/v1/submissions",
               "Submit a .blend with its dependencies; only for this machine's user, with the "
               "node's token.",

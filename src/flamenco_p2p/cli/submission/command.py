@@ -19,7 +19,6 @@ from flamenco_p2p.cli.output import can_ask, escape_controls, print_json, print_
 from flamenco_p2p.cli.target import TargetNode, node_options, target_node
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library import job_builder, scene_output
-from flamenco_p2p.library.announcement import announce_submission
 from flamenco_p2p.rules.durations import format_duration, parse_duration
 from flamenco_p2p.rules.frames.overrides import parse_overrides
 from flamenco_p2p.submit.job_settings import IDLE_S
@@ -308,10 +307,8 @@ async def _build_job(
         if scene is not None:
             programs = await job_builder.own_blenders(target)
             open_scene = await stack.enter_async_context(
-                job_builder.scene_in_blender(request, scene, programs)
+                job_builder.scene_in_blender(request, scene, programs, target, way)
             )
-            if not request.paused:
-                await asyncio.to_thread(announce_submission, target, scene.path, way)
         await asyncio.to_thread(_import_node_requests)
         from flamenco_p2p.cli.submission import node_requests
 

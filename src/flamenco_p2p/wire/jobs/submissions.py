@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
@@ -59,10 +59,28 @@ class Preflight(Struct, frozen=True, kw_only=True):
 
 
 class ExpectedSubmission(Struct, frozen=True, kw_only=True):
-    """A .blend that will be submitted soon. `blendfile`: its absolute path."""
+    """A .blend that will be submitted soon. `blendfile`: its absolute path.
+
+    `blender`: the command of the Blender that should read its settings, if any.
+    """
 
     blendfile: str
     way: WantedWay = "auto"
+    blender: tuple[str, ...] = ()
+
+
+class SceneQuestion(Struct, frozen=True, kw_only=True):
+    """A request of `flamenco-p2p submit` for this Blender. `folder`: its working directory."""
+
+    blender: tuple[str, ...]
+    folder: str
+    request: dict[str, Any]
+
+
+class SceneReply(Struct, frozen=True, kw_only=True):
+    """`answer`: JSON; empty if no such Blender waits, or if it has failed."""
+
+    answer: str = ""
 
 
 class SubmissionWanted(Struct, frozen=True, kw_only=True):

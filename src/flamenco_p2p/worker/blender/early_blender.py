@@ -40,7 +40,18 @@ class EarlyBlender:
         return 0 if self._blender is None else self._blender.pid
 
     def fits(self, setup: Setup) -> bool:
-        """Return whether a running Blender can open the file of this setup."""
+        """Return whether a running Blender can open the file of this setup now."""
+        return self._has(setup) and self._blender is not None and not self._blender.is_called
+
+    def waiting(self, program: Sequence[str]) -> OpenBlender | None:
+        """Return the Blender, if it is this program and has nothing to do."""
+        blender = self._blender
+        if blender is None or not blender.is_running or blender.is_called:
+            return None
+        # Other programs may come first, to limit its rights.
+        return blender if "\0".join([*program, ""]) in "\0".join(blender.setup.argv) else None
+
+    def _has(self, setup: Setup) -> bool:
         blender = self._blender
         return (
             blender is not None
@@ -53,7 +64,7 @@ class EarlyBlender:
         """Start a Blender with `Setup.without_file`; keep one that was started in the same way."""
         setup = Setup(tuple(argv), without_file=tuple(argv))
         async with self._starting:
-            if not self.fits(setup):
+            if not self._has(setup):
                 await self.close()
                 if await asyncio.to_thread(free_memory_share) < ENOUGH_MEMORY:
                     return

@@ -6,7 +6,8 @@ import asyncio
 import json
 import os
 import secrets
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from flamenco_p2p import clock
@@ -58,6 +59,8 @@ class OpenBlender:
         self._has_rendered = False
         self._answer: asyncio.Future[str] | None = None
         self._slowest_s = 0.0
+        self._call_mark = ""
+        self._call_ended = asyncio.Event()
 
     @property
     def is_running(self) -> bool:
@@ -69,6 +72,7 @@ class OpenBlender:
         if self._process is None:
             # `render` or `close` takes the task's result.
             self._process = asyncio.create_task(self._run())  # noqa: TID251
+            self._process.add_done_callback(lambda _: self._call_ended.set())
 
     async def render(self, request: Mapping[str, Any], on_line: OnLine) -> int | None:
         """Render frames. Return None if Blender stays open, else the status with which it ended.
@@ -108,6 +112,21 @@ class OpenBlender:
         self._slowest_s = max(self._slowest_s, clock.steady_s() - began_s)
         return None
 
+    @property
+    def is_called(self) -> bool:
+        """Whether a `call` is not answered yet; perhaps it never is."""
+        return bool(self._call_mark) and not self._call_ended.is_set()
+
+    async def call(self, script: Path, function: str, arguments: Sequence[object]) -> None:
+        """Call a function of a script, unless Blender ends or is busy. Its output is lost."""
+        if not self.is_running or self.is_called:
+            return
+        self._call_mark = secrets.token_hex(16)
+        self._call_ended.clear()
+        request = {"mark": self._call_mark, "call": [str(script), function, arguments]}
+        self._send(json.dumps(request).encode() + b"\n")
+        await self._call_ended.wait()
+
     async def close(self) -> None:
         """End Blender."""
         if self._process is not None:
@@ -134,11 +153,14 @@ class OpenBlender:
 
     def _send(self, line: bytes) -> None:
         if self._stdin is None:
-            self._unsent = line
+            self._unsent += line
         else:
             self._stdin.write(line)
 
     async def _handle_line(self, line: str) -> None:
+        if self._call_mark and line.endswith(self._call_mark):
+            self._call_ended.set()
+            return
         before, mark, result = line.partition(self._mark) if self._mark else (line, "", "")
         if not mark:
             await self._on_line(line)

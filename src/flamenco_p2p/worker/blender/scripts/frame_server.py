@@ -2,7 +2,7 @@
 
 Requests come as JSON lines on stdin. Blender prints a frame's messages to stdout as always; after
 the last one comes the mark of the request, with "failed" or with what the frames took of the
-machine as JSON. When stdin ends, Blender ends.
+machine as JSON. A request may also call another script. When stdin ends, Blender ends.
 
 A frame must look as in `blender -a`, whichever frames this Blender has rendered before. If a
 simulation was not baked, or if scripts may remember earlier frames, the frames that were left out
@@ -68,6 +68,12 @@ def _serve(*, file_is_open: bool) -> None:
     session = _Session(file_is_open=file_is_open)
     while True:
         request = requests.get()
+        if "call" in request:
+            script, function, arguments = request["call"]
+            with _silence(), _silence(2), suppress(Exception):
+                runpy.run_path(script)[function](*arguments)
+            _end_answer(request["mark"])
+            continue
         began_s, processor_s = time.perf_counter(), time.process_time()
         try:
             rendered = session.render(request)
@@ -118,18 +124,18 @@ def _flush_output() -> None:
 
 
 @contextmanager
-def _silence() -> Iterator[None]:
-    """Drop what Blender prints: it would report pictures that nobody gets."""
+def _silence(descriptor: int = 1) -> Iterator[None]:
+    """Drop what Blender prints about other things than the task's frames."""
     _flush_output()
-    output = os.dup(1)
+    output = os.dup(descriptor)
     nothing = os.open(os.devnull, os.O_WRONLY)
-    os.dup2(nothing, 1)
+    os.dup2(nothing, descriptor)
     os.close(nothing)
     try:
         yield
     finally:
         _flush_output()
-        os.dup2(output, 1)
+        os.dup2(output, descriptor)
         os.close(output)
 
 
