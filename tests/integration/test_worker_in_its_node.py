@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import signal
-from contextlib import suppress
+from contextlib import closing, suppress
+from dataclasses import replace
 from pathlib import Path
 
 import psutil
 import pytest
 
 from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.library import announcement, job_builder
+from flamenco_p2p.library.target import TargetNode
+from flamenco_p2p.submit.job_settings import SceneAnswer
 from tests.integration.api.requests import Farm as Doors
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm
@@ -111,6 +116,33 @@ def test_blender_waits_for_an_announced_job_until_the_worker_sleeps(started: Far
     ask_for(at, worker, "asleep")
     eventually(lambda: not blenders(), within_s=LIMIT_S)
     at.close()
+
+
+@pytest.mark.blender
+def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
+    started: Farm, small_scene: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for limit in ("_LIMIT_S", "_READING_LIMIT_S"):
+        monkeypatch.setattr(announcement, limit, LIMIT_S)
+    with closing(doors(started)) as at:
+        worker_of(at)
+    target = TargetNode(data_dir=started.data_dir, manager=None)
+    request = job_builder.JobRequest(file=small_scene, job_type=job_builder.DEFAULT_JOB_TYPE)
+    scene = job_builder.check_request(request)
+    frames = {"key": "last", "type": "int32", "eval": "C.scene.frame_end"}
+
+    async def read() -> SceneAnswer:
+        programs = await job_builder.own_blenders(target)
+        while True:  # the worker may not know yet that it is awake
+            async with job_builder.scene_in_blender(request, scene, programs, target) as opened:
+                if opened.process is None:
+                    return await replace(opened, start=None).evaluate(
+                        job_type={"settings": [frames]}, given={}, job_name="shot"
+                    )
+
+    answer = asyncio.run(asyncio.wait_for(read(), LIMIT_S))
+    assert answer.values == {"last": answer.scene.frame_end}
+    assert announcement.announce_submission(target, small_scene, "auto", ["another"]) is None
 
 
 @pytest.mark.blender

@@ -6,7 +6,6 @@ That Blender may also read the scene's settings, which saves the start of anothe
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from functools import partial
@@ -61,7 +60,8 @@ async def _ask(
     target: TargetNode, token: str, blender: tuple[str, ...], request: dict[str, Any]
 ) -> bytes:
     with suppress(FarmError, OSError, TimeoutError, UnicodeError):
-        question = SceneQuestion(blender=blender, folder=os.getcwd(), request=request)  # noqa: PTH109
+        folder = str(await asyncio.to_thread(Path.cwd))
+        question = SceneQuestion(blender=blender, folder=folder, request=request)
         async with asyncio.timeout(_READING_LIMIT_S), target.connect() as farm:
             return (await farm.ask_about_scene(token, question)).answer.encode()
     return b""

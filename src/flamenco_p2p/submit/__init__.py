@@ -11,4 +11,7 @@ Blender saves nothing, and runs neither scripts in the .blend nor the user's add
 file must not be riskier than copying it. The expressions of job types do run, with the rights of
 the user who submits. As in Flamenco, people who submit jobs trust those who install job types on
 the farm.
+
+For the shipped job types, the Blender that waits on this machine to render the job may read its
+scene instead (`scene_questions`). It has its add-ons, but runs no scripts in the .blend for that.
 """

@@ -18,6 +18,7 @@ from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.submit.blend.data_blocks import Blend
 from flamenco_p2p.submit.job_settings import (
+    SceneSummary,
     default_output_root,
     opened_scene,
     parse_setting,
@@ -154,6 +155,24 @@ async def ask(blendfile: Path, *, blender: tuple[str, ...] = BLENDER, **given: A
         given=given,
         job_name="shot v3",
     )
+
+
+@pytest.mark.blender
+@pytest.mark.parametrize("has_errors", [False, True])
+async def test_an_own_blender_reads_the_scene_if_that_of_the_node_fails(has_errors: bool) -> None:
+    async def ask_node(_: dict[str, Any]) -> bytes:
+        scene = SceneSummary("Scene", 1, 2, 24, "CYCLES", (1, 1), "PNG", True, True, False, (), ())
+        answer = {
+            "values": {}, "errors": {"frames": "no such name"}, "wrong_overrides": {},
+            "blender_version": "3.4.1", "scene": scene,
+        }  # fmt: skip
+        return msgspec.json.encode(answer) if has_errors else b""
+
+    async with opened_scene(BLENDER, ORRERY, ask_node) as scene:
+        answer = await scene.evaluate(
+            job_type=RENDER, given={"render_output_root": "/out"}, job_name="shot"
+        )
+    assert answer.values["frames"] == f"1-{answer.scene.frame_end}"
 
 
 @pytest.mark.blender

@@ -63,6 +63,7 @@ def test_only_this_machines_user_may_check_and_submit_files(farm: Farm) -> None:
         for method, path in (
             ("POST", "/preflight"),
             ("POST", "/expected-submissions"),
+            ("POST", "/scene-questions"),
             ("POST", "/submissions"),
             ("GET", f"/submissions/{uuid4()}"),
             ("DELETE", f"/submissions/{uuid4()}"),

@@ -23,6 +23,7 @@ from msgspec import structs
 from PIL import Image, ImageChops, ImageStat
 
 from flamenco_p2p.farm.task_file_provider import TaskFolders
+from flamenco_p2p.submit.job_settings import ADDON_CORE, READ_SCENE
 from flamenco_p2p.worker.blender import early_blender, open_blender, resident_blender
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line, script_call_arguments
@@ -96,6 +97,21 @@ async def start_early(program: BlenderProgram, context: RecordingContext) -> Non
     command = render(Path(), Path(), 0)
     argv = early_command_line(command, context.programs, program.version[:2])
     await context.resident_blender.early.start(argv)
+
+
+async def read_early(
+    program: BlenderProgram, context: RecordingContext, file: Path, folder: Path
+) -> dict[str, Any]:
+    """Let that Blender read a scene, at another size than that of the file."""
+    request = {
+        "job_name": "shot", "scene": "", "blendfile": str(file), "settings": [], "given": {},
+        "overrides": {"size": "import bpy; bpy.context.scene.render.resolution_x = 8"},
+        "core": str(ADDON_CORE), "scene_output": False,
+    }  # fmt: skip
+    answer = folder / "answer.json"
+    blender = context.resident_blender.early.waiting(program.argv)
+    await blender.call(READ_SCENE, "answer_and_forget", [request, str(folder), str(answer)])
+    return json.loads(answer.read_text())
 
 
 def pixels(path: Path) -> bytes:
@@ -445,8 +461,10 @@ async def test_a_blender_that_started_before_its_file_was_known_renders_what_a_n
 ) -> None:
     file = scenes / name / "scene.blend"
     await start_early(program, context)
+    assert (await read_early(program, context, file, tmp_path))["scene"]["frame_end"] == 40
     await run_command("blender-render", render(file, tmp_path / "early", 7), context)
     assert context.output().count("The file is open.") == 1
+    assert context.output().count("Read blend") <= 1
     await run_command("blender-render", render(file, tmp_path / "early", 1), context)
     assert len(context.started) == 1
     assert pixels(tmp_path / "early" / "0007.png") == frame_7_alone(name)
@@ -495,3 +513,40 @@ async def test_a_new_blender_takes_over_when_the_early_one_dies(
     await run_command("blender-render", render(file, tmp_path, 1), context)
     assert len(context.started) == 2
     assert pixels(tmp_path / "0001.png")
+
+
+async def test_reading_a_scene_runs_none_of_its_scripts(
+    program: BlenderProgram, context: RecordingContext, tmp_path: Path
+) -> None:
+    file, trace = tmp_path / "scene.blend", tmp_path / "trace"
+    make = (
+        "import bpy; text = bpy.data.texts.new('a.py'); text.use_module = True; "
+        f"text.write({f'open({str(trace)!r}, chr(119))'!r}); "
+        "scene = bpy.context.scene; scene.render.engine = 'CYCLES'; scene.cycles.samples = 1; "
+        "scene.cycles.use_denoising = False; scene.render.resolution_percentage = 1; "
+        f"bpy.ops.wm.save_as_mainfile(filepath={str(file)!r})"
+    )
+    run(program, "--python-expr", make)
+    await start_early(program, context)
+    await read_early(program, context, file, tmp_path)
+    assert not trace.exists()
+    await run_command("blender-render", render(file, tmp_path, 1), context)
+    assert trace.exists()
+    assert len(context.started) == 1
+
+
+async def test_no_task_waits_for_a_blender_that_is_stuck_in_another_scene(
+    program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path
+) -> None:
+    script = tmp_path / "stuck.py"
+    script.write_text("from time import sleep")
+    await start_early(program, context)
+    early = context.resident_blender.early
+    async with asyncio.TaskGroup() as group:
+        group.create_task(early.waiting(program.argv).call(script, "sleep", [3600]))
+        await asyncio.sleep(0)  # it sends its request
+        assert early.waiting(program.argv) is None
+        command = render(scenes / "animated" / "scene.blend", tmp_path, 1)
+        await run_command("blender-render", command, context)
+        assert len(context.started) == 2
+        await early.close()  # this ends the call
