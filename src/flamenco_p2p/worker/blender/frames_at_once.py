@@ -17,6 +17,9 @@ _ROUNDS_TOGETHER: Final = 3
 _GAIN: Final = 0.9
 """Several frames at once must take at most this part of the time that they take one by one."""
 
+_LEAST_ROOM: Final = 0.2
+"""With idle cores for this part of a frame, a second one is tried: it fills the other's pauses."""
+
 
 class FrameCost(NamedTuple):
     """What a frame took of the machine: seconds, seconds of processor cores, and graphics cards."""
@@ -98,4 +101,5 @@ class FramesAtOnce:
         # At least one: on a busy machine, Blender waits for its turn.
         used_cores = max(cost.processor_s / max(cost.seconds, 0.001), 1.0)
         free_cores = min(self._cores - used_cores, idle_cores)
-        return 1 + max(0, round(free_cores / used_cores))
+        more = free_cores / used_cores
+        return 1 + max(round(more), int(more >= _LEAST_ROOM))

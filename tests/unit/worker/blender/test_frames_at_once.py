@@ -38,7 +38,8 @@ class Machine:
     ("used_cores", "cores", "count"),
     [
         pytest.param(8.0, 8, 1, id="full"),
-        pytest.param(6.0, 8, 1, id="nearly full"),
+        pytest.param(7.0, 8, 1, id="nearly full"),
+        pytest.param(6.0, 8, 2, id="a pause in each frame"),
         pytest.param(4.0, 8, 2, id="half"),
         pytest.param(1.1, 8, 7, id="one thread"),
         pytest.param(1.1, 2, 2, id="one thread on a small machine"),
