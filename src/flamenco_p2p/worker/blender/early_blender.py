@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
+from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.open_blender import OnProcess, OpenBlender, Setup
 from flamenco_p2p.worker.memory_use import free_memory_share
 
@@ -47,6 +48,8 @@ class EarlyBlender:
         """Return the Blender, if it is this program and has nothing to do."""
         blender = self._blender
         if blender is None or not blender.is_running or blender.is_called:
+            return None
+        if process.is_suspended(blender.pid):  # with a task, as a person needs the machine
             return None
         # Other programs may come first, to limit its rights.
         return blender if "\0".join([*program, ""]) in "\0".join(blender.setup.argv) else None
