@@ -12,6 +12,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+import zstandard
 
 from flamenco_p2p import __version__
 from tests.integration.terminal import LIMIT_S, ORRERY, Farm, read_until
@@ -199,6 +200,16 @@ def test_a_check_includes_the_output_folder(farm: Farm) -> None:
     (farm.folder / "taken").touch()
     check = ("submit", str(ORRERY), "--check", "--set", "render_output_root=taken")
     assert "taken” is not a folder" in farm.run(*check, expect=1).stderr
+
+
+def test_a_check_says_that_no_blender_here_can_read_the_scene(farm: Farm) -> None:
+    content = ORRERY.read_bytes()
+    if not content.startswith(b"BLENDER"):
+        content = (
+            zstandard.ZstdDecompressor().stream_reader(content, read_across_frames=True).read()
+        )
+    (farm.folder / "future.blend").write_bytes(content[:9] + b"909" + content[12:])
+    assert "needs Blender 9.9" in farm.run("submit", "future.blend", "--check").stderr
 
 
 def test_an_interrupted_submit_says_how_to_cancel_the_job(farm: Farm) -> None:

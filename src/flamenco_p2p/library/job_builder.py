@@ -129,9 +129,7 @@ async def scene_in_blender(
 
     `node`: the one to which the submission is announced.
     """
-    blender = _choose_blender(request, scene, programs)
-    if isinstance(blender, NoBlender):
-        raise Refused(f"The scene's settings cannot be read on this machine. {blender.reason}")
+    blender = require_blender(request, scene, programs)
     ask_node = None
     if node is not None and not request.paused:
         # Settings of other job types may read this program's environment.
@@ -140,6 +138,14 @@ async def scene_in_blender(
         ask_node = await asyncio.to_thread(announce_submission, node, scene.path, way, reader)
     async with opened_scene(blender.argv, scene.path, ask_node) as open_scene:
         yield open_scene
+
+
+def require_blender(request: JobRequest, scene: Scene, programs: Programs) -> BlenderProgram:
+    """Return the Blender that reads a scene's settings. Raises `Refused`."""
+    blender = _choose_blender(request, scene, programs)
+    if isinstance(blender, NoBlender):
+        raise Refused(f"The scene's settings cannot be read on this machine. {blender.reason}")
+    return blender
 
 
 def _choose_blender(

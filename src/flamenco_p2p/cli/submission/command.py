@@ -322,7 +322,13 @@ async def _build_job(
 async def _find_profile(
     target: TargetNode, request: job_builder.JobRequest, scene: job_builder.Scene | None
 ) -> BlenderProfile:
-    return await job_builder.scene_profile(request, scene, await job_builder.own_blenders(target))
+    programs = await job_builder.own_blenders(target)
+    if scene is not None:
+        try:
+            job_builder.require_blender(request, scene, programs)
+        except Refused as refusal:  # its files can be checked without Blender
+            print_note(str(refusal))
+    return await job_builder.scene_profile(request, scene, programs)
 
 
 def _parse_idle_limit(text: str) -> float:

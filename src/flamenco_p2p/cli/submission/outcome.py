@@ -113,11 +113,10 @@ def _outcome_text(final: JobProgress, submitted: SubmittedJob, took_s: float) ->
     if final.status == "completed":
         result = f" The result is in {submitted.folder}" if submitted.folder else ""
         return f"{job.name} is completed after {duration(took_s)}.{result}"
-    outcome = f"{job.name} is {final.status} after {duration(took_s)}"
     if final.status == "failed":
-        log = f"flamenco-p2p log {short_id(job.id)}"
-        return f"{outcome}: {final.progress_text()}. Its log: {log}"
-    return f"{outcome}."
+        outcome = f"{job.name} has failed after {duration(took_s)}: {final.progress_text()}."
+        return f"{outcome} Its log: flamenco-p2p log {short_id(job.id)}"
+    return f"{job.name} is {final.status} after {duration(took_s)}."
 
 
 async def current_job(target: TargetNode, job: Job) -> object:

@@ -24,7 +24,7 @@ _PLACEHOLDERS: Final = (
     (lazy_pattern(r"(?<![\w/])(?:\{\w+\}|~|\.{1,2})?/[^\s'\"“”<>|*?,;:]+"), "<path>"),
     (lazy_pattern(r"\b0[xX][0-9a-fA-F]+\b"), "<hex>"),
     (lazy_pattern(r"\b(?=[0-9a-fA-F]*[0-9])(?=[0-9a-fA-F]*[a-fA-F])[0-9a-fA-F]{8,}\b"), "<hex>"),
-    (lazy_pattern(r"\d+(?:[.,:]\d+)*"), "#"),
+    (lazy_pattern(r"(?!(?<=[A-Z])\d[A-Z])\d+(?:[.,:]\d+)*"), "#"),  # not in a name like P2P
     (lazy_pattern(r"(?:# (?:day|hour|minute|second)s?\b(?:,? (?:and )?(?=#))?)+"), "<time>"),
 )
 

@@ -39,7 +39,8 @@ _REMEDIES: Final = tuple(
         ),
         (
             r"has no render engine",
-            "On that machine, install the add-on with this engine, or submit the job with add-ons.",
+            "On that machine, install the add-on with this engine. Or submit the job with add-ons, "
+            "or with `--override engine=eevee`.",
         ),
         (r"does not know the render format", f"In Blender, choose another format, {_SUBMIT_AGAIN}"),
         (

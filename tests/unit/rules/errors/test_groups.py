@@ -31,6 +31,8 @@ ANNA, BERTA = WorkerId(b"a" * 16), WorkerId(b"b" * 16)
         ("two\n  lines\tand tabs", "two lines and tabs"),
         ("input/output error", "input/output error"),
         ("defaced facade", "defaced facade"),
+        ('no engine "BLEND4WEB"', 'no engine "BLEND4WEB"'),
+        ("at 2026-01-02T03:04:05Z", "at #-#-#T#Z"),
         ("", ""),
     ],
 )
