@@ -21,7 +21,23 @@ pytestmark = pytest.mark.blender
 RENDERS: Final = {"worker": True, "use": "always"}
 LIMIT_S: Final = 240.0
 FRAMES: Final = 8
-SCENE: Final = """
+GATE = """
+import bpy, os, time
+def wait(scene, *_):
+    while scene.frame_current > 1 and not os.path.exists({path!r}):
+        time.sleep(0.05)
+wait.forgets_frames = True
+bpy.app.handlers.render_pre.append(wait)
+"""
+"""Keeps a job from ending before the test has paused it."""
+
+ADD_GATE = """
+import bpy
+text = bpy.data.texts.new("gate.py")
+text.write({code!r})
+text.use_module = True
+"""
+SCENE = """
 import bpy, sys
 scene = bpy.context.scene
 scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
@@ -88,7 +104,8 @@ async def test_all_frames_of_a_job_come_from_one_blender(
 ) -> None:
     installed, scene, script = shutil.which("blender"), tmp_path / "a.blend", tmp_path / "make.py"
     assert installed is not None
-    script.write_text(SCENE)
+    gate = tmp_path / "gate"
+    script.write_text(ADD_GATE.format(code=GATE.format(path=str(gate))) + SCENE)
     await run(installed, "-b", "--factory-startup", "-P", str(script), "--", str(scene))
     monkeypatch.setenv("PATH", str(tmp_path))  # there, nodes find no Blender
     async with node(tmp_path, "first", blenders=(installed,), **RENDERS) as first:
@@ -106,6 +123,7 @@ async def test_all_frames_of_a_job_come_from_one_blender(
         await until(has_begun)
         pause, go_on = ({"status": one, "reason": "test"} for one in ("paused", "active"))
         await ask(first, f"/api/v3/jobs/{job}/setstatus", pause)
+        await asyncio.to_thread(gate.touch)
         async with node(tmp_path, "late", join=first, **RENDERS):
             await until(lambda: are_awake(2))
             await ask(first, f"/api/v3/jobs/{job}/setstatus", go_on)

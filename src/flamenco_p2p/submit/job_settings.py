@@ -29,8 +29,8 @@ from flamenco_p2p.process_activity import idle_timeout
 from flamenco_p2p.rules.durations import describe_duration
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 
-READ_SCENE: Final = Path(__file__).with_name("read_scene.py")
-ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
+_SCRIPT: Final = Path(__file__).with_name("read_scene.py")
+_ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
 Number = TypeVar("Number", int, float)
 
 AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
@@ -183,7 +183,7 @@ class OpenScene:
             "overrides": {
                 name: override_script({name: value}) for name, value in overrides.items()
             },
-            "core": str(ADDON_CORE),
+            "core": str(_ADDON_CORE),
             "scene_output": scene_output,
         }
         answer = await self._ask_node(request) or await self._ask_blender(request, idle_s, on_wait)
@@ -257,7 +257,7 @@ class _Exchange:
         Their order matters: options apply to later arguments only.
         """
         before = ["-b", "--factory-startup", "--disable-autoexec", str(blendfile)]
-        return [*before, "--python", str(READ_SCENE), "--", str(self.answer)]
+        return [*before, "--python", str(_SCRIPT), "--", str(self.answer)]
 
     def read_answer(self) -> _Answer | None:
         try:

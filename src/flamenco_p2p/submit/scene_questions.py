@@ -4,15 +4,20 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from pathlib import Path
+from typing import Final
 
+from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.temporary_folder import temporary_folder
 from flamenco_p2p.submit.context import SubmissionContext
-from flamenco_p2p.submit.job_settings import ADDON_CORE, READ_SCENE
 from flamenco_p2p.submit.preflight import absolute_path
 from flamenco_p2p.wire.jobs.submissions import ExpectedSubmission, SceneQuestion, SceneReply
+
+READ_SCENE: Final = Path(__file__).with_name("read_scene.py")
+ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
 
 
 async def takes_questions(expected: ExpectedSubmission, context: SubmissionContext) -> bool:

@@ -23,7 +23,7 @@ from msgspec import structs
 from PIL import Image, ImageChops, ImageStat
 
 from flamenco_p2p.farm.task_file_provider import TaskFolders
-from flamenco_p2p.submit.job_settings import ADDON_CORE, READ_SCENE
+from flamenco_p2p.submit.scene_questions import ADDON_CORE, READ_SCENE
 from flamenco_p2p.worker.blender import early_blender, open_blender, resident_blender
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line, script_call_arguments
