@@ -163,6 +163,18 @@ class JobBlocklistEntry(Struct, frozen=True, kw_only=True):
     worker_name: str = ""
 
 
+class Tally(Struct, frozen=True, kw_only=True):
+    """The number of a job's tasks in each state. `ready`: a worker could get them now."""
+
+    # Without defaults, unlike the farm's record: the API promises all of them.
+    total: int
+    ready: int
+    active: int
+    done: int
+    failed: int
+    canceled: int
+
+
 class Job(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A job. `binned_at`: when it was deleted; it can still be restored, but no list shows it."""
 
@@ -179,7 +191,7 @@ class Job(Struct, frozen=True, kw_only=True, omit_defaults=True):
     activity: str
     steps_completed: int
     steps_total: int
-    tally: farm_jobs.Tally
+    tally: Tally
     summary: JobSummary
     storage: JobStorageInfo | UnsetType = UNSET
     worker_tag: str | UnsetType = UNSET
@@ -277,7 +289,7 @@ def render_job(job: farm_jobs.Job, summary: JobSummary) -> Job:
         activity=job.activity,
         steps_completed=job.steps_done,
         steps_total=job.steps_total,
-        tally=job.tally,
+        tally=Tally(**msgspec.structs.asdict(job.tally)),
         summary=summary,
         storage=_storage(spec),
         worker_tag=UNSET if spec.worker_tag is None else format_id(spec.worker_tag),
