@@ -13,5 +13,6 @@ the user who submits. As in Flamenco, people who submit jobs trust those who ins
 the farm.
 
 For the shipped job types, the Blender that waits on this machine to render the job may read its
-scene instead (`scene_questions`). It has its add-ons, but runs no scripts in the .blend for that.
+scene instead (`scene_questions`). That Blender loads the add-ons of this machine. While it reads,
+it runs no scripts in the .blend.
 """

@@ -18,7 +18,7 @@ _GAIN: Final = 0.9
 """Several frames at once must take at most this part of the time that they take one by one."""
 
 _LEAST_ROOM: Final = 0.2
-"""With idle cores for this part of a frame, a second one is tried: it fills the other's pauses."""
+"""A second frame is tried if the idle cores are at least this part of those that a frame uses."""
 
 
 class FrameCost(NamedTuple):

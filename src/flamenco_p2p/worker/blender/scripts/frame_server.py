@@ -70,6 +70,7 @@ def _serve(*, file_is_open: bool) -> None:
         request = requests.get()
         if "call" in request:
             script, function, arguments = request["call"]
+            # An error leaves the caller without a result; its own Blender then tells the reason.
             with _silence(), _silence(2), suppress(Exception):
                 runpy.run_path(script)[function](*arguments)
             _end_answer(request["mark"])
