@@ -17,7 +17,7 @@ from blender_addon.core.find_node import Node
 from blender_addon.core.formatting import job_text
 from blender_addon.core.watch import Watch
 from flamenco_p2p import clock
-from flamenco_p2p.cli import import_command
+from flamenco_p2p.cli.program import import_command
 from flamenco_p2p.manager import live_state
 from tests.browser.conftest import OpenTab
 from tests.integration.api.node_in_a_thread import NodeInAThread

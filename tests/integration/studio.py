@@ -10,7 +10,7 @@ from typing import Any
 
 from click.testing import CliRunner
 
-from flamenco_p2p.cli import main
+from flamenco_p2p.cli.program import program
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
 from tests.integration.terminal import LIMIT_S
@@ -33,7 +33,7 @@ class Studio(Farm):
 
     def run(self, *arguments: object, expect: int = 0, typed: str = "") -> str:
         command = ["--data-dir", str(self.data_dir), *map(str, arguments)]
-        done = CliRunner().invoke(main, command, input=typed)
+        done = CliRunner().invoke(program, command, input=typed)
         assert done.exit_code == expect, done.output
         return done.output
 

@@ -21,7 +21,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.cli import main
+from flamenco_p2p.cli.program import program
 from tests.integration.api.requests import eventually
 from tests.integration.running import ROOT
 
@@ -83,7 +83,7 @@ class Farm:
     def run(self, *arguments: str, expect: int = 0) -> Result:
         """Run a command, and check its exit status."""
         with chdir(self.folder):
-            done = CliRunner().invoke(main, arguments, env=self._environment())
+            done = CliRunner().invoke(program, arguments, env=self._environment())
         assert done.exit_code == expect, f"{done.exit_code}\n{done.stdout}\n{done.stderr}"
         assert "Traceback" not in done.stderr
         return done

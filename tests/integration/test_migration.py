@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from flamenco_p2p.cli import main
+from flamenco_p2p.cli.program import program
 from tests.integration.studio import P2P, Studio, studio_in
 
 WRITTEN_BY_FLAMENCO = Path(__file__).with_name("written_by_flamenco")
@@ -256,7 +256,7 @@ def test_an_export_imports_without_a_difference(studio: Studio, old: Path, tmp_p
 )
 def test_an_unreadable_folder_is_refused(old: Path, file: str, content: bytes, words: str) -> None:
     (old / file).write_bytes(content)
-    done = CliRunner().invoke(main, ["import", str(old), "--data-dir", str(old / "none")])
+    done = CliRunner().invoke(program, ["import", str(old), "--data-dir", str(old / "none")])
     assert (done.exit_code, words in done.output) == (2, True), done.output
 
 

@@ -12,7 +12,7 @@ import psutil
 import pytest
 
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.library import announcement, job_builder
+from flamenco_p2p.library import announcement, job_builder, own_node
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.submit.job_settings import SceneAnswer
 from tests.integration.api.requests import Farm as Doors
@@ -122,8 +122,8 @@ def test_blender_waits_for_an_announced_job_until_the_worker_sleeps(started: Far
 def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
     started: Farm, small_scene: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for limit in ("_LIMIT_S", "_READING_LIMIT_S"):
-        monkeypatch.setattr(announcement, limit, LIMIT_S)
+    monkeypatch.setattr(own_node, "_LIMIT_S", LIMIT_S)
+    monkeypatch.setattr(announcement, "_READING_LIMIT_S", LIMIT_S)
     with closing(doors(started)) as at:
         worker_of(at)
     target = TargetNode(data_dir=started.data_dir, manager=None)

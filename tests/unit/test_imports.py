@@ -28,7 +28,8 @@ NODE_ONLY = {"nacl", "sqlite3", "aiohttp.web_app", "flamenco_p2p.config", "flame
     [
         ("flamenco_p2p", {"asyncio", "msgspec", "flamenco_p2p.library", "flamenco_p2p.farm"}),
         ("flamenco_p2p.library.blocking", SELDOM_NEEDED | {"click", "rich", "flamenco_p2p.cli"}),
-        ("flamenco_p2p.cli", SELDOM_NEEDED | NODE_ONLY | {"aiohttp", "rich"}),
+        ("flamenco_p2p.cli", {"asyncio", "click", "ssl"}),  # they come after Blender's start
+        ("flamenco_p2p.cli.program", SELDOM_NEEDED | NODE_ONLY | {"aiohttp", "rich"}),
         ("flamenco_p2p.presence.sensor", {"dbus_fast", "flamenco_p2p.presence.linux"}),
         ("flamenco_p2p.cli.status", SELDOM_NEEDED | NODE_ONLY | {"rich"}),
         (
@@ -90,7 +91,7 @@ def test_commands_are_listed_without_importing_them(
     program = (
         "import atexit, sys; from flamenco_p2p.cli import main; "
         "atexit.register(lambda: print(*sys.modules, file=sys.stderr)); "
-        "main(sys.argv[1:], prog_name='flamenco-p2p')"
+        "main(prog_name='flamenco-p2p')"
     )
     result = subprocess.run(
         [sys.executable, "-c", program, *arguments],

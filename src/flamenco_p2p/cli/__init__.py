@@ -7,146 +7,19 @@ status is 0 for success, 1 if the job failed or the doctor found a problem, 2 fo
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
-from importlib import import_module
-from keyword import iskeyword
-from typing import Any
 
-import click
-
-from flamenco_p2p import __version__
-from flamenco_p2p.cli.command_list import COMMANDS
-from flamenco_p2p.cli.errors import ErrorReportingGroup
-from flamenco_p2p.cli.hand_over import run_current_version
-from flamenco_p2p.cli.target import data_dir_option, manager_option, target_node
+from flamenco_p2p.cli.early_announcement import announce_early
+from flamenco_p2p.cli.hand_over import data_dir_in, run_current_version
 from flamenco_p2p.presence.person import give_home
 
-_EPILOG = """
-\b
-To complete commands and names with the Tab key, add a line to your shell's settings:
-  bash   eval "$(_FLAMENCO_P2P_COMPLETE=bash_source flamenco-p2p)"   in ~/.bashrc
-  zsh    eval "$(_FLAMENCO_P2P_COMPLETE=zsh_source flamenco-p2p)"    in ~/.zshrc
-  fish   _FLAMENCO_P2P_COMPLETE=fish_source flamenco-p2p | source    in config.fish
-"""
 
+def main(prog_name: str | None = None) -> None:
+    """Run the program, or the newer version that its node has got from another machine."""
+    give_home()
+    arguments = sys.argv[1:]
+    data_dir = data_dir_in(arguments)
+    run_current_version(arguments, data_dir)
+    announce_early(arguments, data_dir)
+    from flamenco_p2p.cli.program import program  # slow to import: Blender starts meanwhile
 
-class LazyCommandGroup(ErrorReportingGroup):
-    """Imports the module of a command only when it is called, so that commands start fast."""
-
-    def main(self, args: Sequence[str] | None = None, *others: Any, **more: Any) -> Any:
-        """Run the program, or the newer version that its node has got from another machine."""
-        if args is None:
-            give_home()
-            run_current_version(sys.argv[1:])
-        return super().main(args, *others, **more)
-
-    def list_commands(self, _context: click.Context) -> list[str]:
-        """Return the name of every command."""
-        return list(COMMANDS)
-
-    def get_command(self, _context: click.Context, name: str) -> click.Command | None:
-        """Return a command as the help lists it; None if there is none with this name."""
-        listed = COMMANDS.get(name)
-        return None if listed is None else click.Command(name, help=listed.summary)
-
-    def resolve_command(
-        self, context: click.Context, args: list[str]
-    ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Import and return the command that is called."""
-        name, command, rest = super().resolve_command(context, args)
-        return name, command and import_command(command.name or ""), rest
-
-
-def import_command(name: str) -> click.Command:
-    """Import and return a command."""
-    module = import_module(f"{__name__}.{COMMANDS[name].module}")
-    command: click.Command = getattr(module, name.replace("-", "_") + "_" * iskeyword(name))
-    return command
-
-
-def _check_hosts(
-    _context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]
-) -> tuple[str, ...]:
-    for host in hosts:
-        from flamenco_p2p.config import parse_host  # commands start without it
-
-        try:
-            parse_host(host)
-        except ValueError as error:
-            raise click.BadParameter(f"{error}.") from None
-    return hosts
-
-
-@click.group(
-    cls=LazyCommandGroup,
-    invoke_without_command=True,
-    epilog=_EPILOG,
-    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
-)
-@data_dir_option(envvar="FLAMENCO_P2P_DATA_DIR")
-@manager_option(envvar="FLAMENCO_P2P_MANAGER")
-@click.option(
-    "--host",
-    metavar="ADDRESS",
-    help="Address to listen on; 127.0.0.1 admits this machine only. Default: all addresses.",
-)
-@click.option(
-    "--port",
-    type=click.IntRange(0, 65535),
-    help="Port to listen on; if it is taken, the next free one. Default: 8080.",
-)
-@click.option("--name", help="Name of this machine in the farm. Default: its host name.")
-@click.option("--farm", help="Name of the farm, if this node creates one. Default: Flamenco.")
-@click.option(
-    "--join",
-    multiple=True,
-    metavar="HOST[:PORT]",
-    callback=_check_hosts,
-    help="Node to join, if discovery finds none; may be repeated.",
-)
-@click.option("--solo", is_flag=True, help="Create a farm at once; do not look for other nodes.")
-@click.option(
-    "--no-discovery",
-    is_flag=True,
-    help="Find other nodes only by --join; do not announce this one.",
-)
-@click.option("--no-worker", is_flag=True, help="Do not render on this machine.")
-@click.option("--once", is_flag=True, help="Do one task, if there is one, then stop.")
-@click.option(
-    "--temporary", is_flag=True, help="Never vote; leave the farm when there is nothing to do."
-)
-@click.option("--leave-after", metavar="TIME", help="With --temporary: the idle time. Default: 3m.")
-@click.option(
-    "--warning-url",
-    metavar="ADDRESS",
-    help="With --temporary: leave when the provider announces the machine's end there.",
-)
-@click.option("--open", "open_page", is_flag=True, help="Open the farm's page in the browser.")
-@click.option("--autostarted", is_flag=True, hidden=True, help="The system starts the node.")
-@click.option("--until-input-ends", is_flag=True, hidden=True, help="Exit with the caller.")
-@click.option("--debug", is_flag=True, help="Log more, and show the traceback of an error.")
-@click.version_option(__version__, message="flamenco-p2p %(version)s")
-@click.pass_context
-def main(
-    context: click.Context,
-    /,
-    *,
-    debug: bool,
-    open_page: bool,
-    autostarted: bool,
-    until_input_ends: bool,
-    **flags: Any,
-) -> None:
-    """Run this machine's node of a render farm, or control the farm.
-
-    Without a command, the node runs until Ctrl+C. Most options can also be set as FLAMENCO_P2P_*
-    variables, or in the file flamenco-p2p.toml in the data folder.
-    """
-    if context.invoked_subcommand is None:
-        from flamenco_p2p.cli.node.run import as_settings, end_with_input, run
-
-        if until_input_ends:
-            end_with_input()
-        flags = as_settings(flags) | {"log_level": "debug" if debug else None}
-        folder = target_node().data_dir
-        context.exit(run(folder, flags, open_page=open_page, autostarted=autostarted))
+    program(prog_name=prog_name)

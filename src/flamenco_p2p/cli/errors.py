@@ -15,7 +15,6 @@ import click
 from flamenco_p2p.cli.output import escape_controls, print_note
 from flamenco_p2p.cli.target import target_node_in
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.presence.person import give_home
 
 EXIT_WRONG_INPUT: Final = 2
 EXIT_INTERNAL_ERROR: Final = 70  # `EX_SOFTWARE`
@@ -55,7 +54,6 @@ class ErrorReportingGroup(click.Group):
         for stream in (sys.stdout, sys.stderr):
             if isinstance(stream, io.TextIOWrapper):
                 stream.reconfigure(encoding=encoding, errors="replace")
-        give_home()
         return super().main(*args, **more)
 
     def invoke(self, context: click.Context) -> Any:

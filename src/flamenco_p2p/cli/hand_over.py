@@ -10,23 +10,22 @@ from collections.abc import Sequence
 from itertools import pairwise
 from pathlib import Path
 
-from flamenco_p2p.cli.hints import started_as
 from flamenco_p2p.data_folder import default_folder
 
 _OPTION = "--data-dir"
 
 
-def run_current_version(arguments: Sequence[str]) -> None:
+def run_current_version(arguments: Sequence[str], data_dir: Path) -> None:
     """Run the command with the node's current version and exit; return if this is that version.
 
     The arguments are not parsed yet, as that version may have other commands and options.
     """
     if "uninstall" in arguments:  # it deletes that version
         return
-    data_dir = _data_dir(arguments)
     if not (data_dir / "updates").is_dir():
         return
     from flamenco_p2p import updates  # only few machines need it, and commands start fast
+    from flamenco_p2p.cli.hints import started_as
 
     if updates.INSTALLED_VARIABLE in os.environ:
         return
@@ -40,7 +39,8 @@ def run_current_version(arguments: Sequence[str]) -> None:
     os.execve(argv[0], argv, variables)  # noqa: S606 -- this program
 
 
-def _data_dir(arguments: Sequence[str]) -> Path:
+def data_dir_in(arguments: Sequence[str]) -> Path:
+    """Return the data folder that the arguments or the environment name, or the default one."""
     named = os.environ.get("FLAMENCO_P2P_DATA_DIR", "")
     for before, word in pairwise(("", *arguments)):
         if before == _OPTION or word.startswith(f"{_OPTION}="):

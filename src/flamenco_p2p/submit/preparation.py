@@ -25,6 +25,8 @@ async def prepare(request: ExpectedSubmission, context: SubmissionContext) -> Ea
     try:
         path, saved_by = await asyncio.to_thread(check_blend_file, absolute_path(request.blendfile))
         await context.start_blender(saved_by, NO_DEVICE_NEED)
+        if request.only_blender:
+            return None
         shared = tuple(context.shared_folders())
         choice = choose_transfer_mode(path.as_posix(), shared, request.way)
         early = await scan_early(path, context.folder, shared if choice.mode == "shared" else None)

@@ -54,7 +54,8 @@ def main() -> None:
     os.environ.update(node["environ"])
     enter(*node["where"])
     LapsedClock(Path(node["clock"])).install()
-    cli.main(node["words"], prog_name="flamenco-p2p")
+    sys.argv[1:] = node["words"]
+    cli.main(prog_name="flamenco-p2p")
 
 
 if __name__ == "__main__":

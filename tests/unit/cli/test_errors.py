@@ -9,9 +9,9 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from flamenco_p2p.cli import import_command, main
 from flamenco_p2p.cli.command_list import COMMANDS
 from flamenco_p2p.cli.errors import TRACEBACK_FILE, ErrorReportingGroup
+from flamenco_p2p.cli.program import import_command, program
 from flamenco_p2p.cli.target import data_dir_option
 from flamenco_p2p.farm.errors import Refused
 
@@ -74,12 +74,12 @@ def test_an_interrupted_command_exits_with_130() -> None:
 
 @pytest.mark.parametrize("arguments", [["nonsense"], ["priority", "last", "101"], ["submit", "-x"]])
 def test_a_wrong_command_line_exits_with_2(arguments: list[str]) -> None:
-    assert CliRunner().invoke(main, arguments).exit_code == 2
+    assert CliRunner().invoke(program, arguments).exit_code == 2
 
 
 @pytest.mark.parametrize("command", COMMANDS)
 def test_every_command_has_help(command: str) -> None:
-    result = CliRunner().invoke(main, [command, "--help"])
+    result = CliRunner().invoke(program, [command, "--help"])
     assert result.exit_code == 0
     assert "Usage:" in result.stdout
 
@@ -90,13 +90,13 @@ def test_the_list_of_commands_says_what_their_own_help_says(command: str) -> Non
 
 
 def test_the_help_explains_shell_completion() -> None:
-    help_text = CliRunner().invoke(main, ["--help"]).stdout
+    help_text = CliRunner().invoke(program, ["--help"]).stdout
     assert "_FLAMENCO_P2P_COMPLETE=bash_source" in help_text
 
 
 def test_bundled_job_types_complete_without_a_node(tmp_path: Path) -> None:
     result = CliRunner().invoke(
-        main,
+        program,
         env={
             "_FLAMENCO_P2P_COMPLETE": "bash_complete",
             "COMP_WORDS": "flamenco-p2p --manager http://127.0.0.1:1 submit --type si",
@@ -111,6 +111,6 @@ def test_bundled_job_types_complete_without_a_node(tmp_path: Path) -> None:
     ("typed", "meant"), [("sumbit", "submit"), ("job", "jobs"), ("machines", "workers")]
 )
 def test_a_mistyped_command_gets_a_suggestion(typed: str, meant: str) -> None:
-    result = CliRunner().invoke(main, [typed])
+    result = CliRunner().invoke(program, [typed])
     assert result.exit_code == 2
     assert f"There is no command “{typed}”. Do you mean “{meant}”" in result.stderr

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner, Result
 
-from flamenco_p2p.cli import main
+from flamenco_p2p.cli.program import program
 from flamenco_p2p.cli.settings import changed_variable
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
@@ -71,7 +71,7 @@ def fake(monkeypatch: pytest.MonkeyPatch) -> FakeSettings:
 
 
 def run_command(*words: str, given: str = "", expect: int = 0) -> Result:
-    result = CliRunner().invoke(main, words, input=given)
+    result = CliRunner().invoke(program, words, input=given)
     assert result.exit_code == expect, result.output
     return result
 

@@ -61,12 +61,14 @@ class Preflight(Struct, frozen=True, kw_only=True):
 class ExpectedSubmission(Struct, frozen=True, kw_only=True):
     """A .blend that will be submitted soon. `blendfile`: its absolute path.
 
-    `blender`: the command of the Blender that should read its settings, if any.
+    `blender`: the command of the Blender that should read its settings, if any. `only_blender`:
+    start Blender, and leave the rest to a second announcement.
     """
 
     blendfile: str
     way: WantedWay = "auto"
     blender: tuple[str, ...] = ()
+    only_blender: bool = False
 
 
 class SceneQuestion(Struct, frozen=True, kw_only=True):

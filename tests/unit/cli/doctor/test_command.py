@@ -8,7 +8,7 @@ from pathlib import Path
 
 from click.testing import CliRunner
 
-from flamenco_p2p.cli import main
+from flamenco_p2p.cli.program import program
 from flamenco_p2p.data_folder import ADDRESS_FILE
 
 
@@ -17,7 +17,7 @@ def test_without_a_node_the_doctor_checks_the_machine(tmp_path: Path) -> None:
         closed_port.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{closed_port.getsockname()[1]}"
         (tmp_path / ADDRESS_FILE).write_text(url, encoding="utf-8")
-        result = CliRunner().invoke(main, ["doctor", "--json", "--data-dir", str(tmp_path)])
+        result = CliRunner().invoke(program, ["doctor", "--json", "--data-dir", str(tmp_path)])
     findings = json.loads(result.stdout)["findings"]
     assert "flamenco-p2p is not running here" in findings[0]["finding"]
     assert {"node", "use", "network", "firewall"} <= {finding["name"] for finding in findings}

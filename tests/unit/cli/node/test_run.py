@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from click.testing import CliRunner
 
-from flamenco_p2p.cli import main
 from flamenco_p2p.cli.node.run import MAX_FAILED_STARTS, STABLE_AFTER_S, RestartLimit, as_settings
+from flamenco_p2p.cli.program import program
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from flamenco_p2p.cli.node.run import MAX_FAILED_STARTS, STABLE_AFTER_S, Restart
     ],
 )
 def test_contradictory_or_invalid_flags_are_refused(flags: list[str], message: str) -> None:
-    done = CliRunner().invoke(main, flags)
+    done = CliRunner().invoke(program, flags)
     assert done.exit_code == 2
     assert message in done.stderr
 
