@@ -13,6 +13,8 @@ import pytest
 from flamenco_p2p.cli.early_announcement import announce_early
 from flamenco_p2p.library import own_node
 
+TOKEN = "5e" * 32
+
 
 @pytest.fixture
 def announced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[list[object]]:
@@ -21,7 +23,7 @@ def announced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[list[
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
-            if self.headers["Authorization"] == "Bearer secret":
+            if self.headers["Authorization"] == f"Bearer {TOKEN}":
                 bodies.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
             self.send_error(404)
 
@@ -30,7 +32,7 @@ def announced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[list[
     monkeypatch.chdir(tmp_path)
     with HTTPServer(("127.0.0.1", 0), Handler) as server:
         (tmp_path / "address").write_text(f"http://127.0.0.1:{server.server_port}")
-        (tmp_path / "token").write_text("secret")
+        (tmp_path / "token").write_text(TOKEN)
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         yield bodies
         server.shutdown()
