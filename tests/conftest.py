@@ -26,6 +26,7 @@ from hypothesis import HealthCheck, settings
 from xdist import is_xdist_worker
 from xdist.scheduler import LoadFileScheduling
 
+from flamenco_p2p.cli.errors import GC_THRESHOLD
 from tests.network.lab.namespaces import leave_the_machines_network
 
 PAGE = "tests/browser/"
@@ -43,6 +44,9 @@ settings.register_profile(
     "any machine", settings.default, deadline=None, suppress_health_check=[HealthCheck.too_slow]
 )
 settings.load_profile("any machine")
+
+
+gc.set_threshold(*GC_THRESHOLD)  # as in the program; this saves a third of the collection of tests
 
 
 def pytest_configure() -> None:

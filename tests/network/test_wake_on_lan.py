@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable
+from select import select
 
 from tests.network.lab import namespaces
 from tests.network.lab.load import submit
-from tests.network.lab.studio import SOON_S, Studio
+from tests.network.lab.studio import LONG_S, Studio
 
 WORKERS = "/api/v3/worker-mgt/workers"
 
 
 def test_a_member_wakes_the_machine_that_a_job_needs(make_studio: Callable[..., Studio]) -> None:
     studio = make_studio(2)
+    studio.begin_time_lapse()
     anna, bert = studio.machines
     anna.start()
     bert.start(worker=True)
@@ -25,9 +27,9 @@ def test_a_member_wakes_the_machine_that_a_job_needs(make_studio: Callable[..., 
     studio.wait(bert_is_awake, "bert's worker is awake")
     with namespaces.new_socket(studio.lan.namespaces[bert.number], socket.SOCK_DGRAM) as card:
         card.bind(("", 9))
-        card.settimeout(SOON_S)
         bert.pause()
         job = studio.wait(lambda: submit(anna), "anna accepts a job without bert")
+        studio.wait(lambda: select([card], [], [], 0)[0], "a packet arrives", LONG_S)
         packet, (sender, _) = card.recvfrom(2048)
     assert sender == anna.address
     assert packet == b"\xff" * 6 + bytes.fromhex("02f200000002") * 16

@@ -10,17 +10,17 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 
+from tests.network.lab.forked import Forked
 from tests.network.lab.lan import Lan
 from tests.network.lab.namespaces import NAMED, ROOT
-from tests.network.lab.time_lapse import LapsedNode, TimeLapse
+from tests.network.lab.time_lapse import TimeLapse
 
 PORT = 8080
 ENTER = Path(__file__).with_name("enter.py")
@@ -30,6 +30,8 @@ COMMAND_WITHIN_S = 90.0
 EVENT_WITHIN_S = 60.0
 # A worker that is cut off may hold a task; tests do not wait a minute for its release.
 SETTINGS = {"FLAMENCO_P2P_WORKER_TIMEOUT_S": "15"}
+
+Program = Forked | subprocess.Popen[bytes]
 
 
 class NoAnswer(Exception):
@@ -82,7 +84,7 @@ class Connection(http.client.HTTPConnection):
 class Command:
     """A running command."""
 
-    def __init__(self, program: subprocess.Popen[bytes], output: IO[bytes]) -> None:
+    def __init__(self, program: Program, output: IO[bytes]) -> None:
         self._program = program
         self._output = output
 
@@ -113,7 +115,7 @@ class Machine:
         self.folder = folder / name
         self.log = folder / f"{name}.log"
         self._lan = lan
-        self._node: subprocess.Popen[bytes] | LapsedNode | None = None
+        self._node: Program | None = None
         self.asleep = False
         self.system = 1  # changes when it is installed anew
         self.hidden: list[Path] = []
@@ -127,23 +129,19 @@ class Machine:
         assert self._node is None, f"{self.name} is running already"
         words = ["--port", str(PORT), "--name", self.name]
         words += [*([] if worker else ["--no-worker"]), *options]
-        if self.time_lapse is not None:
-            words = ["--data-dir", str(self.folder), *words]
-            self._node = self.time_lapse.start(
-                self.name, self._where(), words, self._variables(), self.log
-            )
-            return
         with self.log.open("ab") as log:
-            self._node = self._program(*words, output=log)
+            if self.time_lapse is None:
+                self._node = self._program(*words, output=log)
+            else:
+                self._node = self.time_lapse.start(self.name, *self._run_of(words), log)
 
-    def _program(self, *words: str, output: IO[bytes]) -> subprocess.Popen[bytes]:
+    def _program(self, *words: str, output: IO[bytes]) -> Program:
         """Run `flamenco-p2p` on this machine, with its data folder."""
-        program = [sys.executable, "-m", "flamenco_p2p.cli", "--data-dir", str(self.folder)]
-        return subprocess.Popen(
-            [sys.executable, "-S", "-E", str(ENTER), *self._where(), *program, *words],
-            env=self._variables(),
-            cwd=self.log.parent, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-        )  # fmt: skip
+        return Forked(*self._run_of(words), output)
+
+    def _run_of(self, words: Sequence[str]) -> tuple[list[str], list[str], dict[str, str], Path]:
+        words = ["--data-dir", str(self.folder), *words]
+        return self._where(), words, self._variables(), self.log.parent
 
     def _where(self) -> list[str]:
         system = f"{self.name} {self.system}"

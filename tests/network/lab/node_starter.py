@@ -1,6 +1,6 @@
-"""Starts nodes as copies of this process, which has imported the program once for all of them.
+"""Starts nodes and commands as copies of this process, which has imported the program once.
 
-Importing takes most of the time of a start. Each line of the input is a request in JSON: a node to
+Importing takes most of the time of a start. Each line of the input is a request in JSON: a run to
 start, answered by its process id, or a process id, answered by its exit status or null.
 """
 
@@ -21,7 +21,10 @@ from flamenco_p2p import api, cli
 from tests.network.lab.enter import enter
 from tests.network.lab.lapsed_clock import LapsedClock
 
-PARTS = ("cli.node.run", "node", "cluster.discovery.mdns", "worker.service", "presence.linux")
+PARTS = (
+    "cli.program", "cli.node.run", "cli.farm_requests", "node", "cluster.discovery.mdns",
+    "worker.service", "presence.linux",
+)  # fmt: skip
 LIBRARIES = ("nacl.signing", "nacl.secret")
 
 
@@ -32,8 +35,11 @@ def serve() -> dict[str, Any]:
         if isinstance(request, int):
             ended, status = os.waitpid(request, os.WNOHANG)
             answer = os.waitstatus_to_exitcode(status) if ended else None
-        elif not (answer := os.fork()):
-            return dict(request)
+        else:
+            output = os.open(request["output"], os.O_WRONLY | os.O_APPEND)
+            if not (answer := os.fork()):
+                return request | {"output": output}
+            os.close(output)
         os.write(1, f"{json.dumps(answer)}\n".encode())
     sys.exit()
 
@@ -46,14 +52,14 @@ def main() -> None:
     Image.init()
     gc.freeze()
     node = serve()
-    log = os.open(node["log"], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
-    for number, file in enumerate((os.open(os.devnull, os.O_RDONLY), log, log)):
+    for number, file in enumerate((os.open(os.devnull, os.O_RDONLY), *[node["output"]] * 2)):
         os.dup2(file, number)
-    os.chdir(Path(node["log"]).parent)
+    os.chdir(node["folder"])
     os.environ.clear()
     os.environ.update(node["environ"])
     enter(*node["where"])
-    LapsedClock(Path(node["clock"])).install()
+    if node["clock"]:
+        LapsedClock(Path(node["clock"])).install()
     sys.argv[1:] = node["words"]
     cli.main(prog_name="flamenco-p2p")
 

@@ -5,17 +5,14 @@ No limit, pause or interval of the program is changed. Work takes as long as it 
 
 from __future__ import annotations
 
-import json
 import os
-import subprocess
-import sys
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
+from tests.network.lab.forked import Forked
 from tests.network.lab.lapsed_clock import SECOND_NS, LapsedClock
-from tests.network.lab.namespaces import ROOT
 
 DAY_S = 86_400
 FIRST_DAY = 10  # so that no clock shows the real time, not even a wrong one
@@ -32,36 +29,18 @@ class TimeLapse:
         self._wrong_s = dict.fromkeys(self._clocks, 0)
         self._skipped_ns = 0
         self.running: dict[str, LapsedNode] = {}
-        self._starter = subprocess.Popen(
-            [sys.executable, "-m", "tests.network.lab.node_starter"],
-            cwd=ROOT, env=os.environ | {"PYTHONPATH": str(ROOT / "src")},
-            text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-        )  # fmt: skip
         self.skip(FIRST_DAY * DAY_S * SECOND_NS)
 
     def close(self) -> None:
-        """Kill the nodes that still run."""
-        self._starter.communicate()
+        """Close the clocks."""
         for clock in self._clocks.values():
             os.close(clock.alarm)
 
-    def start(
-        self, name: str, where: Sequence[str], words: Sequence[str], environ: Mapping[str, str],
-        log: Path,
-    ) -> LapsedNode:  # fmt: skip
-        """Start a machine's node. `where`: the arguments of `enter`."""
-        node = {"where": where, "words": words, "environ": environ, "log": str(log)}
-        pid = self.ask(node | {"clock": str(self._files[name])})
-        self.running[name] = LapsedNode(self, name, pid)
-        return self.running[name]
-
-    def ask(self, request: object) -> Any:
-        """Return the answer of `node_starter`."""
-        assert self._starter.stdin is not None
-        assert self._starter.stdout is not None
-        self._starter.stdin.write(json.dumps(request) + "\n")
-        self._starter.stdin.flush()
-        return json.loads(self._starter.stdout.readline())
+    def start(self, name: str, *arguments: Any) -> LapsedNode:
+        """Start a machine's node, with the arguments of `Forked`."""
+        node = self.running[name] = LapsedNode(*arguments, clock_file=str(self._files[name]))
+        node.clock, node.name = self, name
+        return node
 
     def set_wrong(self, name: str, ahead_s: int) -> None:
         """Let a machine's time of day be wrong; 0 corrects it."""
@@ -95,26 +74,17 @@ class TimeLapse:
                 os.write(self._clocks[name].alarm, b".")
 
 
-class LapsedNode:
-    """The process of a node, with the methods of `Popen` that machines use."""
+class LapsedNode(Forked):
+    """A node for whose end time passes quickly."""
 
-    def __init__(self, time_lapse: TimeLapse, name: str, pid: int) -> None:
-        self._time_lapse = time_lapse
-        self._name = name
-        self.pid = pid
-
-    def send_signal(self, number: int) -> None:
-        """Send a signal."""
-        os.kill(self.pid, number)
+    clock: TimeLapse
+    name: str
 
     def wait(self, timeout: float = 60.0) -> int:
         """Let time pass until the node has ended; return its exit status."""
-        until_s = self._time_lapse.monotonic() + timeout
-        while (status := self._time_lapse.ask(self.pid)) is None:
-            assert self._time_lapse.monotonic() < until_s, f"{self._name} does not end"
-            self._time_lapse.sleep(0.05)
-        del self._time_lapse.running[self._name]
-        return int(status)
+        status = super().wait(timeout)
+        del self.clock.running[self.name]
+        return status
 
 
 def _is_busy(pid: int) -> bool:
