@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import ctypes
 import functools
+import itertools
 import json
 import os
 import queue
@@ -32,6 +33,7 @@ from typing import Any
 import bpy
 
 NO_REQUESTS_STATUS = 75
+_FIRST_REQUEST_S = 0.005  # to read one that was sent during the start
 _USUAL_SCRIPTS = (
     *("command_line", "feedback_drivers", "file_output_nodes", "frame_batches", "frame_memory"),
     *("frame_preparation", "render_calls", "render_devices", "scene_settings", "simulations"),
@@ -41,11 +43,19 @@ _USUAL_SCRIPTS = (
 
 def serve_without_file() -> None:
     """Open the file of the first request, then render as `serve`."""
+    requests = _read_requests()
+    try:  # somebody may wait for an answer, and then needs some time to make the job
+        first = requests.get(timeout=_FIRST_REQUEST_S)
+    except queue.Empty:
+        first = None
+    if first is not None and "call" in first:
+        _call(first)
+        first = None
     with suppress(Exception):  # this only saves time
         _load_colour_transforms()
         for name in _USUAL_SCRIPTS:
             _script(name)
-    _serve(file_is_open=False)
+    _serve(itertools.chain(filter(None, [first]), iter(requests.get, None)), file_is_open=False)
 
 
 def _load_colour_transforms() -> None:
@@ -58,22 +68,25 @@ def _load_colour_transforms() -> None:
 
 def serve() -> None:
     """Render the requested frames until stdin ends."""
-    _serve(file_is_open=True)
-
-
-def _serve(*, file_is_open: bool) -> None:
     requests = _read_requests()
-    if file_is_open:
-        _report_open_file()
+    first = requests.get()
+    _report_open_file()
+    _serve(itertools.chain([first], iter(requests.get, None)), file_is_open=True)
+
+
+def _call(request: dict[str, Any]) -> None:
+    script, function, arguments = request["call"]
+    # An error leaves the caller without a result; its own Blender then tells the reason.
+    with _silence(), _silence(2), suppress(Exception):
+        runpy.run_path(script)[function](*arguments)
+    _end_answer(request["mark"])
+
+
+def _serve(requests: Iterator[dict[str, Any]], *, file_is_open: bool) -> None:
     session = _Session(file_is_open=file_is_open)
-    while True:
-        request = requests.get()
+    for request in requests:
         if "call" in request:
-            script, function, arguments = request["call"]
-            # An error leaves the caller without a result; its own Blender then tells the reason.
-            with _silence(), _silence(2), suppress(Exception):
-                runpy.run_path(script)[function](*arguments)
-            _end_answer(request["mark"])
+            _call(request)
             continue
         began_s, processor_s = time.perf_counter(), time.process_time()
         try:
@@ -96,15 +109,13 @@ def _read_requests() -> queue.SimpleQueue[dict[str, Any]]:
     os.dup2(nothing, 0)
     os.close(nothing)
     requests: queue.SimpleQueue[dict[str, Any]] = queue.SimpleQueue()
-    first = source.readline()
-    if not first:  # this Blender is started by a program that keeps stdin for itself
-        os._exit(NO_REQUESTS_STATUS)
-    requests.put(json.loads(first))
 
     def read() -> None:
+        status = NO_REQUESTS_STATUS  # this Blender is started by a program that keeps stdin
         for line in source:
+            status = 0
             requests.put(json.loads(line))
-        os._exit(0)  # also while rendering: nobody waits for the frame any more
+        os._exit(status)  # also while rendering: nobody waits for the frame any more
 
     threading.Thread(target=read, daemon=True).start()
     return requests
