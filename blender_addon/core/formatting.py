@@ -66,7 +66,8 @@ def progress_text(job: Job) -> str:
     count = counted(job.total, job.noun)
     if job.status == "completed":
         return count
-    return ", ".join(filter(None, (f"{job.done:,} of {count}", job.failures)))
+    rest = "later steps remain" if job.state == "waiting" and job.done == job.total > 0 else ""
+    return ", ".join(filter(None, (f"{job.done:,} of {count}", job.failures or rest)))
 
 
 def ended_text(job: Job) -> str:

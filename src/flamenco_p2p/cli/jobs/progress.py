@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
+from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.library.events import FINAL_STATUSES
 from flamenco_p2p.rules.jobs.estimates import FAILING
 from flamenco_p2p.rules.jobs.job_summary import progress_text
@@ -79,7 +80,8 @@ class JobProgress:
         failures = self._summary.get("failures", "")
         if (noun := self._summary.get("noun", "task")) != "task":
             done, total = self._summary["done"], self._summary["total"]
-            return progress_text(done, total, noun, failures, is_done=False)
+            is_waiting = self.state == JobState.WAITING
+            return progress_text(done, total, noun, failures, is_done=False, is_waiting=is_waiting)
         counts = self.counts()
         return progress_text(counts["completed"], counts.total(), "task", failures, is_done=False)
 

@@ -37,7 +37,7 @@ def progress_text(job: AnyJson) -> str:
         return f"{job['steps_completed']} of {job['steps_total']} steps"
     return job_summary.progress_text(
         summary["done"], summary["total"], summary["noun"], summary.get("failures", ""),
-        is_done=summary["state"] == JobState.DONE,
+        is_done=summary["state"] == JobState.DONE, is_waiting=summary["state"] == JobState.WAITING,
     )  # fmt: skip
 
 

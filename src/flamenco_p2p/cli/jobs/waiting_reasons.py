@@ -23,7 +23,7 @@ async def why_waiting(farm: FarmClient, job: str) -> str:
 def reasons_text(reasons: Sequence[AnyJson]) -> str:
     """Return the reasons that are not normal, with their remedies."""
     is_running = any(reason["code"] == "running" for reason in reasons)
-    normal = _NORMAL_REASONS | {"limit"} if is_running else _NORMAL_REASONS
+    normal = _NORMAL_REASONS | {"limit", "busy"} if is_running else _NORMAL_REASONS
     unusual = [reason for reason in reasons if reason["code"] not in normal]
     return " ".join(
         f"{reason['sentence']} {reason.get('remedy', '')}".rstrip() for reason in unusual

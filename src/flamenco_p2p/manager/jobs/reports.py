@@ -131,6 +131,8 @@ class JobReports:
         workers = sorted(
             self._live_state.workers.values(), key=lambda worker: (worker.name, worker.id)
         )
+        # Of a worker's several tasks, one of this job counts.
+        leases = sorted(self._live_state.leases.values(), key=lambda one: one.task.job == job.id)
         return FarmContext(
             workers=tuple(workers),
             task_of_worker={
@@ -138,9 +140,7 @@ class JobReports:
                 for worker, present in self._live_state.availability.items()
                 if present.second_attempt is not None
             }
-            | {
-                lease.worker: (lease.task, lease.name) for lease in self._live_state.leases.values()
-            },
+            | {lease.worker: (lease.task, lease.name) for lease in leases},
             tags={tag.id: tag.name for tag in self._live_state.tags.values()},
             blocked=frozenset(await self._reads.blocked_workers(job.id)),
             jobs_ahead=len(ahead),

@@ -106,12 +106,15 @@ def _count_cameras(settings: bytes) -> int:
     return len({name.strip() for name in names} - {""}) or 1
 
 
-def progress_text(done: int, total: int, noun: str, failures: str, *, is_done: bool) -> str:
+def progress_text(
+    done: int, total: int, noun: str, failures: str, *, is_done: bool, is_waiting: bool = False
+) -> str:
     """Return "102 of 120 frames, 2 failed", or "120 frames" when the job is done."""
     nouns = noun if total == 1 else f"{noun}s"
     if is_done:
         return f"{total:,} {nouns}"
-    return ", ".join(filter(None, (f"{done:,} of {total:,} {nouns}", failures)))
+    rest = "later steps remain" if is_waiting and done == total > 0 else ""  # such as the video
+    return ", ".join(filter(None, (f"{done:,} of {total:,} {nouns}", failures or rest)))
 
 
 def _failures(job: Job, missing: int | None, test: str) -> str:

@@ -329,7 +329,9 @@ def _busy_reason(
     workers: tuple[WorkerEligibility, ...],
     codes: set[WorkerCode],
 ) -> Reason:
-    if WorkerCode.BUSY in codes:
+    if codes >= {WorkerCode.BUSY, WorkerCode.RUNNING}:
+        sentence = f"The other machines that can {work_of(task_type)} work on other jobs."
+    elif WorkerCode.BUSY in codes:
         sentence = f"All machines that can {work_of(task_type)} are busy."
     else:
         sentence = f"All machines that can {work_of(task_type)} already work on this job."

@@ -26,3 +26,7 @@ def test_a_limit_is_normal_for_a_job_that_runs() -> None:
     limit = {"code": "limit", "sentence": "It is limited."}
     assert reasons_text([limit]) == "It is limited."
     assert reasons_text([{"code": "running", "sentence": "It runs."}, limit]) == ""
+
+
+def test_busy_machines_are_normal_for_a_job_that_runs() -> None:
+    assert reasons_text([{"code": "running", "sentence": "It runs."}, BUSY]) == ""

@@ -26,6 +26,15 @@ async def test_a_job_that_a_new_manager_holds_back_says_so(farm: SmallFarm) -> N
     assert reason.code is Code.SOON
 
 
+async def test_a_worker_with_tasks_of_two_jobs_is_named_for_both(farm: SmallFarm) -> None:
+    jobs = [await farm.job(Task()), await farm.job(Task())]
+    anna = await farm.worker("anna")
+    await farm.manager.dispatch.next_task(anna, running={await farm.gets(anna)})
+    for job in jobs:
+        _, (reason,) = await farm.manager.job_reports.why_job(job)
+        assert reason.sentence == "It runs on anna."
+
+
 async def test_steps_of_canceled_tasks_do_not_count_for_the_estimate(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -164,6 +164,16 @@ def test_a_running_task_waits_while_somebody_uses_its_machine() -> None:
     assert reason.workers[0].sentence == "“frame 1” waits there: it is in use."
 
 
+def test_a_job_that_renders_does_not_say_that_all_machines_are_busy() -> None:
+    tasks = {ANNA.id: (TaskKey(THIS, 1), "x"), BERTA.id: (TaskKey(OTHER, 1), "y")}
+    context = FarmContext(workers=(ANNA, BERTA), task_of_worker=tasks)
+    the_job = job(JobStatus.ACTIVE, tally=Tally(total=5, active=1, ready=4))
+    assert [one.sentence for one in job_waiting_reasons(the_job, ("blender",), context)] == [
+        "It runs on anna.",
+        "The other machines that can render frames work on other jobs.",
+    ]
+
+
 def test_busy_workers_are_reported_with_the_jobs_ahead() -> None:
     context = FarmContext(
         workers=(ANNA,),

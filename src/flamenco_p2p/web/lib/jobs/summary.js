@@ -23,7 +23,8 @@ const OLD_STATES = { active: 'rendering', queued: 'waiting', completed: 'done' }
 /** Return "102 of 120 frames, 2 failed", or "120 frames" when the job is done. @param {Job} job */
 export function progressText(job) {
   const { state, done, total, noun, failures } = summaryOf(job);
-  return state === 'done' ? counted(total, noun) : `${formatNumber(done)} of ${counted(total, noun)}${failures ? `, ${failures}` : ''}`;
+  const rest = failures || (state === 'waiting' && total > 0 && done === total ? 'later steps remain' : '');
+  return state === 'done' ? counted(total, noun) : `${formatNumber(done)} of ${counted(total, noun)}${rest ? `, ${rest}` : ''}`;
 }
 
 /** Return "102 of 120, 2 failed", where there is little room. @param {Job} job */
