@@ -202,8 +202,7 @@ async def _submit_files(
         submission = await members.repeat(partial(_submit_at_one_node, members, wanted, key))
     for problem in submission.problems:
         log.warning("%s %s", problem.sentence, problem.remedy)
-    lacks = not wanted.missing_ok and any(problem.blocks for problem in submission.problems)
-    job = submitted_id(submission, "Correct this, or pass missing_ok=True." if lacks else "")
+    job = submitted_id(submission, "" if wanted.missing_ok else "pass missing_ok=True")
     return job, submission.output or ""
 
 

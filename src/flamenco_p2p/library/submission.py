@@ -80,10 +80,15 @@ def lacks_only_files(submission: Submission) -> bool:
     return submission.error is not UNSET and bool(blocking) and blocking <= MISSING_FILES
 
 
-def submitted_id(submission: Submission, remedy: str = "") -> str:
-    """Return the id of a submission's job. Raises `Refused`, with `remedy` if one is given."""
+def submitted_id(submission: Submission, without_files: str = "") -> str:
+    """Return the id of a submission's job. Raises `Refused`.
+
+    `without_files`: how to submit it anyway. That is only advised if Blender could render it.
+    """
     if submission.error is not UNSET:
-        raise Refused(submission.error.message, remedy=remedy or submission.error.remedy)
+        advises = without_files and lacks_only_files(submission)
+        remedy = f"Correct this, or {without_files}." if advises else submission.error.remedy
+        raise Refused(submission.error.message, remedy=remedy)
     if submission.job_id is UNSET:
         raise Refused("The submission was stopped.", remedy="Submit again.")
     return submission.job_id

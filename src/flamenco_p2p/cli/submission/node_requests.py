@@ -169,5 +169,5 @@ def submit_with_scene(
         with submission_display(quiet=quiet) as screen:
             submission = asyncio.run(submit_scene(target, anyway, screen.show))
         lacks = False
-    job = submitted_id(submission, "Correct this, or add --missing-ok." if lacks else "")
+    job = submitted_id(submission, "add --missing-ok" if lacks else "")
     return asyncio.run(load_submitted(target, job, submission))

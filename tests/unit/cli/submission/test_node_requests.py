@@ -26,10 +26,11 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
 
     async def submit(_target: object, request: SubmissionWanted, _show: object) -> Submission:
         sent.append(request.missing_ok)
+        problem = problems.missing("/a.png", "image “a”", blocks=True)
         state: dict[str, Any] = {"state": "done", "job_id": "1"}
         if not request.missing_ok:
-            state = {"state": "failed", "error": SubmissionError(message="It is missing.")}
-        problem = problems.missing("/a.png", "image “a”", blocks=True)
+            error = SubmissionError(message="It is missing.", remedy=problem.remedy)
+            state = {"state": "failed", "error": error}
         return Submission(
             id="1", way="peer", why="", files_total=0, files_done=0, bytes_total=0, bytes_done=0,
             bytes_per_s=0, problems=(problem,), **state,
@@ -85,6 +86,7 @@ def test_a_scene_that_blender_cannot_render_either_is_refused(
     sent: list[bool], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(problems, "missing", lambda *_, **__: CAMERA)
-    with pytest.raises(Refused, match="It is missing"):
+    with pytest.raises(Refused, match="It is missing") as refusal:
         submit(monkeypatch, in_terminal=False, answer=False, may_lack_files=True)
+    assert refusal.value.remedy == CAMERA.remedy  # with --missing-ok, every frame would fail
     assert sent == [False]
