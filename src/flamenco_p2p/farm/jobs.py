@@ -132,6 +132,17 @@ class Job(Struct, frozen=True, kw_only=True):
         """Whether it was deleted, permanently or not."""
         return self.deleted_ms is not None or self.delete_requested_ms is not None
 
+    def with_device(self, device: DeviceNeed) -> Job:
+        """Return the job as it is if it needs these devices."""
+        return structs.replace(self, spec=structs.replace(self.spec, device=device))
+
+    def with_choice(self, chosen: ChosenBlender | None) -> Job:
+        """Return the job as it is once this Blender is chosen for its frames, or none."""
+        if (need := self.spec.blender) is None:
+            return self
+        spec = structs.replace(self.spec, blender=structs.replace(need, chosen=chosen))
+        return structs.replace(self, spec=spec)
+
 
 class Task(Struct, frozen=True, kw_only=True):
     """The present state of a task. `commands`: JSON text, with variables not yet replaced."""

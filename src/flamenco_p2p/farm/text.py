@@ -14,6 +14,7 @@ from typing import Final
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.patterns import lazy_pattern
 
+DAY_NAMES: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 _BYTE_ORDER_MARKS: Final = (
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF32_LE, "utf-32-le"),  # before UTF-16, whose mark is its beginning
@@ -97,10 +98,20 @@ def truncate(text: str) -> str:
     return text if len(text) <= 80 else f"{text[:77]}..."
 
 
+def count_noun(number: int, noun: str) -> str:
+    """Return a number with its noun: `1 task`, `2 tasks`."""
+    return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
+def join_names(names: Sequence[str], most: int = 5) -> str:
+    """Return the first names, and how many more there are."""
+    more = len(names) - most
+    return ", ".join(names[:most]) + (f" and {more:,} more" if more > 0 else "")
+
+
 def list_some(names: Sequence[str]) -> str:
-    """Return the first ten names, and how many others there are."""
-    more = len(names) - 10
-    return ", ".join(names[:10]) + (f" and {more:,} more" if more > 0 else "")
+    """Return the first ten names, and how many more there are."""
+    return join_names(names, 10)
 
 
 def end_sentence(text: str) -> str:

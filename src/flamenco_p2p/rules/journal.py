@@ -111,9 +111,8 @@ def journal_action(decision: d.AnyDecision, level: int, *, by_person: bool) -> J
     The entry is stored: all versions that work at this `level` must return the same texts.
     """
     if isinstance(decision, jd.RequestDeletion):
-        return JournalAction(
-            "deleted", decision.job
-        )  # also by the farm, some days after its deletion
+        # Also by the farm, some days after its deletion.
+        return JournalAction("deleted", decision.job)
     if isinstance(decision, jd.SetDesiredState) and decision.activity == TEST_FRAMES_READY:
         return JournalAction("to-look-at", decision.job)
     if isinstance(decision, d.SaveHookProgress):

@@ -16,10 +16,10 @@ from flamenco_p2p.farm.events import FileLocationChanged, JobRemoved
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, WorkerId
 from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.wake_ups import WakeUps
-from flamenco_p2p.rules.jobs.worker_eligibility import join_names
 from flamenco_p2p.store.reads.files import FileReads
 
 log = logging.getLogger(__name__)

@@ -15,6 +15,7 @@ from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTas
 from flamenco_p2p.farm.job_reports import ALL_FAIL_ALIKE
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.jobs.capable_workers import CapableWorkers
@@ -36,8 +37,7 @@ from flamenco_p2p.rules.jobs.retry_policy import (
     is_fault_of_scene,
     judge_failure,
 )
-from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, allowed_task_types
-from flamenco_p2p.rules.jobs.worker_eligibility import join_names
+from flamenco_p2p.rules.jobs.scheduling import can_render
 from flamenco_p2p.store.database import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.store.reads.failures import FailureReads
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -217,13 +217,11 @@ class Failures:
 
     def _is_met_somewhere(self, job: Job, need: DeviceNeed) -> bool:
         """Return whether the farm has a machine with more memory, or another Blender, if needed."""
-        spec = structs.replace(job.spec, device=join_device_needs(job.spec.device, need))
-        if need.unfit and spec.blender is not None:  # the farm may choose another one
-            spec = structs.replace(spec, blender=structs.replace(spec.blender, chosen=None))
-        changed = structs.replace(job, spec=spec)
+        changed = job.with_device(join_device_needs(job.spec.device, need))
+        if need.unfit:  # the farm may choose another one
+            changed = changed.with_choice(None)
         return not (need.memory_over_mib or need.unfit) or any(
-            BLENDER_TASK_TYPE in allowed_task_types(changed, worker)
-            for worker in self._live_state.workers.values()
+            can_render(changed, worker) for worker in self._live_state.workers.values()
         )
 
     def _is_unfit(
@@ -236,12 +234,12 @@ class Failures:
         """
         claims = self._claims.get(job.id, {})
         device = join_device_needs(job.spec.device, structs.replace(need, unfit=()))
-        changed = structs.replace(job, spec=structs.replace(job.spec, device=device))
+        changed = job.with_device(device)
         return not any(
             (other.id in others or job.tally.done)
             and other.id != worker
             and not claims.get(other.id, NO_DEVICE_NEED).unfit
-            and BLENDER_TASK_TYPE in allowed_task_types(changed, other)
+            and can_render(changed, other)
             for other in self._live_state.workers.values()
         )
 

@@ -18,10 +18,9 @@ from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
-from flamenco_p2p.rules.jobs.one_blender import can_go_on, is_settled, next_choice, with_choice
+from flamenco_p2p.rules.jobs.one_blender import can_go_on, is_settled, next_choice
 from flamenco_p2p.rules.jobs.scheduling import (
-    BLENDER_TASK_TYPE,
-    allowed_task_types,
+    can_render,
     is_schedulable,
 )
 from flamenco_p2p.rules.settings.flamenco_configuration import PLATFORMS
@@ -67,15 +66,15 @@ class OneBlender:
                 await self._choose(job)
         self._choosing.pop(task.job, None)
         job = jobs.get(task.job)
-        return job is None or BLENDER_TASK_TYPE in allowed_task_types(job, worker)
+        return job is None or can_render(job, worker)
 
     async def expected(self, worker: Worker, task: Task, job: Job) -> Job | None:
         """Return a job as it will be when a worker gets this frame; None: another one gets it."""
         if is_settled(job) or not await self._is_free(task):
             return job
         if (choice := next_choice(job, self._workers(), self._in_use(job))) is not None:
-            job = with_choice(job, choice.blender)
-        return job if BLENDER_TASK_TYPE in allowed_task_types(job, worker) else None
+            job = job.with_choice(choice.blender)
+        return job if can_render(job, worker) else None
 
     async def _is_free(self, task: Task) -> bool:
         """Return whether the farm chooses the Blender of a task, and not a person or a job type."""

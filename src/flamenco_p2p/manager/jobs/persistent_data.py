@@ -27,8 +27,7 @@ from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.jobs import persistent_data as rules
 from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import (
-    BLENDER_TASK_TYPE,
-    allowed_task_types,
+    can_render,
     is_schedulable,
     job_sort_key,
 )
@@ -116,7 +115,7 @@ class Comparisons:
                 and one.is_due(is_idle=is_idle)
                 and not one.job.conditions.is_limited  # a comparison has no seat
                 and rules.scene_key(one.job) not in self._live_state.gains
-                and BLENDER_TASK_TYPE in allowed_task_types(one.job, worker)
+                and can_render(one.job, worker)
                 and self._worker_availability.renders(worker.id, one.job)
                 and (is_idle or not self._has_jobs_ahead(one.job))
             ):

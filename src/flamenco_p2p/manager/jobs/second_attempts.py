@@ -43,7 +43,7 @@ from flamenco_p2p.rules.frames.second_attempts import (
 )
 from flamenco_p2p.rules.jobs.scheduling import (
     BLENDER_TASK_TYPE,
-    allowed_task_types,
+    can_render,
     is_schedulable,
 )
 from flamenco_p2p.rules.jobs.stalled_tasks import (
@@ -204,7 +204,7 @@ class SecondAttempts:
             and not job.conditions.is_limited  # a second attempt has no seat
             and (is_schedulable(job) or job.status is JobStatus.COMPLETED)
             and task.type == BLENDER_TASK_TYPE
-            and BLENDER_TASK_TYPE in allowed_task_types(job, worker)
+            and can_render(job, worker)
             and self._worker_availability.renders(worker.id, job)
             and self._file_availability.can_access_files(job, worker)
             and (worker.id, task.type) not in await self._reads.blocked_workers(job.id)

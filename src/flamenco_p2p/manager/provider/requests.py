@@ -26,6 +26,7 @@ from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER, Hook
 from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
+from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.manager.hooks import require_level
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.provider.demand import QueueDemand
@@ -33,7 +34,7 @@ from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.workers.machines import TEMPORARY_SILENCE_MS
 from flamenco_p2p.rules.hooks import check_hook
 from flamenco_p2p.rules.provider import ledger as rules
-from flamenco_p2p.rules.provider.demand import Demand, counted, rough_duration
+from flamenco_p2p.rules.provider.demand import Demand, rough_duration
 from flamenco_p2p.rules.provider.ledger import Ledger, Request
 from flamenco_p2p.rules.settings.validation import MAX_COUNT
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -126,7 +127,7 @@ class ProviderRequests:
         demand, _ = await self.demand.now(MAX_COUNT)
         summary = demand.reason
         if demand.machines:
-            summary += f" The queue could use {counted(demand.machines, 'more machine')}."
+            summary += f" The queue could use {count_noun(demand.machines, 'more machine')}."
         if hook is not None and (demand.machines or ledger.open):
             summary += f" {self._reason_to_wait(hook, ledger) or 'A request follows.'}"
         trouble = "\n".join(filter(None, (self.trouble(ledger) if hook else "", self._silence())))
@@ -209,7 +210,9 @@ class ProviderRequests:
         if why := rules.reason_to_wait(ledger, clock.now_ms(), cooling_ms):
             return why
         if is_full:
-            return f"The limit of {counted(settings.provider_max_machines, 'machine')} is reached."
+            return (
+                f"The limit of {count_noun(settings.provider_max_machines, 'machine')} is reached."
+            )
         since_s = self._waiting_since_s
         if since_s is None or clock.steady_s() - since_s < PATIENCE_S:
             return "The farm's own machines come first, for some seconds."
@@ -282,6 +285,6 @@ def _short(worker: WorkerId) -> str:
 
 def _note(demand: Demand) -> str:
     return (
-        f"requested {counted(demand.machines, 'machine')} for about "
+        f"requested {count_noun(demand.machines, 'machine')} for about "
         f"{rough_duration(demand.duration_s)}: {demand.reason}"
     )

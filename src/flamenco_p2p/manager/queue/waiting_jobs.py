@@ -15,15 +15,15 @@ from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Code, JobSummary, Reason
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
-from flamenco_p2p.rules.jobs.worker_eligibility import join_names
 from flamenco_p2p.rules.queue.waiting import (
     Unfinished,
     links_reason,
     must_wait,
     open_links,
-    reachable,
     start_reason,
     with_cause,
 )
@@ -114,7 +114,7 @@ class WaitingJobs:
 
     def _circle(self, job: Job) -> list[Link]:
         """Return the links that lead back to a job: two parts of a split farm can make them."""
-        later = reachable(job.id, self.followers)
+        later = reachable(self.followers(job.id), self.followers)
         return [link for link in self.open_links(job) if link.job in later]
 
     def reason(self, job: Job) -> Reason | None:
@@ -135,7 +135,8 @@ class WaitingJobs:
         reason = self.reason(job)
         if reason is None or reason.code is Code.HELD_UP:
             return reason
-        return with_cause(reason, (self.unfinished[one] for one in reachable(job.id, self._before)))
+        earlier = reachable(self._before(job.id), self._before)
+        return with_cause(reason, (self.unfinished[one] for one in earlier))
 
     def _before(self, job_id: JobId) -> list[JobId]:
         job = self._jobs.get(job_id)
@@ -151,7 +152,7 @@ class WaitingJobs:
             )  # fmt: skip
         own = self.unfinished.get(job.id) if job.id in self._followers else None
         if own is not None and own.trouble:
-            later = reachable(job.id, self.followers)
+            later = reachable(self.followers(job.id), self.followers)
             names = join_names([f"“{self.unfinished[one].name}”" for one in later])
             return structs.replace(summary, holds_up=f"It holds up {names}.")
         return summary

@@ -6,10 +6,11 @@ Two failures have the same cause if their messages differ only in frames, files 
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
-from flamenco_p2p.farm.ids import UUID, WorkerId
+from flamenco_p2p.farm.ids import UUID
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.errors.remedies import needs_new_file, remedy_for
@@ -47,9 +48,7 @@ def group_errors(failures: Iterable[Failure]) -> list[ErrorGroup]:
 
 
 def _error_group(words: str, failures: list[Failure]) -> ErrorGroup:
-    per_worker: dict[WorkerId, int] = {}
-    for failure in failures:
-        per_worker[failure.worker] = per_worker.get(failure.worker, 0) + 1
+    per_worker = Counter(failure.worker for failure in failures)
     tasks = {failure.task.no for failure in failures}
     latest = max(failures, key=lambda failure: (failure.ended_ms, failure.attempt))
     return ErrorGroup(

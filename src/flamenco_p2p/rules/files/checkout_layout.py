@@ -13,7 +13,6 @@ import posixpath
 import re
 import unicodedata
 from collections.abc import Iterable
-from itertools import takewhile
 from typing import Final, NamedTuple
 
 from flamenco_p2p.rules.files.file_sequences import split_number
@@ -60,7 +59,7 @@ class CheckoutLayout:
         self._fixed: set[Parts] = set()
         for folder, path in found_by_name:
             start, end = self._parts(folder), self._parts(path)
-            shared = len(_common_start([start, end]))
+            shared = len(posixpath.commonprefix([start, end]))
             self._fixed.update(start[:depth] for depth in range(shared + 1, len(start) + 1))
             self._fixed.update(end[:depth] for depth in range(shared + 1, len(end) + 1))
         self._collisions = {
@@ -139,19 +138,12 @@ def _split_path(path: str) -> Parts:
     return tuple(part for part in path.split("/") if part)
 
 
-def _common_start(paths: Iterable[Parts]) -> Parts:
-    """Return the parts with which all paths begin."""
-    paths = list(paths)
-    pairs = zip(min(paths), max(paths), strict=False)
-    return tuple(one for one, _ in takewhile(lambda pair: pair[0] == pair[1], pairs))
-
-
 def _droppable_top(paths: Iterable[str]) -> int:
     """Return how many of the folders that contain all files to leave out, as paths are too long."""
     folders = [_split_path(path)[:-1] for path in paths]
     excess = max((len(path) for path in paths), default=0) - MAX_PATH_LENGTH
     dropped = 0
-    for name in _common_start(folders) if excess > 0 else ():
+    for name in posixpath.commonprefix(folders) if excess > 0 else ():
         if excess <= 0:
             break
         excess -= len(name) + 1

@@ -15,7 +15,7 @@ from flamenco_p2p.farm.ids import TagId
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
-from flamenco_p2p.rules.jobs.blender_needs import device_fits, platform_fits, version_fits
+from flamenco_p2p.rules.jobs.blender_needs import any_fits, platform_fits
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 
 MIN_BYTES: Final = 16 * 1024 * 1024  # smaller projects are stored before a download could begin
@@ -42,11 +42,5 @@ def would_render(job: ExpectedJob, worker: Worker, availability: Availability) -
         and BLENDER_TASK_TYPE in worker.task_types
         and (job.tag is None or job.tag in worker.tags)
         and platform_fits(job.device, worker.platform)
-        and (
-            not worker.blenders
-            or any(
-                version_fits(job.blender, one) and device_fits(job.device, one)
-                for one in worker.blenders
-            )
-        )
+        and any_fits(job.blender, job.device, worker.blenders)
     )

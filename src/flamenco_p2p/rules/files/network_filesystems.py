@@ -64,13 +64,8 @@ def has_stable_inodes(path: str, mounts: Iterable[Mount]) -> bool:
 
 def _find_mount(path: str, mounts: Iterable[Mount]) -> Mount | None:
     """Return the mount of a path: the nearest above it; of several at one point, the last."""
-    nearest: Mount | None = None
-    for mount in mounts:
-        if _is_below(path, mount.point) and (
-            nearest is None or len(mount.point) >= len(nearest.point)
-        ):
-            nearest = mount
-    return nearest
+    above = [mount for mount in mounts if _is_below(path, mount.point)]
+    return max(reversed(above), key=lambda mount: len(mount.point), default=None)
 
 
 def _is_below(path: str, folder: str) -> bool:

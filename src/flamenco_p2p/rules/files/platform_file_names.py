@@ -11,6 +11,7 @@ submitted (`checkout_layout`), and this is only needed for other clients.
 from __future__ import annotations
 
 import hashlib
+import posixpath
 import unicodedata
 from typing import Final, NamedTuple
 
@@ -52,12 +53,7 @@ class PlatformFileNames:
     def _enter_folder(self, folders: list[str]) -> None:
         """Open a folder, and close all that do not contain it for good."""
         known = [folder.name for folder in self._open_folders[1:]]
-        shared_depth = 0
-        while (
-            shared_depth < min(len(known), len(folders))
-            and known[shared_depth] == folders[shared_depth]
-        ):
-            shared_depth += 1
+        shared_depth = len(posixpath.commonprefix([known, folders]))
         del self._open_folders[shared_depth + 1 :]
         for name in folders[shared_depth:]:
             self._open_folders.append(

@@ -88,9 +88,15 @@ def lacking_features(spec: JobSpec, installed: Sequence[InstalledBlender]) -> tu
 
 def blender_fits(spec: JobSpec, installed: Sequence[InstalledBlender]) -> bool:
     """Return whether one of a worker's Blenders can render the job. If none is known, it may."""
-    need = _need_with_overrides(spec)
+    return any_fits(spec.blender, _need_with_overrides(spec), installed)
+
+
+def any_fits(
+    version: BlenderNeed | None, device: DeviceNeed, installed: Sequence[InstalledBlender]
+) -> bool:
+    """Like `blender_fits`, for a job that does not exist yet."""
     return not installed or any(
-        version_fits(spec.blender, one) and device_fits(need, one) for one in installed
+        version_fits(version, one) and device_fits(device, one) for one in installed
     )
 
 

@@ -14,7 +14,6 @@ Versions of Blender make slightly different pictures of the same file, so mixed 
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Final
 
 from msgspec import UNSET, structs
 
@@ -22,12 +21,11 @@ from flamenco_p2p.farm.blender_features import feature_names
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_decisions import ChooseBlender
 from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, Job
-from flamenco_p2p.farm.statuses import JobStatus, WorkerStatus
+from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.rules.farm_status import UNAVAILABLE
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, version_fits
-from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, allowed_task_types
-
-_OFF: Final = frozenset({WorkerStatus.NEW, WorkerStatus.OFFLINE, WorkerStatus.ERROR})
+from flamenco_p2p.rules.jobs.scheduling import can_render
 
 
 def is_settled(job: Job) -> bool:
@@ -54,7 +52,7 @@ def version_remark(job: Job, workers: Collection[Worker]) -> str:
 def _why_newer(job: Job, need: BlenderNeed, workers: Collection[Worker]) -> str:
     """Return why a job has not got its file's own series, by what the machines have now."""
     series = f"{need.major}.{need.minor}"
-    own = with_choice(job, ChosenBlender(epoch=0, major=need.major, minor=need.minor))
+    own = job.with_choice(ChosenBlender(epoch=0, major=need.major, minor=need.minor))
     having = [
         one for one in workers if any(version_fits(own.spec.blender, b) for b in one.blenders)
     ]
@@ -63,7 +61,7 @@ def _why_newer(job: Job, need: BlenderNeed, workers: Collection[Worker]) -> str:
     lacking = [lacking_features(own.spec, one.blenders) for one in having]
     if all(lacking):
         return f"the farm's {series} lacks {feature_names(min(lacking))}"
-    if not any(_can_render(own, one) for one in having):
+    if not any(_has_blender_for(own, one) for one in having):
         return f"the farm's {series} lacks something that the scene needs"
     return "more machines could render with it"
 
@@ -76,7 +74,9 @@ def can_go_on(
     `in_use`: workers that do not render it at the moment, as people come first.
     """
     return any(
-        worker.status not in _OFF and worker.id not in in_use and _can_render(job, worker)
+        worker.status not in UNAVAILABLE
+        and worker.id not in in_use
+        and _has_blender_for(job, worker)
         for worker in workers
     )
 
@@ -97,7 +97,7 @@ def next_choice(
     if job.tally.done == job.tally.active == 0:
         is_good = settled and can_go_on(job, workers, in_use)
         return None if is_good else ChooseBlender(job=job.id, blender=best)
-    if any(_can_render(job, worker) for worker in workers):
+    if any(_has_blender_for(job, worker) for worker in workers):
         confirmed = structs.replace(chosen, epoch=best.epoch)
         return None if settled else ChooseBlender(job=job.id, blender=confirmed)
     if not settled:
@@ -119,17 +119,9 @@ def other_choice(job: Job, workers: Collection[Worker]) -> ChooseBlender | None:
     return None if best is None else ChooseBlender(job=job.id, blender=best)
 
 
-def with_choice(job: Job, chosen: ChosenBlender) -> Job:
-    """Return a job as it is once this Blender is chosen."""
-    if (need := job.spec.blender) is None:
-        return job
-    spec = structs.replace(job.spec, blender=structs.replace(need, chosen=chosen))
-    return structs.replace(job, spec=spec)
-
-
-def _can_render(job: Job, worker: Worker) -> bool:
+def _has_blender_for(job: Job, worker: Worker) -> bool:
     """Return whether a worker has a suitable Blender. Flamenco's own workers do not tell theirs."""
-    return bool(worker.blenders) and BLENDER_TASK_TYPE in allowed_task_types(job, worker)
+    return bool(worker.blenders) and can_render(job, worker)
 
 
 def _most_common(
@@ -141,7 +133,7 @@ def _most_common(
     that can use more of the graphics cards for which the scene asks, then the one nearest to the
     file's own.
     """
-    there = [worker for worker in workers if worker.status not in _OFF]
+    there = [worker for worker in workers if worker.status not in UNAVAILABLE]
     of_file = structs.replace(need, chosen=None)
     epoch = job.epoch if need.chosen is None else max(job.epoch, need.chosen.epoch + 1)
     choices = {
@@ -152,12 +144,12 @@ def _most_common(
     }
 
     def rank(choice: ChosenBlender) -> tuple[bool, int, int, int, int]:
-        chosen = with_choice(job, choice)
-        suitable = [one for one in there if _can_render(chosen, one)]
+        chosen = job.with_choice(choice)
+        suitable = [one for one in there if _has_blender_for(chosen, one)]
         with_card = suitable
         if job.spec.device.cpu_allowed:
-            on_cards = with_choice(_without_processors(job), choice)
-            with_card = [one for one in suitable if _can_render(on_cards, one)]
+            on_cards = chosen.with_device(structs.replace(job.spec.device, cpu_allowed=False))
+            with_card = [one for one in suitable if _has_blender_for(on_cards, one)]
         can_begin = any(one.id not in in_use for one in suitable)
         return can_begin, len(suitable), len(with_card), -choice.major, -choice.minor
 
@@ -166,14 +158,10 @@ def _most_common(
         return None
     complete = structs.replace(best, complete=True)
     is_somewhere = bool(job.spec.device.secondary) and any(
-        _can_render(with_choice(job, complete), _with_asked_blenders(worker)) for worker in there
+        _has_blender_for(job.with_choice(complete), _with_asked_blenders(worker))
+        for worker in there
     )
     return complete if is_somewhere else best
-
-
-def _without_processors(job: Job) -> Job:
-    device = structs.replace(job.spec.device, cpu_allowed=False)
-    return structs.replace(job, spec=structs.replace(job.spec, device=device))
 
 
 def _with_asked_blenders(worker: Worker) -> Worker:

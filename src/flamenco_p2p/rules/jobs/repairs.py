@@ -20,7 +20,7 @@ from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.rules.errors.groups import normalize_message
 from flamenco_p2p.rules.errors.remedies import repair_kinds
-from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, allowed_task_types
+from flamenco_p2p.rules.jobs.scheduling import can_render
 
 _LABELS: Final = {
     RepairKind.AGAIN: "The file is back: render again",
@@ -127,30 +127,30 @@ def _smaller_textures(overrides: Overrides) -> Overrides:
 def obstacle(job: Job, workers: Collection[Worker]) -> Obstacle | None:
     """Return why no machine that is there can render a waiting job, if a repair changes that."""
     there = [one for one in workers if one.status not in _ABSENT]
-    if _can_render(job, there):
+    if _any_can_render(job, there):
         return None
     for kind in (RepairKind.BLENDER, RepairKind.CPU, RepairKind.DENOISER):
         changed = _repaired(job, kind, workers)
-        if changed != job and _can_render(changed, there):
+        if changed != job and _any_can_render(changed, there):
             return Obstacle(_SENTENCES[kind], Repair(kind=kind, label=_LABELS[kind]))
     return None
 
 
-def _can_render(job: Job, workers: Collection[Worker]) -> bool:
-    return any(BLENDER_TASK_TYPE in allowed_task_types(job, worker) for worker in workers)
+def _any_can_render(job: Job, workers: Collection[Worker]) -> bool:
+    return any(can_render(job, worker) for worker in workers)
 
 
 def _repaired(job: Job, kind: RepairKind, workers: Collection[Worker]) -> Job:
     """Return a job as it is after a repair; unchanged if that makes no difference."""
-    spec = job.spec
-    if kind is RepairKind.BLENDER and spec.blender is not None:
-        spec = structs.replace(spec, blender=structs.replace(spec.blender, chosen=None))
-    elif kind is RepairKind.CPU and spec.device.gpu and _has_cards(workers):
-        spec = structs.replace(spec, device=structs.replace(spec.device, cpu_allowed=True))
-    elif kind is RepairKind.DENOISER:
-        features = tuple(one for one in spec.device.features if one != DENOISER)
-        spec = structs.replace(spec, device=structs.replace(spec.device, features=features))
-    return structs.replace(job, spec=spec)
+    device = job.spec.device
+    if kind is RepairKind.BLENDER:
+        return job.with_choice(None)
+    if kind is RepairKind.DENOISER:
+        features = tuple(one for one in device.features if one != DENOISER)
+        return job.with_device(structs.replace(device, features=features))
+    if device.gpu and _has_cards(workers):
+        return job.with_device(structs.replace(device, cpu_allowed=True))
+    return job
 
 
 def _has_cards(workers: Collection[Worker]) -> bool:

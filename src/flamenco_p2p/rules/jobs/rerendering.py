@@ -21,6 +21,8 @@ from msgspec import Struct
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, MAX_TASK_NUMBER
 from flamenco_p2p.farm.statuses import TaskState
+from flamenco_p2p.rules.frames.frame_grammar import FrameRange, merge_ranges
+from flamenco_p2p.rules.graphs import reachable
 
 MAX_TASKS_PER_BATCH: Final = 500
 MAX_BYTES_PER_BATCH: Final = 200 * 1024
@@ -165,12 +167,7 @@ def _with_dependents(selected: set[int], tasks: Sequence[CompiledTask]) -> set[i
     for task in tasks:
         for before in task.depends_on:
             dependents.setdefault(before, []).append(task.no)
-    found, pending = set(selected), list(selected)
-    while pending:
-        more = [no for no in dependents.get(pending.pop(), ()) if no not in found]
-        found.update(more)
-        pending.extend(more)
-    return found
+    return set(reachable(selected, lambda no: dependents.get(no, ())))
 
 
 def _in_dependency_order(tasks: Sequence[CompiledTask]) -> Iterator[CompiledTask]:
@@ -211,10 +208,4 @@ def _split_into_batches(
 
 def _number_ranges(numbers: Iterable[int]) -> Ranges:
     """Return numbers as ranges, both ends included."""
-    ranges: Ranges = []
-    for no in sorted(numbers):
-        if ranges and ranges[-1][1] == no - 1:
-            ranges[-1] = (ranges[-1][0], no)
-        else:
-            ranges.append((no, no))
-    return ranges
+    return [(first, last) for first, last in merge_ranges(FrameRange(no, no) for no in numbers)]

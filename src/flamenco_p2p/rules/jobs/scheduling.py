@@ -53,3 +53,8 @@ def obstacle(job: Job, worker: Worker, task_type: str) -> WorkerCode | None:
 def allowed_task_types(job: Job, worker: Worker) -> tuple[str, ...]:
     """Return the types of this job's tasks that the worker may get."""
     return tuple([one for one in worker.task_types if obstacle(job, worker, one) is None])
+
+
+def can_render(job: Job, worker: Worker) -> bool:
+    """Return whether the worker may get those tasks of this job that run Blender."""
+    return obstacle(job, worker, BLENDER_TASK_TYPE) is None

@@ -23,15 +23,13 @@ from flamenco_p2p.farm.job_reports import (
 )
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.farm.text import end_sentence
+from flamenco_p2p.farm.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text, stop_text, was_stopped
 from flamenco_p2p.rules.jobs.no_suitable_worker import PERMANENT_OBSTACLES, no_suitable_worker
 from flamenco_p2p.rules.jobs.worker_eligibility import (
     FarmContext,
-    count_noun,
     eligibility,
-    join_names,
     work_of,
     worker_eligibility,
 )

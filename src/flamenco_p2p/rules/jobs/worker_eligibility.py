@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Final
 
 from msgspec import UNSET, Struct, structs
@@ -15,6 +15,7 @@ from flamenco_p2p.farm.ids import TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Reason, WorkerCode, WorkerEligibility
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, memory_fits, version_fits
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, obstacle
@@ -184,14 +185,3 @@ def memory_text(mib: int) -> str:
 def work_of(task_type: str) -> str:
     """Return what machines do with a job's tasks of a type, to follow "can"."""
     return "render frames" if task_type == BLENDER_TASK_TYPE else f"run “{task_type}” steps"
-
-
-def count_noun(number: int, noun: str) -> str:
-    """Return a number with its noun: `1 task`, `2 tasks`."""
-    return f"{number} {noun}{'' if number == 1 else 's'}"
-
-
-def join_names(names: Sequence[str], most: int = 5) -> str:
-    """Return the first names, and how many more there are."""
-    more = f" and {len(names) - most} more" if len(names) > most else ""
-    return ", ".join(names[:most]) + more

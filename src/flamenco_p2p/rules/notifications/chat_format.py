@@ -5,6 +5,7 @@ Names of jobs stay plain text: they mention nobody, and become neither links nor
 
 from __future__ import annotations
 
+import html
 import re
 from collections.abc import Callable
 from enum import Enum
@@ -60,9 +61,7 @@ def parse_webhook_url(text: str) -> str:
 
 def escape_html(text: str) -> str:
     """Return a text without HTML markup, links and mentions."""
-    for character, entity in (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;")):
-        text = text.replace(character, entity)
-    return _defuse_links_and_mentions(text)
+    return _defuse_links_and_mentions(html.escape(text, quote=False))
 
 
 def service_for_url(address: str) -> ChatService:
@@ -133,10 +132,7 @@ def _discord_body(text: str) -> bytes:
 
 
 def _hookshot_body(text: str) -> bytes:
-    html = text
-    for character, entity in (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ("\n", "<br>")):
-        html = html.replace(character, entity)
-    return json.encode({"text": text, "html": html})
+    return json.encode({"text": text, "html": html.escape(text, quote=False).replace("\n", "<br>")})
 
 
 def _teams_body(text: str) -> bytes:

@@ -6,6 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
+from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.rules.durations import describe_duration
 from flamenco_p2p.rules.queue.forecast import Remaining
 
@@ -57,13 +58,13 @@ def demand_of(
         needed += min(most, seconds / finish_within_s) if finish_within_s else most
     more = max(0, min(math.ceil(needed) - working, room))
     tasks = sum(one.ready for one in waiting)
-    reason = f"{counted(tasks, 'task')} {'waits' if tasks == 1 else 'wait'}"
+    reason = f"{count_noun(tasks, 'task')} {'waits' if tasks == 1 else 'wait'}"
     if not working:
         reason += ", and no machine works on them."
     else:
         about = "about" if all(one.job.pace is not None for one in waiting) else "at least"
         time = rough_duration(work_s / max(1, min(working, useful)))
-        reason += f"; {counted(working, 'machine')} would need {about} {time}."
+        reason += f"; {count_noun(working, 'machine')} would need {about} {time}."
     if math.ceil(needed) <= working:
         reason += (
             " That is enough for provider.finish_within."
@@ -81,11 +82,6 @@ def _work_s(job: Remaining) -> float:
     total_s = job.pace.usual * job.steps
     task_s = total_s / max(1, job.tasks)
     return max(0.0, total_s - sum(min(task_s, ran_s) for ran_s in job.running_s))
-
-
-def counted(count: int, noun: str) -> str:
-    """Return a number with its noun: "1 machine", "2 machines"."""
-    return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
 def rough_duration(seconds: float) -> str:

@@ -13,7 +13,8 @@ from typing import Final
 import msgspec
 from msgspec import Struct, structs
 
-from flamenco_p2p.rules.provider.demand import counted, rough_duration
+from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.rules.provider.demand import rough_duration
 
 MAX_FAILURES: Final = 3
 KEPT_REQUESTS: Final = 10
@@ -73,7 +74,7 @@ def reason_to_wait(ledger: Ledger, now_ms: int, cooling_ms: int) -> str:
     if (request := ledger.open) is not None:
         missing = request.machines - request.joined
         if missing > 0:
-            return f"Waiting for {counted(missing, 'machine')} to join."
+            return f"Waiting for {count_noun(missing, 'machine')} to join."
         return "Waiting for the first work of the new machines."
     if ledger.requests and (left_ms := cooling_ms - abs(now_ms - ledger.requests[0].at_ms)) > 0:
         return f"The next request can follow in {rough_duration(left_ms / 1000)}."
@@ -175,7 +176,7 @@ def silence_of(machines: int, until: datetime) -> str:
     """Return what a person should know about temporary machines that are not connected."""
     state = "is silent and counts" if machines == 1 else "are silent and count"
     return (
-        f"{counted(machines, 'temporary machine')} {state} towards the limit until "
+        f"{count_noun(machines, 'temporary machine')} {state} towards the limit until "
         f"{until:%H:%M %Z}. If {'it has' if machines == 1 else 'they have'} ended: "
         "flamenco-p2p provider resume"
     )

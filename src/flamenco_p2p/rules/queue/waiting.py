@@ -6,7 +6,7 @@ a job waits again if one of those is requeued.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Final, NamedTuple
 
@@ -14,9 +14,8 @@ from flamenco_p2p.farm.conditions import Conditions, ConditionsChange, Link
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.rules.jobs.worker_eligibility import count_noun, join_names
+from flamenco_p2p.farm.text import DAY_NAMES, count_noun, join_names
 
-_DAYS: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 _ENDED: Final = "a job that has just ended"
 _CONTINUE: Final = "let this job continue anyway"
 
@@ -56,17 +55,6 @@ def combine(submitted: ConditionsChange, of_job_type: ConditionsChange) -> Condi
         max_machines=submitted.max_machines or of_job_type.max_machines or None,
         limits=tuple(sorted({*(submitted.limits or ()), *(of_job_type.limits or ())})) or None,
     )
-
-
-def reachable(start: JobId, following: Callable[[JobId], Iterable[JobId]]) -> list[JobId]:
-    """Return the jobs that follow one, also indirectly, the nearest first; itself in a circle."""
-    found = list(dict.fromkeys(following(start)))
-    seen = set(found)
-    for job in found:  # it grows meanwhile
-        more = [one for one in following(job) if one not in seen]
-        seen.update(more)
-        found += more
-    return found
 
 
 def links_reason(
@@ -146,7 +134,7 @@ def limit_reason(name: str, most: int, holders: Sequence[str | None] = ()) -> Re
 def time_text(instant: datetime, now: datetime) -> str:
     """Return "20:00", "20:00 tomorrow" or "20:00 on Monday". Both are in the same time zone."""
     days = (instant.date() - now.date()).days
-    day = _DAYS[instant.weekday()] if 0 < days < len(_DAYS) else instant.date().isoformat()
+    day = DAY_NAMES[instant.weekday()] if 0 < days < len(DAY_NAMES) else instant.date().isoformat()
     return f"{instant:%H:%M}" + {0: "", 1: " tomorrow"}.get(days, f" on {day}")
 
 

@@ -16,7 +16,7 @@ from flamenco_p2p.farm.software import (
     UpdateState,
     UpdateStep,
 )
-from flamenco_p2p.rules.jobs.worker_eligibility import count_noun, join_names
+from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.rules.software import rollout
 from flamenco_p2p.rules.software.rollout import Wish
 

@@ -17,13 +17,13 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.text import DAY_NAMES
 from flamenco_p2p.farm.workers import SleepSchedule
 
 DAY_MINUTES: Final = 24 * 60
 _DAYS_AROUND: Final = range(-8, 9)  # with one weekday, boundaries are a week apart
 _SECOND: Final = timedelta(seconds=1)
 _ENDLESS_AFTER: Final = timedelta(days=8)  # longer than a week: the status never changes
-_DAYS: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 _WEEKDAYS: Final = (0, 1, 2, 3, 4)
 _WORK_START: Final = 8 * 60
 _WORK_END: Final = 19 * 60
@@ -89,11 +89,11 @@ def describe_schedule(schedule: SleepSchedule) -> str:
     if not schedule.is_active:
         return "Renders at any time."
     if start == end == 0:
-        if len(set(schedule.days)) in (0, len(_DAYS)):
+        if len(set(schedule.days)) in (0, len(DAY_NAMES)):
             return "Sleeps all the time."
-        others = tuple(day for day in range(len(_DAYS)) if day not in schedule.days)
+        others = tuple(day for day in range(len(DAY_NAMES)) if day not in schedule.days)
         return f"Renders all day on {_describe_days(others)}, and sleeps on the other days."
-    if not schedule.days or len(schedule.days) == len(_DAYS):
+    if not schedule.days or len(schedule.days) == len(DAY_NAMES):
         if start == end:
             return "Sleeps all the time."
         return (
@@ -114,13 +114,13 @@ def describe_current_period(schedule: SleepSchedule, zone: tzinfo, instant: date
     at_midnight = end.time() == time()
     day = end.date() - timedelta(days=at_midnight)
     relative_days = {0: "today", 1: "tomorrow"}
-    when = relative_days.get((day - today).days, f"on {_DAYS[day.weekday()]}")
+    when = relative_days.get((day - today).days, f"on {DAY_NAMES[day.weekday()]}")
     return f"{activity} until {'midnight' if at_midnight else f'{end:%H:%M}'} {when}."
 
 
 def _describe_days(days: Sequence[int]) -> str:
     """Return names of days, such as "Monday to Friday" or "Monday, Tuesday and Sunday"."""
-    names = [_DAYS[day] for day in days]
+    names = [DAY_NAMES[day] for day in days]
     if len(days) > 2 and days[-1] - days[0] == len(days) - 1:
         return f"{names[0]} to {names[-1]}"
     return " and ".join(part for part in (", ".join(names[:-1]), names[-1]) if part)
@@ -137,9 +137,8 @@ def _sleep_period(schedule: SleepSchedule, zone: tzinfo, day: date) -> tuple[dat
     if end <= start:
         end += DAY_MINUTES
     midnight = datetime.combine(day, time(), zone)
-    return _first_instant(midnight + timedelta(minutes=start)), _first_instant(
-        midnight + timedelta(minutes=end)
-    )
+    first, last = (_first_instant(midnight + timedelta(minutes=at)) for at in (start, end))
+    return first, last
 
 
 def _first_instant(local: datetime) -> datetime:

@@ -20,6 +20,7 @@ from flamenco_p2p.farm.blender_features import FILE_FEATURES
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.files.missing_content import missing_content
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
+from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.awaited_files import AwaitedPaths
@@ -369,12 +370,7 @@ def _need_of_file(path: str) -> DeviceNeed:
 
 def _closure(blend: Blend, addresses: Iterable[int]) -> set[int]:
     """Return these data-blocks with all their direct and indirect dependencies."""
-    found, pending = set(addresses), list(addresses)
-    while pending:
-        new = blend.dependencies_of(blend.data_blocks[pending.pop()]) - found
-        found |= new
-        pending += new
-    return found
+    return set(reachable(addresses, lambda one: blend.dependencies_of(blend.data_blocks[one])))
 
 
 def _warning_problem(warning: SceneWarning, used_by: str) -> Problem:

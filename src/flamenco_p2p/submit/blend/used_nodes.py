@@ -8,6 +8,7 @@ from typing import Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
+from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock
 
 _ALWAYS_VERSION: Final = 500  # since Blender 5, nodes cannot be switched off
@@ -38,13 +39,7 @@ def _connected(blend: Blend, data_block: DataBlock, nodes: list[BlendFileBlock])
     for piece in data_block.pieces:
         if blend.structure(piece) == b"bNodeLink":
             sources[piece[b"tonode"]].append(piece[b"fromnode"])
-    pending = [node.addr_old for node in nodes if _is_end(node)]
-    found: set[int] = set()
-    while pending:
-        if (address := pending.pop()) not in found:
-            found.add(address)
-            pending += sources[address]
-    return found
+    return set(reachable((node.addr_old for node in nodes if _is_end(node)), sources.__getitem__))
 
 
 def _is_end(node: BlendFileBlock) -> bool:

@@ -1,0 +1,19 @@
+"""Follow the edges of a graph, such as the dependencies of tasks, jobs or data-blocks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable
+from typing import TypeVar
+
+Node = TypeVar("Node", bound=Hashable)
+
+
+def reachable(first: Iterable[Node], following: Callable[[Node], Iterable[Node]]) -> list[Node]:
+    """Return these nodes and all that follow them, also indirectly, the nearest first."""
+    found = list(dict.fromkeys(first))
+    seen = set(found)
+    for node in found:  # it grows meanwhile
+        more = [one for one in dict.fromkeys(following(node)) if one not in seen]
+        seen.update(more)
+        found += more
+    return found
