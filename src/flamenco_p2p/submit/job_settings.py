@@ -38,48 +38,31 @@ AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
 
 IDLE_S: Final = 300.0
 
+_ANSWER: Final = "answer.json"
+_LOG: Final = "log.txt"
 _TRUE_WORDS: Final = frozenset({"true", "yes", "on", "1"})
 _FALSE_WORDS: Final = frozenset({"false", "no", "off", "0"})
 
 
-@dataclass(frozen=True, slots=True)
-class SceneSummary:
-    """What tells an artist which scene it is.
+class SceneSummary(msgspec.Struct, frozen=True):
+    """The scene that was read. `scenes`: the names of all scenes in its file.
 
-    `resolution`: in pixels, as rendered. `gpu`: whether it shall be rendered with graphics cards.
-    `overwrite`: whether it replaces frames that exist.
+    `gpu`: whether it shall be rendered with graphics cards. `overwrite`: whether it replaces frames
+    that exist.
     """
 
     name: str
-    frame_start: int
-    frame_end: int
-    fps: float
-    engine: str
-    resolution: tuple[int, int]
-    format: str
-    camera: bool
     overwrite: bool
     gpu: bool
-    missing_files: tuple[str, ...]
-    scenes: tuple[str, ...]  # names of all scenes in the file
+    scenes: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class SceneAnswer:
-    """All settings for the submission, with their types, and the scene they are for."""
-
-    values: dict[str, Any]
-    blender_version: str  # of the Blender that read the file: "3.4.1"
-    scene: SceneSummary
-
-
-class _Answer(msgspec.Struct, frozen=True):
-    """The answer file of `read_scene`."""
+class SceneAnswer(msgspec.Struct, frozen=True):
+    """The answer of `read_scene`. `values`: all settings for the submission, with their types."""
 
     values: dict[str, Any]
     errors: dict[str, str]
     wrong_overrides: dict[str, str]
-    blender_version: str
     scene: SceneSummary
 
 
@@ -125,11 +108,13 @@ async def opened_scene(
     """
     blendfile, saved_by = await asyncio.to_thread(check_blend_file, blendfile)
     async with temporary_folder() as folder, AsyncExitStack() as stack:
-        exchange = _Exchange(folder)
-        blender = running_blender([*blender_argv, *exchange.arguments(blendfile)], exchange.log)
+        # The order matters: options apply to later arguments only.
+        argv = [*blender_argv, "-b", "--factory-startup", "--disable-autoexec", str(blendfile)]
+        argv += ["--python", str(_SCRIPT), "--", str(folder / _ANSWER)]
+        blender = running_blender(argv, folder / _LOG)
         start = partial(stack.enter_async_context, blender)
         process = None if ask_node else await start()
-        yield OpenScene(blendfile, saved_by, exchange, ask_node, process, start)
+        yield OpenScene(blendfile, saved_by, folder, ask_node, process, start)
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,7 +123,7 @@ class OpenScene:
 
     blendfile: Path
     saved_by: tuple[int, int]
-    exchange: _Exchange
+    folder: Path  # for its answer and its log
     ask_node: AskNode | None
     process: asyncio.subprocess.Process | None
     start: Callable[[], Awaitable[asyncio.subprocess.Process]]
@@ -200,18 +185,18 @@ class OpenScene:
             )
         if answer.errors:
             raise _missing_values(answer.errors)
-        return SceneAnswer(answer.values, answer.blender_version, answer.scene)
+        return answer
 
-    async def _ask_node(self, request: dict[str, Any]) -> _Answer | None:
+    async def _ask_node(self, request: dict[str, Any]) -> SceneAnswer | None:
         if self.ask_node is not None:
             with suppress(msgspec.DecodeError):
-                answer = msgspec.json.decode(await self.ask_node(request), type=_Answer)
+                answer = msgspec.json.decode(await self.ask_node(request), type=SceneAnswer)
                 return None if answer.errors or answer.wrong_overrides else answer
         return None
 
     async def _ask_blender(
         self, request: dict[str, Any], idle_s: float, on_wait: Callable[[float], None]
-    ) -> _Answer:
+    ) -> SceneAnswer:
         process = self.process or await self.start()
         if process.stdin is None:
             raise AssertionError("started without a pipe")
@@ -224,11 +209,11 @@ class OpenScene:
                 status = await process.wait()
         except TimeoutError:
             raise _blender_hangs(self.blendfile, idle_s) from None
-        answer = await asyncio.to_thread(self.exchange.read_answer)
-        if answer is None:
-            log = await asyncio.to_thread(self.exchange.last_error_line)
-            raise _no_answer(self.blendfile, self.saved_by, status, log)
-        return answer
+        with suppress(FileNotFoundError, msgspec.DecodeError):
+            answer = await asyncio.to_thread((self.folder / _ANSWER).read_bytes)
+            return msgspec.json.decode(answer, type=SceneAnswer)
+        log = await asyncio.to_thread(_last_error_line, self.folder / _LOG)
+        raise _no_answer(self.blendfile, self.saved_by, status, log)
 
 
 def _chosen_scene(settings: Sequence[Mapping[str, Any]], given: Mapping[str, Any]) -> str:
@@ -237,39 +222,11 @@ def _chosen_scene(settings: Sequence[Mapping[str, Any]], given: Mapping[str, Any
     return next((name for name in names if isinstance(name, str)), "")
 
 
-@dataclass(frozen=True, slots=True)
-class _Exchange:
-    """The files exchanged with one Blender."""
-
-    folder: Path
-
-    @property
-    def answer(self) -> Path:
-        return self.folder / "answer.json"
-
-    @property
-    def log(self) -> Path:
-        return self.folder / "log.txt"
-
-    def arguments(self, blendfile: Path) -> list[str]:
-        """Return Blender's arguments.
-
-        Their order matters: options apply to later arguments only.
-        """
-        before = ["-b", "--factory-startup", "--disable-autoexec", str(blendfile)]
-        return [*before, "--python", str(_SCRIPT), "--", str(self.answer)]
-
-    def read_answer(self) -> _Answer | None:
-        try:
-            return msgspec.json.decode(self.answer.read_bytes(), type=_Answer)
-        except (FileNotFoundError, msgspec.DecodeError):
-            return None
-
-    def last_error_line(self) -> str:
-        """Return the last line of Blender's output with an error, or else the last line."""
-        lines = self.log.read_text(encoding="utf-8", errors="replace").split("\n")
-        lines = [line.strip() for line in lines if line.strip()]
-        return next((line for line in reversed(lines) if "Error" in line), "".join(lines[-1:]))
+def _last_error_line(log: Path) -> str:
+    """Return the last line of Blender's output with an error, or else the last line."""
+    lines = log.read_text(encoding="utf-8", errors="replace").split("\n")
+    lines = [line.strip() for line in lines if line.strip()]
+    return next((line for line in reversed(lines) if "Error" in line), "".join(lines[-1:]))
 
 
 @asynccontextmanager

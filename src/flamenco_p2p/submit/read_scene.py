@@ -12,12 +12,11 @@ request  {"job_name": str, "blendfile": path, "settings": […], "given": {key: 
           "overrides": {name: script}, "core": folder of these modules,
           "scene_output": whether to save where the scene says}
 answer   {"values": {key: value}, "errors": {key: sentence}, "wrong_overrides": {name: sentence},
-          "blender_version": "3.4.1", "scene": {…}}
+          "scene": {…}}
 """
 
 from __future__ import annotations
 
-import glob
 import importlib
 import json
 import os
@@ -33,36 +32,13 @@ def scene_output(bpy: Any, keys: set[str]) -> dict[str, Any]:
     return {key: value for key, value in output.settings.items() if key in keys}
 
 
-def missing_files(bpy: Any) -> list[str]:
-    """Return the files that the scene uses, that are not packed, and that do not exist."""
-    used = bpy.utils.blend_paths(absolute=True, packed=False, local=False)
-    return sorted({path for path in used if not _exists(path)})
-
-
-def _exists(path: str) -> bool:
-    if "<UDIM>" in path or "<UVTILE>" in path:
-        tiles = glob.escape(path).replace("<UDIM>", "*").replace("<UVTILE>", "*")
-        return bool(glob.glob(tiles))  # noqa: PTH207 - the pattern is a whole path
-    return Path(path).exists()
-
-
 def describe_scene(bpy: Any) -> dict[str, Any]:
-    """Return what tells an artist which scene it is, and which files are missing."""
+    """Return what a submission must know of the scene besides its settings."""
     scene = bpy.context.scene
-    render = scene.render
-    scale = render.resolution_percentage / 100
     return {
         "name": scene.name,
-        "frame_start": scene.frame_start,
-        "frame_end": scene.frame_end,
-        "fps": render.fps / render.fps_base,
-        "engine": render.engine,
-        "resolution": [int(render.resolution_x * scale), int(render.resolution_y * scale)],
-        "format": render.image_settings.file_format,
-        "camera": scene.camera is not None,
-        "overwrite": render.use_overwrite or render.is_movie_format,
-        "gpu": render.engine == "CYCLES" and scene.cycles.device == "GPU",
-        "missing_files": missing_files(bpy),
+        "overwrite": scene.render.use_overwrite or scene.render.is_movie_format,
+        "gpu": scene.render.engine == "CYCLES" and scene.cycles.device == "GPU",
         "scenes": sorted(bpy.data.scenes.keys()),
     }
 
@@ -122,7 +98,6 @@ def write_answer(bpy: Any, request: dict[str, Any], answer_path: str) -> None:
         "values": values,
         "errors": errors,
         "wrong_overrides": wrong_overrides,
-        "blender_version": ".".join(map(str, bpy.app.version)),
         "scene": describe_scene(bpy),
     }
     Path(answer_path).write_text(json.dumps(answer), encoding="utf-8")

@@ -161,10 +161,10 @@ async def ask(blendfile: Path, *, blender: tuple[str, ...] = BLENDER, **given: A
 @pytest.mark.parametrize("has_errors", [False, True])
 async def test_an_own_blender_reads_the_scene_if_that_of_the_node_fails(has_errors: bool) -> None:
     async def ask_node(_: dict[str, Any]) -> bytes:
-        scene = SceneSummary("Scene", 1, 2, 24, "CYCLES", (1, 1), "PNG", True, True, False, (), ())
+        scene = SceneSummary("Scene", True, False, ())
         answer = {
             "values": {}, "errors": {"frames": "no such name"}, "wrong_overrides": {},
-            "blender_version": "3.4.1", "scene": scene,
+            "scene": scene,
         }  # fmt: skip
         return msgspec.json.encode(answer) if has_errors else b""
 
@@ -172,7 +172,7 @@ async def test_an_own_blender_reads_the_scene_if_that_of_the_node_fails(has_erro
         answer = await scene.evaluate(
             job_type=RENDER, given={"render_output_root": "/out"}, job_name="shot"
         )
-    assert answer.values["frames"] == f"1-{answer.scene.frame_end}"
+    assert answer.values["frames"] == "1-16"
 
 
 @pytest.mark.blender
@@ -208,11 +208,6 @@ async def test_missing_settings_come_from_the_scene(
         "threshold": 0.5,
         "scene": "Scene",
     }
-    scene = answer.scene
-    assert (scene.frame_start, scene.frame_end, scene.fps) == (1, 16, 12.0)
-    assert (scene.engine, scene.format, scene.resolution) == ("CYCLES", "PNG", (448, 252))
-    assert scene.camera
-    assert scene.missing_files == ()
     assert filecmp.cmp(ORRERY, blendfile, shallow=False)
 
 
@@ -245,13 +240,11 @@ bpy.ops.wm.save_mainfile()
 
 @pytest.mark.blender
 @both_blenders
-async def test_problems_of_a_scene_are_found_without_running_scripts(
+async def test_a_scene_with_problems_is_read_without_running_its_scripts(
     troubled: Path, blender: tuple[str, ...]
 ) -> None:
     answer = await ask(troubled / "troubled.blend", blender=(*blender, "-y"))
-    assert not answer.scene.camera
-    missing = {str(troubled / name) for name in ("gone.png", "gone.<UDIM>.png")}
-    assert set(answer.scene.missing_files) == missing
+    assert answer.scene.name == "Scene"
     assert not (troubled / "it ran").exists()
 
 
