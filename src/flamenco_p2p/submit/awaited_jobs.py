@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -83,8 +82,4 @@ def list_file(listed: Sequence[AwaitedFiles], folder: Path) -> NeededFile:
     """Return the file that tells machines which results to add. `folder`: for it. Blocks."""
     path = folder / LIST_PLACE
     path.write_bytes(msgspec.json.encode(listed))
-    status = path.stat()
-    return NeededFile(
-        path=os.fsencode(path), place=LIST_PLACE, size=status.st_size,
-        mtime_ns=status.st_mtime_ns, inode=status.st_ino,
-    )  # fmt: skip
+    return NeededFile.of(path, LIST_PLACE)

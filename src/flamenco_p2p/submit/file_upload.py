@@ -10,6 +10,7 @@ import asyncio
 import gzip
 import hashlib
 import os
+import shutil
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Executor
 from contextlib import AbstractContextManager, ExitStack
@@ -334,26 +335,16 @@ def write_edited_blend(original: Path, copy: Path, edits: Sequence[ByteEdit]) ->
         for edit in edits:
             _copy(source, target, edit.start - position)
             target.write(edit.text)
-            _skip(source, edit.size)
+            _copy(source, None, edit.size)
             position = edit.start + edit.size
-        _copy(source, target, None)
+        shutil.copyfileobj(source, target, PIECE_BYTES)
 
 
-def _copy(source: IO[bytes], target: IO[bytes], size: int | None) -> None:
-    """Copy `size` bytes; None: all that are left."""
-    while size != 0:
-        piece = source.read(PIECE_BYTES if size is None else min(size, PIECE_BYTES))
-        if not piece:
-            if size is None:
-                return
-            raise EOFError
-        target.write(piece)
-        size = None if size is None else size - len(piece)
-
-
-def _skip(source: IO[bytes], size: int) -> None:
+def _copy(source: IO[bytes], target: IO[bytes] | None, size: int) -> None:
+    """Copy `size` bytes; without a target, skip them."""
     while size:
-        piece = source.read(size)
-        if not piece:
+        if not (piece := source.read(min(size, PIECE_BYTES))):
             raise EOFError
+        if target is not None:
+            target.write(piece)
         size -= len(piece)

@@ -44,9 +44,10 @@ async def preflight(request: PreflightWanted, context: SubmissionContext) -> Pre
         awaited=await context.awaited_jobs(request.after if choice.mode == "peer" else ()),
     )
     copies_files = choice.mode == "peer"
-    scan.problems += await output_problems(request.output, copies_files=copies_files)
     async with temporary_folder(context.folder) as folder:
-        await add_profile(scan, request.profile, folder, copies_files=copies_files)
+        await complete_scan(
+            scan, request.output, request.profile, folder, copies_files=copies_files
+        )
     if copies_files:
         try:
             await context.file_upload(Progress()).make_room(scan.files)
@@ -91,10 +92,11 @@ def _is_image(request: SubmissionWanted) -> bool:
     return isinstance(job, dict) and job.get("type") == IMAGE_JOB_TYPE
 
 
-async def add_profile(
-    scan: ScanResult, profile: BlenderProfile, folder: Path, *, copies_files: bool
+async def complete_scan(
+    scan: ScanResult, output: str, profile: BlenderProfile, folder: Path, *, copies_files: bool
 ) -> None:
-    """Add to a scan what the scene needs of the artist's Blender."""
+    """Add to a scan the problems of the output folder, and what the artist's Blender brings."""
+    scan.problems += await output_problems(output, copies_files=copies_files)
     if not copies_files:
         scan.problems += profile_problems(profile, copies_files=False)
         return

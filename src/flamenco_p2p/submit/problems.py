@@ -13,21 +13,14 @@ from flamenco_p2p.wire.jobs.submissions import Problem
 
 ASK = "Restore the file or choose another one in Blender, or submit the job without it."
 _BAKE = "Bake it in Blender, then save the .blend; or use the job type Bake, Then Render."
+_LASTING: Final = frozenset(
+    {"unbaked", "earlier", "unshared", "engine", "addon", "folder", "fixed", "passes", "preview"}
+)
 
 
 def is_lasting(problem: Problem) -> bool:
     """Return whether frames may be wrong if the job is submitted nevertheless."""
-    return problem.blocks or problem.kind in (
-        "unbaked",
-        "earlier",
-        "unshared",
-        "engine",
-        "addon",
-        "folder",
-        "fixed",
-        "passes",
-        "preview",
-    )
+    return problem.blocks or problem.kind in _LASTING
 
 
 def missing(

@@ -122,10 +122,4 @@ def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
 
 def _add(found: ProfileFiles, files: Mapping[str, Path]) -> None:
     for place, path in files.items():
-        status = path.stat()
-        found.files.append(
-            NeededFile(
-                path=os.fsencode(path), place=f"{FOLDER}/{place}", size=status.st_size,
-                mtime_ns=status.st_mtime_ns, inode=status.st_ino,
-            )
-        )  # fmt: skip
+        found.files.append(NeededFile.of(path, f"{FOLDER}/{place}"))

@@ -46,8 +46,5 @@ def _skipped_files(settings: Mapping[str, Any]) -> Iterator[NeededFile]:
     frames = parse_frames(str(settings["skipped_frames"]))
     for stem in expected_image_paths(str(settings.get(OUTPUT_PATH_SETTING)), frames).values():
         path = Path(stem + extension)
-        if path.is_file() and os.access(path, os.R_OK) and (status := path.stat()).st_size:
-            yield NeededFile(
-                path=os.fsencode(path), place=f"{_FOLDER}/{path.name}", size=status.st_size,
-                mtime_ns=status.st_mtime_ns, inode=status.st_ino,
-            )  # fmt: skip
+        if path.is_file() and os.access(path, os.R_OK) and path.stat().st_size:
+            yield NeededFile.of(path, f"{_FOLDER}/{path.name}")

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from itertools import chain, repeat
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import msgspec
 from msgspec import UNSET
@@ -34,26 +34,19 @@ from flamenco_p2p.rules.files.transfer_mode import (
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, without_replaced_engine
 from flamenco_p2p.rules.jobs.job_summary import BAKES_FIRST
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.awaited_jobs import (
-    awaited_ids,
-    awaited_settings,
-    list_file,
-)
-from flamenco_p2p.submit.blend.early_scan import EarlyScan
+from flamenco_p2p.submit.awaited_jobs import awaited_ids, awaited_settings, list_file
 from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
 from flamenco_p2p.submit.context import SubmissionContext, start_nothing
 from flamenco_p2p.submit.expected_job import expected_job
-from flamenco_p2p.submit.file_upload import (
-    BlendChanged,
-)
+from flamenco_p2p.submit.file_upload import BlendChanged
 from flamenco_p2p.submit.job_submission import retry_while_unavailable, submit_job
-from flamenco_p2p.submit.output_folder import output_problems
 from flamenco_p2p.submit.preflight import (
     absolute_path,
     absolute_whole_folders,
-    add_profile,
     choose_mode,
+    complete_scan,
 )
+from flamenco_p2p.submit.preparation import EarlyScan
 from flamenco_p2p.submit.progress import Progress, Speed
 from flamenco_p2p.submit.scene_output import add_scene_output
 from flamenco_p2p.wire.jobs.jobs import MAX_WARNINGS
@@ -69,6 +62,7 @@ log = logging.getLogger(__name__)
 
 SCAN_TRIES: Final = 5
 
+T = TypeVar("T")
 AnyJson = dict[str, Any]
 
 
@@ -141,15 +135,12 @@ class SubmissionRun:
         shared = tuple(self._context.shared_folders())
         self._choice = choose_mode(path, shared, self._request)
         async with temporary_folder(self._context.folder) as self._folder:
-            await self._submit(path, job, shared)
-
-    async def _submit(self, path: Path, job: AnyJson, shared: tuple[str, ...]) -> None:
-        with self._context.target.keep_incoming():  # until the job exists, nothing else keeps them
-            if self._choice.mode == "shared":
-                await self._scan(path, job, shared)
-            else:
-                await self._upload_files(path, job)
-            await self._submit_job(job)
+            with self._context.target.keep_incoming():  # until the job exists, nothing else does
+                if self._choice.mode == "shared":
+                    await self._scan(path, job, shared)
+                else:
+                    await self._upload_files(path, job)
+                await self._submit_job(job)
 
     async def _submit_job(self, job: AnyJson) -> None:
         need = join_device_needs(self._scan_result.device, _need_of_format(job["settings"]))
@@ -171,17 +162,12 @@ class SubmissionRun:
             files = job.get("storage", {}).get("files")
             if files and "home" not in files:
                 node = self._context.target.node
-                await retry_while_unavailable(
-                    lambda: farm.say_held(node, submitted.id),
-                    self._show_retry,
-                    pauses_s=_endless_pauses(),
-                )
+                await self._retry(lambda: farm.say_held(node, submitted.id))
             if self._is_cancelled:
-                await retry_while_unavailable(
-                    lambda: farm.delete_job(submitted.id),
-                    self._show_retry,
-                    pauses_s=_endless_pauses(),
-                )
+                await self._retry(lambda: farm.delete_job(submitted.id))
+
+    async def _retry(self, request: Callable[[], Awaitable[T]]) -> T:
+        return await retry_while_unavailable(request, self._show_retry, pauses_s=_endless_pauses())
 
     def _show_retry(self, why: str) -> None:
         self._notice = why
@@ -207,11 +193,8 @@ class SubmissionRun:
             for value in job["settings"].values()
             if isinstance(value, str) and _may_be_input(value, path, self._output)
         ]
-        awaited = await retry_while_unavailable(
-            lambda: self._context.awaited_jobs(awaited_ids(job) if shared is None else ()),
-            self._show_retry,
-            pauses_s=_endless_pauses(),
-        )
+        ids = awaited_ids(job) if shared is None else ()
+        awaited = await self._retry(lambda: self._context.awaited_jobs(ids))
         more += awaited_settings(job["settings"], awaited, self._output)
         scene = _rendered_scene(job["settings"])
         preparation, self._preparation = self._preparation, None
@@ -231,11 +214,10 @@ class SubmissionRun:
         if listed := self._scan_result.awaited:
             self._scan_result.files.append(await asyncio.to_thread(list_file, listed, self._folder))
         await self._start_blender(self._scan_result.device)
-        copies_files = shared is None
-        self._scan_result.problems += await output_problems(self._output, copies_files=copies_files)
-        await add_profile(
-            self._scan_result, self._request.profile, self._folder, copies_files=copies_files
-        )
+        await complete_scan(
+            self._scan_result, self._output, self._request.profile, self._folder,
+            copies_files=shared is None,
+        )  # fmt: skip
         if self._scan_result.blocking_problems and not self._request.missing_ok:
             first, *others = self._scan_result.blocking_problems
             count = len(others)

@@ -8,15 +8,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Conflict, TemporarilyUnavailable, Unknown
 from flamenco_p2p.submit import scene_questions
-from flamenco_p2p.submit.blend.early_scan import EarlyScan
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.preflight import preflight
-from flamenco_p2p.submit.preparation import prepare
+from flamenco_p2p.submit.preparation import EarlyScan, prepare
 from flamenco_p2p.submit.submission_run import SubmissionRun
 from flamenco_p2p.wire.jobs.submissions import (
     ExpectedSubmission,
@@ -126,11 +126,9 @@ class Submissions:
                 entry.last_sent, entry.last_sent_s = state, now_s
                 return state
             submission_run.changed.clear()
-            try:
+            with suppress(TimeoutError):
                 async with asyncio.timeout(min(UPDATE_EVERY_S, until_s - now_s)):
                     await submission_run.changed.wait()
-            except TimeoutError:
-                pass
 
     def abort(self, key: str) -> None:
         """Cancel a submission. Raises `Unknown`, and `Conflict` once the job exists."""

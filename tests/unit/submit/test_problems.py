@@ -16,7 +16,8 @@ from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend import dependencies, file_finder
 from flamenco_p2p.submit.blend.data_blocks import TextSlot
 from flamenco_p2p.submit.blend.dependencies import LARGE_BYTES, DependencyTracer, ResolvedReference
-from flamenco_p2p.submit.blend.file_references import READERS, FileReference, ReferenceKind
+from flamenco_p2p.submit.blend.file_references import READERS
+from flamenco_p2p.submit.blend.findings import FileReference, ReferenceKind
 from flamenco_p2p.submit.blend.scan_child import PathRewriting, folder_problems
 from flamenco_p2p.wire.jobs.submissions import Problem
 

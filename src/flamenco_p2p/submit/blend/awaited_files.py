@@ -11,7 +11,7 @@ from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, AwaitedJob
 from flamenco_p2p.rules.files.checkout_layout import CheckoutLayout
 from flamenco_p2p.rules.files.file_sequences import frame_name_pattern, tile_name_pattern
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend.file_references import FileReference, ReferenceKind
+from flamenco_p2p.submit.blend.findings import FileReference, ReferenceKind
 from flamenco_p2p.submit.blend.missing_files import names_of_views
 from flamenco_p2p.wire.jobs.submissions import Problem
 

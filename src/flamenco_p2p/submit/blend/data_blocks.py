@@ -11,13 +11,13 @@ from __future__ import annotations
 
 import sys
 from array import array
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
-from types import TracebackType
 from typing import Any, Final, NamedTuple, Self
 
 from blender_asset_tracer.blendfile import BlendFile, BlendFileBlock
 from blender_asset_tracer.blendfile.dna import FieldPath
+from blender_asset_tracer.blendfile.iterators import dynamic_array
 
 LINKED: Final = b"ID"  # a reference to a data-block in another file
 _DATA: Final = b"DATA"
@@ -60,6 +60,16 @@ class DataBlock(NamedTuple):
         """The data-block itself."""
         return self.pieces[0]
 
+    @property
+    def is_linked(self) -> bool:
+        """Whether it only stands for a data-block in another file."""
+        return bool(self.head.code == LINKED)
+
+    @property
+    def title(self) -> str:
+        """Its name for artists, without the letters of its type."""
+        return self.name[2:].decode(errors="replace")
+
 
 class Blend:
     """An open .blend, to be used as a context manager.
@@ -84,12 +94,7 @@ class Blend:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self._file.close()
 
     def _read_data_blocks(self) -> dict[int, DataBlock]:
@@ -170,7 +175,7 @@ class Blend:
 
     def library_of(self, data_block: DataBlock) -> DataBlock | None:
         """Return the library from which a data-block comes, whether or not it is in this file."""
-        field = b"lib" if data_block.head.code == LINKED else (b"id", b"lib")
+        field = b"lib" if data_block.is_linked else (b"id", b"lib")
         return self.data_blocks.get(data_block.head.get(field, 0))
 
     def block_at(self, address: int) -> BlendFileBlock | None:
@@ -187,10 +192,13 @@ class Blend:
         """Return the name of a piece's structure."""
         return b"" if piece.sdna_index == _RAW else piece.dna_type_id
 
+    def pieces_of(self, data_block: DataBlock, structure: bytes) -> list[BlendFileBlock]:
+        """Return those pieces of a data-block that have this structure."""
+        return [piece for piece in data_block.pieces if self.structure(piece) == structure]
+
     def slot(self, piece: BlendFileBlock, field: bytes) -> TextSlot:
         """Return the place of a text field, or of the text to which a pointer leads."""
-        start, room = piece.abs_offset(field)
-        return TextSlot(start, room)
+        return TextSlot(*piece.abs_offset(field))
 
     def slot_of_text(self, piece: BlendFileBlock) -> TextSlot:
         """Return the place of a piece that is a text."""
@@ -200,3 +208,18 @@ class Blend:
         if header.file_format_version == 1:
             return TextSlot(piece.file_offset, piece.size, head + 16, f"{order}q")
         return TextSlot(piece.file_offset, piece.size, head + 4, f"{order}i")
+
+
+def list_items(blend: Blend, owner: BlendFileBlock, *field: bytes) -> Iterator[BlendFileBlock]:
+    """Yield the items of one of Blender's linked lists. `field`: its name in `owner`, or path."""
+    seen: set[int] = set()
+    piece = blend.block_at(owner[(*field, b"first")])
+    while piece is not None and piece.addr_old not in seen:  # a damaged list may be circular
+        seen.add(piece.addr_old)
+        yield piece
+        piece = blend.block_at(piece[b"next"])
+
+
+def array_items(piece: BlendFileBlock) -> Iterable[BlendFileBlock]:
+    """Return the structures of a piece that may have several."""
+    return dynamic_array(piece) if piece.count > 1 else (piece,)

@@ -24,15 +24,15 @@ from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.awaited_files import AwaitedPaths
-from flamenco_p2p.submit.blend.data_blocks import LINKED, Blend, DataBlock
+from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock
 from flamenco_p2p.submit.blend.file_finder import ANY, LARGE_BYTES, MAX_IN_FOLDER, FileFinder
-from flamenco_p2p.submit.blend.file_references import (
+from flamenco_p2p.submit.blend.file_references import file_references
+from flamenco_p2p.submit.blend.findings import (
     FileReference,
     Finding,
     ReferenceKind,
     SceneWarning,
     data_block_label,
-    file_references,
 )
 from flamenco_p2p.submit.blend.linked_files import Link, links_in
 from flamenco_p2p.submit.blend.missing_files import MissingFiles
@@ -145,7 +145,7 @@ class DependencyTracer:
     def _check_scene(self, blend: Blend, address: int) -> None:
         """Check a scene that is rendered, or remember to do so in the library that contains it."""
         scene = blend.data_blocks[address]
-        self._linked_scene = scene.name if scene.head.code == LINKED else b""
+        self._linked_scene = scene.name if scene.is_linked else b""
         self.problems += scene_problems(blend, address)
         self.device = join_device_needs(self.device, device_need(blend, address))
 
@@ -169,7 +169,7 @@ class DependencyTracer:
         for address in addresses:
             data_block = blend.data_blocks[address]
             library = blend.library_of(data_block)
-            if data_block.head.code == LINKED:
+            if data_block.is_linked:
                 if library is not None:
                     linked[library.name][data_block.name] = address in visible
                 continue

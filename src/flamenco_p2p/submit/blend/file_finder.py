@@ -17,7 +17,7 @@ from flamenco_p2p.rules.files.file_sequences import (
 )
 from flamenco_p2p.rules.files.transfer_mode import is_inside
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend.file_references import FileReference, ReferenceKind
+from flamenco_p2p.submit.blend.findings import FileReference, ReferenceKind
 from flamenco_p2p.submit.blend.missing_files import names_of_views
 from flamenco_p2p.submit.blend.paths import VARIABLE, files_below, split_built_path
 from flamenco_p2p.wire.jobs.submissions import Problem

@@ -8,81 +8,39 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
-from enum import StrEnum
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
-from blender_asset_tracer.blendfile.iterators import dynamic_array
 
-from flamenco_p2p.submit.blend.data_blocks import LINKED, Blend, DataBlock, TextSlot
-from flamenco_p2p.submit.blend.render_visibility import list_items, unrendered_pieces
+from flamenco_p2p.submit.blend.data_blocks import (
+    Blend,
+    DataBlock,
+    array_items,
+    list_items,
+)
+from flamenco_p2p.submit.blend.findings import (
+    FileReference,
+    Finding,
+    Reader,
+    ReferenceKind,
+    SceneWarning,
+    path_in,
+    text_in,
+    text_of,
+)
+from flamenco_p2p.submit.blend.render_visibility import unrendered_pieces
+from flamenco_p2p.submit.blend.simulations import SIMULATION_READERS
 
-
-class ReferenceKind(StrEnum):
-    """What a path in a .blend refers to."""
-
-    FILE = "file"
-    LIBRARY = "library"
-    FRAMES = "frames"  # the path of one frame, for all frames
-    TILES = "tiles"
-    FOLDER = "folder"  # with all its files
-    LISTED = "listed"  # some files in a folder, by name
-    BESIDE = "beside"  # a folder whose path follows from that of the .blend
-    BUILT = "built"  # a text that may be a path or its beginning, to which the scene adds the rest
-    NO_FILE = "no file"  # the former path of a library, from which other paths start
-
-
-class FileReference(NamedTuple):
-    """A path in a .blend. `slot`: its place there; None: it cannot be changed.
-
-    `names`: the files meant in a folder; `matching`: a pattern for their relative paths; `views`:
-    the endings that tell the views of stereo files apart. `sure`: it certainly is a path; otherwise
-    only if such a file exists. `needed`: without the file, pictures would be wrong; `seen`: its
-    absence would be noticed at all.
-    """
-
-    text: str
-    kind: ReferenceKind = ReferenceKind.FILE
-    slot: TextSlot | None = None
-    names: tuple[tuple[str, TextSlot], ...] = ()
-    matching: str = ""
-    views: tuple[str, ...] = ()
-    sure: bool = True
-    needed: bool = True
-    seen: bool = True
-
-
-class SceneWarning(StrEnum):
-    """Problems that can be seen without looking at files."""
-
-    UNSAVED = "unsaved"
-    UNBAKED = "unbaked"
-    UNBAKED_BODIES = "unbaked bodies"
-
-
-Finding = FileReference | SceneWarning
-Reader = Callable[[Blend, BlendFileBlock], Iterator[Finding]]
-
-_BAKED, _ON_DISK, _EXTERNAL = 1, 64, 512  # flags of a PointCache
-_PACKED_BAKE: Final = 1
-_OWN_FOLDER: Final = 2  # flag of a bake
 _STRIP_IMAGE, _STRIP_MOVIE = 0, 3
 _STRIP_HAS_VIEWS, _VIEW_FILES, _RENDERS_VIEWS = 1 << 29, 0, 1 << 21
 _LITERAL: Final = re.compile(rb"""([\"'])((?:(?!\1)[^\\\n])+)\1""")
 _FRAMES: Final = "render"  # the folder to which jobs save their frames, if none is chosen
 _FOLDER_NAME: Final = re.compile(r"\w[\w -]*(?:/[\w -]+)*")
 _FILE_NAME: Final = re.compile(r"[^:*?<>|]*\.[A-Za-z]\w{0,7}")
-_EMITTER, _STILL = 0, 0
-_CUSTOM_CAMERA: Final = 3
-_MUTED_WORLD, _ACTIVE_BODY = 1, 0
-_SIMULATION: Final = b"GeometryNodeSimulationOutput"
-
-_NOUNS: Final = {
-    b"CA": "camera", b"CF": "cache file", b"GR": "collection", b"IM": "image", b"LA": "light",
-    b"LI": "library", b"MA": "material", b"MC": "movie clip", b"ME": "mesh", b"NT": "node group",
-    b"OB": "object", b"SC": "scene", b"SO": "sound", b"TE": "texture", b"VF": "font",
-    b"VO": "volume", b"WO": "world",
+_IMAGE_SOURCES: Final = {
+    1: ReferenceKind.FILE, 2: ReferenceKind.FRAMES, 3: ReferenceKind.FILE, 6: ReferenceKind.TILES,
 }  # fmt: skip
+_CUSTOM_CAMERA: Final = 3
 
 
 def file_references(blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
@@ -91,7 +49,7 @@ def file_references(blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
     for piece in data_block.pieces:
         if (reader := READERS.get(blend.structure(piece))) is None:
             continue
-        for one in dynamic_array(piece) if piece.count > 1 else (piece,):
+        for one in array_items(piece):
             for finding in reader(blend, one):
                 unrendered = (
                     unrendered_pieces(blend, data_block) if unrendered is None else unrendered
@@ -102,32 +60,20 @@ def file_references(blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
                     yield finding._replace(needed=False, seen=False)
 
 
-def data_block_label(data_block: DataBlock) -> str:
-    """Return the name of a data-block for artists: `image “wood”`."""
-    name = data_block.name[2:].decode(errors="replace")
-    return f"{_NOUNS.get(data_block.name[:2], 'data')} “{name}”"
-
-
 # --- readers
 
 
 def _image(blend: Blend, image: BlendFileBlock) -> Iterator[Finding]:
-    kinds = {
-        1: ReferenceKind.FILE,
-        2: ReferenceKind.FRAMES,
-        3: ReferenceKind.FILE,
-        6: ReferenceKind.TILES,
-    }
-    kind = kinds.get(image.get(b"source", 1))
+    kind = _IMAGE_SOURCES.get(image.get(b"source", 1))
     packed = _is_packed(image) or image.get((b"packedfiles", b"first"), 0)
     if kind is None or packed:
         return
-    if not (text := _text(image, b"name")):
+    if not (text := text_in(image, b"name")):
         yield SceneWarning.UNSAVED
         return
     yield FileReference(text, kind, blend.slot(image, b"name"))
     for view in list_items(blend, image, b"views"):
-        yield from _reference(blend, view, b"filepath", kind, sure=False)
+        yield from path_in(blend, view, b"filepath", kind, sure=False)
 
 
 def _library(blend: Blend, library: BlendFileBlock) -> Iterator[Finding]:
@@ -136,7 +82,7 @@ def _library(blend: Blend, library: BlendFileBlock) -> Iterator[Finding]:
     If this file contains it, or all that is used of it, only other paths depend on its path.
     """
     inside = library.get(b"archive_parent_library", 0) or _is_packed(library)
-    yield from _reference(
+    yield from path_in(
         blend, library, b"name", ReferenceKind.NO_FILE if inside else ReferenceKind.LIBRARY
     )
 
@@ -144,21 +90,20 @@ def _library(blend: Blend, library: BlendFileBlock) -> Iterator[Finding]:
 def _file_field(field: bytes, **more: Any) -> Reader:
     def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
         if not _is_packed(block):
-            yield from _reference(blend, block, field, **more)
+            yield from path_in(blend, block, field, **more)
 
     return read
 
 
 def _font(blend: Blend, font: BlendFileBlock) -> Iterator[Finding]:
-    if not _is_packed(font) and _text(font, b"name") != "<builtin>":
-        yield from _reference(blend, font, b"name")
+    if not _is_packed(font) and text_in(font, b"name") != "<builtin>":
+        yield from path_in(blend, font, b"name")
 
 
 def _file_or_frames(field: bytes, has_frames: Callable[[BlendFileBlock], bool]) -> Reader:
     def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
         kind = ReferenceKind.FRAMES if has_frames(block) else ReferenceKind.FILE
-        if not _is_packed(block):
-            yield from _reference(blend, block, field, kind)
+        yield from _file_field(field, kind=kind)(blend, block)
 
     return read
 
@@ -168,7 +113,7 @@ def _optional_file(mode: bytes, field: bytes) -> Reader:
 
     def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
         if block.get(mode, 0) == 1:
-            yield from _reference(blend, block, field)
+            yield from path_in(blend, block, field)
 
     return read
 
@@ -184,15 +129,15 @@ def _strip(blend: Blend, sequence: BlendFileBlock) -> Iterator[Finding]:
     if strip is None or sequence[b"type"] not in (_STRIP_IMAGE, _STRIP_MOVIE):
         return  # the sound data-block has the path of a sound
     elements = blend.block_at(strip[b"stripdata"])
-    if elements is None or not (folder := _text(strip, b"dir")):
+    if elements is None or not (folder := text_in(strip, b"dir")):
         return
-    items = dynamic_array(elements) if elements.count > 1 else (elements,)
+    items = array_items(elements)
     names = tuple(
-        (name, blend.slot(one, b"name")) for one in items if (name := _text(one, b"name"))
+        (name, blend.slot(one, b"name")) for one in items if (name := text_in(one, b"name"))
     )
     views: tuple[str, ...] = ()
     if sequence[b"flag"] & _STRIP_HAS_VIEWS and sequence[b"views_format"] == _VIEW_FILES:
-        views = tuple(_text(view, b"suffix") for view in _views(blend))
+        views = tuple(text_in(view, b"suffix") for view in _views(blend))
     yield FileReference(folder, ReferenceKind.LISTED, blend.slot(strip, b"dir"), names, views=views)
 
 
@@ -201,7 +146,7 @@ def _views(blend: Blend) -> Iterator[BlendFileBlock]:
     for data_block in blend.data_blocks.values():
         if (
             data_block.name.startswith(b"SC")
-            and data_block.head.code != LINKED
+            and not data_block.is_linked
             and data_block.head[(b"r", b"scemode")] & _RENDERS_VIEWS
         ):
             yield from list_items(blend, data_block.head, b"r", b"views")
@@ -222,136 +167,27 @@ def _script(blend: Blend, text: BlendFileBlock) -> Iterator[Finding]:
                 yield FileReference(f"{path}/", ReferenceKind.BUILT, sure=False)
 
 
-def _point_cache(blend: Blend, cache: BlendFileBlock) -> Iterator[Finding]:
-    flag = cache[b"flag"]
-    if flag & _EXTERNAL:
-        name = _text(cache, b"name")
-        matching = f"{re.escape(name)}_.*" if name else ""
-        yield from _reference(blend, cache, b"path", ReferenceKind.FOLDER, matching=matching)
-    elif flag & _ON_DISK:
-        yield FileReference(f"//blendcache_{blend.path.stem}", ReferenceKind.BESIDE, sure=False)
-
-
-def _unbaked(field: bytes, warning: SceneWarning = SceneWarning.UNBAKED) -> Reader:
-    """Read a simulation with its cache in this field."""
-
-    def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
-        cache = blend.block_at(block.get(field, 0))
-        if cache is not None and not cache[b"flag"] & (_BAKED | _EXTERNAL):
-            yield warning
-
-    return read
-
-
-def _rigid_bodies(blend: Blend, world: BlendFileBlock) -> Iterator[Finding]:
-    shared = blend.block_at(world.get(b"shared", 0))
-    if shared is not None and not world[b"flag"] & _MUTED_WORLD and _moves_bodies(blend, world):
-        yield from _unbaked(b"pointcache", SceneWarning.UNBAKED_BODIES)(blend, shared)
-
-
-def _moves_bodies(blend: Blend, world: BlendFileBlock) -> bool:
-    """Return whether a rigid body simulation moves anything. In another file, something may be."""
-    collection = blend.data_blocks.get(world[b"group"])
-    if collection is None or collection.head.code == LINKED:
-        return collection is not None
-    members = [blend.data_blocks[one] for one in blend.dependencies_of(collection)]
-    return any(
-        one.head.code == LINKED
-        or one.name.startswith(b"GR")
-        or any(
-            blend.structure(piece) == b"RigidBodyOb" and piece[b"type"] == _ACTIVE_BODY
-            for piece in one.pieces
-        )
-        for one in members
-    )
-
-
-def _particles(blend: Blend, system: BlendFileBlock) -> Iterator[Finding]:
-    part = blend.block_at(system.get(b"part", 0))
-    if part is None or blend.structure(part) != b"ParticleSettings":
-        return  # linked, and so is the cache
-    if part[b"type"] == _EMITTER and part[b"phystype"] != _STILL:
-        yield from _unbaked(b"pointcache")(blend, system)
-
-
-def _fluid(blend: Blend, domain: BlendFileBlock) -> Iterator[Finding]:
-    matching = "(config|data|noise|mesh|particles|guiding)/.*"
-    yield from _reference(
-        blend, domain, b"cache_directory", ReferenceKind.FOLDER, matching=matching
-    )
-
-
-def _ocean(blend: Blend, ocean: BlendFileBlock) -> Iterator[Finding]:
-    if ocean[b"cached"]:
-        matching = "(disp|foam|normal|spray|spray_inverse)_[0-9]+[.].*"
-        yield from _reference(blend, ocean, b"cachepath", ReferenceKind.FOLDER, matching=matching)
-
-
-def _node_bakes(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
-    default_folder = modifier.get(b"simulation_bake_directory", 0)
-    bakes = blend.block_at(modifier.get(b"bakes", 0))
-    if bakes is None:  # before Blender 4.1 there was only this folder
-        if (text := blend.block_at(default_folder)) is not None:
-            yield FileReference(
-                _text_of(text), ReferenceKind.FOLDER, blend.slot_of_text(text), sure=False
-            )
-        return
-    default_target = modifier.get(b"bake_target", 0)
-    for bake in dynamic_array(bakes) if bakes.count > 1 else (bakes,):
-        if (bake.get(b"bake_target", 0) or default_target) == _PACKED_BAKE:
-            if not bake.get(b"packed", 0) and _simulates(blend, modifier, bake[b"id"]):
-                yield SceneWarning.UNBAKED
-            continue
-        has_own_folder = bake[b"flag"] & _OWN_FOLDER
-        text = blend.block_at(bake[b"directory"] if has_own_folder else default_folder)
-        simulates = _simulates(blend, modifier, bake[b"id"])
-        if text is not None:
-            slot = blend.slot_of_text(text)
-            yield FileReference(_text_of(text), ReferenceKind.FOLDER, slot, sure=simulates)
-        elif simulates:
-            yield SceneWarning.UNBAKED
-
-
-def _simulates(blend: Blend, modifier: BlendFileBlock, bake: int) -> bool:
-    """Return whether a bake belongs to a simulation; other nodes work without their bakes."""
-    tree = modifier[b"node_group"]
-    while (
-        data_block := blend.data_blocks.get(tree)
-    ) is not None and data_block.head.code != LINKED:
-        refs = next((p for p in data_block.pieces if blend.structure(p) == b"bNestedNodeRef"), None)
-        items = () if refs is None else dynamic_array(refs) if refs.count > 1 else (refs,)
-        ref = next((one for one in items if one[b"id"] == bake), None)
-        if ref is None:
-            return True
-        wanted, bake = ref[(b"path", b"node_id")], ref[(b"path", b"id_in_node")]
-        nodes = list_items(blend, data_block.head, b"nodes")
-        node = next((one for one in nodes if one[b"identifier"] == wanted), None)
-        if node is None or node[b"idname"] != b"GeometryNodeGroup":
-            return node is None or node[b"idname"] == _SIMULATION
-        tree = node[b"id"]
-    return True  # a node group in another file
-
-
 def _socket(blend: Blend, socket: BlendFileBlock) -> Iterator[Finding]:
     """Read a text in a node's socket, which is a path in nodes that import files."""
-    if _looks_like_a_path(_text(socket, b"value")):
-        yield from _reference(blend, socket, b"value", ReferenceKind.BUILT, sure=False)
+    if _looks_like_a_path(text_in(socket, b"value")):
+        yield from path_in(blend, socket, b"value", ReferenceKind.BUILT, sure=False)
 
 
 def _text_node(blend: Blend, node: BlendFileBlock) -> Iterator[Finding]:
     """Read a node that outputs a text, which may be a path."""
-    text = blend.block_at(node[b"string"])
-    if text is not None and _looks_like_a_path(path := _text_of(text)):
-        yield FileReference(path, ReferenceKind.BUILT, blend.slot_of_text(text), sure=False)
+    yield from _possible_path(blend, node[b"string"])
 
 
 def _property(blend: Blend, value: BlendFileBlock) -> Iterator[Finding]:
     """Read an input of a geometry nodes modifier, which may be a path."""
-    name = _text(value, b"name")
-    if value[b"type"] != 0 or not (name == "value" or name.startswith(("Socket_", "Input_"))):
-        return
-    text = blend.block_at(value[(b"data", b"pointer")])
-    if text is not None and _looks_like_a_path(path := _text_of(text)):
+    name = text_in(value, b"name")
+    if value[b"type"] == 0 and (name == "value" or name.startswith(("Socket_", "Input_"))):
+        yield from _possible_path(blend, value[(b"data", b"pointer")])
+
+
+def _possible_path(blend: Blend, address: int) -> Iterator[Finding]:
+    text = blend.block_at(address)
+    if text is not None and _looks_like_a_path(path := text_of(text)):
         yield FileReference(path, ReferenceKind.BUILT, blend.slot_of_text(text), sure=False)
 
 
@@ -372,39 +208,10 @@ READERS: Final[Mapping[bytes, Reader]] = {
     b"NodeInputString": _text_node,
     b"Sequence": _strip,
     b"Text": _script,
-    b"PointCache": _point_cache,
-    b"ClothModifierData": _unbaked(b"point_cache"),
-    b"SoftBody_Shared": _unbaked(b"pointcache"),
-    b"RigidBodyWorld": _rigid_bodies,
-    b"ParticleSystem": _particles,
-    b"FluidDomainSettings": _fluid,
-    b"OceanModifierData": _ocean,
-    b"NodesModifierData": _node_bakes,
+    **SIMULATION_READERS,
     b"bNodeSocketValueString": _socket,
     b"IDProperty": _property,
 }
-
-
-def _reference(
-    blend: Blend,
-    block: BlendFileBlock,
-    field: bytes,
-    kind: ReferenceKind = ReferenceKind.FILE,
-    **more: Any,
-) -> Iterator[FileReference]:
-    if text := _text(block, field):
-        yield FileReference(text, kind, blend.slot(block, field), **more)
-
-
-def _text(block: BlendFileBlock, field: bytes) -> str:
-    value: bytes = block.get(field, b"")
-    return value.decode(errors="surrogateescape")
-
-
-def _text_of(piece: BlendFileBlock) -> str:
-    """Return a text that is a piece of its own."""
-    value: bytes = piece.as_bytes_string()
-    return value.decode(errors="surrogateescape")
 
 
 def _is_packed(block: BlendFileBlock) -> bool:

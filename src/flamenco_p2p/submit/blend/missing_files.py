@@ -11,7 +11,7 @@ from flamenco_p2p.files.missing_content import placeholder_of
 from flamenco_p2p.rules.files.transfer_mode import is_inside
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.data_blocks import Blend
-from flamenco_p2p.submit.blend.file_references import FileReference, ReferenceKind, data_block_label
+from flamenco_p2p.submit.blend.findings import FileReference, ReferenceKind, data_block_label
 from flamenco_p2p.wire.jobs.submissions import Problem
 
 _LEVELS_ABOVE: Final = 3

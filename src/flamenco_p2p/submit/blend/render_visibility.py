@@ -12,7 +12,7 @@ from typing import Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
-from flamenco_p2p.submit.blend.data_blocks import LINKED, Blend, DataBlock
+from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
 from flamenco_p2p.submit.blend.used_nodes import unused_nodes
 
 # Flags in the file
@@ -31,11 +31,7 @@ _EDITOR_ONLY: Final = frozenset(
         b"MTexPoly", b"MTFace", b"TFace",  # pictures on faces, which Blender ignores since 2.80
     }
 )  # fmt: skip
-_WITH_FORMER_TEXTURES: Final = (
-    b"MA",
-    b"LA",
-    b"WO",
-)  # since 2.80, these have textures in nodes only
+_WITH_FORMER_TEXTURES: Final = (b"MA", b"LA", b"WO")  # since 2.80, their textures are in nodes
 _BRUSH: Final = b"BR"
 _MEMBERS: Final = frozenset({b"Base", b"CollectionObject", b"CollectionChild"})
 _COLLECTIONS_VERSION: Final = 280  # before Blender 2.80, scenes contained their objects directly
@@ -110,19 +106,12 @@ def unrendered_pieces(blend: Blend, data_block: DataBlock) -> set[int]:
             if not piece.get((b"modifier", b"mode"), _MODIFIER_RENDERS) & _MODIFIER_RENDERS:
                 unrendered |= {piece.addr_old, *blend.own_pointers(piece)}
                 if structure == b"SoftbodyModifierData":  # its settings belong to the object
-                    settings = (
-                        p for p in data_block.pieces if blend.structure(p) == b"SoftBody_Shared"
-                    )
+                    settings = blend.pieces_of(data_block, b"SoftBody_Shared")
                     unrendered.update(p.addr_old for p in settings)
         elif structure == b"Editing":
             renders = data_block.head.get((b"r", b"scemode"), USE_SEQUENCER) & USE_SEQUENCER
             unrendered.update(muted_strips(blend, piece, muted=not renders))
     return unrendered
-
-
-def strips_of(blend: Blend, owner: BlendFileBlock) -> Iterator[BlendFileBlock]:
-    """Yield the strips of a sequence editor or a meta strip."""
-    return list_items(blend, owner, b"seqbase")
 
 
 def muted_strips(blend: Blend, owner: BlendFileBlock, *, muted: bool) -> Iterator[int]:
@@ -137,23 +126,13 @@ def muted_strips(blend: Blend, owner: BlendFileBlock, *, muted: bool) -> Iterato
         )
         if channel[b"flag"] & _MUTED_CHANNEL
     }
-    for strip in strips_of(blend, owner):
+    for strip in list_items(blend, owner, b"seqbase"):
         is_muted = (
             muted or bool(strip[b"flag"] & _MUTED_STRIP) or strip[b"machine"] in muted_channels
         )
         if is_muted:
             yield strip.addr_old
         yield from muted_strips(blend, strip, muted=is_muted)
-
-
-def list_items(blend: Blend, owner: BlendFileBlock, *field: bytes) -> Iterator[BlendFileBlock]:
-    """Yield the items of one of Blender's linked lists. `field`: its name in `owner`, or path."""
-    seen: set[int] = set()
-    piece = blend.block_at(owner[(*field, b"first")])
-    while piece is not None and piece.addr_old not in seen:  # a damaged list may be circular
-        seen.add(piece.addr_old)
-        yield piece
-        piece = blend.block_at(piece[b"next"])
 
 
 def _fields(piece: BlendFileBlock) -> set[bytes]:
@@ -180,7 +159,7 @@ def _parent_cache_files(blend: Blend, parent: int) -> set[int]:
     visited = {0}
     while parent not in visited and (data_block := blend.data_blocks.get(parent)) is not None:
         visited.add(parent)
-        if data_block.head.code == LINKED:
+        if data_block.is_linked:
             return cache_files | {parent}
         cache_files |= {
             one
@@ -193,7 +172,7 @@ def _parent_cache_files(blend: Blend, parent: int) -> set[int]:
 
 def _is_hidden(blend: Blend, data_block: DataBlock) -> bool:
     """Return whether an object or collection is never rendered. Linked ones count as rendered."""
-    if data_block.head.code == LINKED:
+    if data_block.is_linked:
         return False
     if data_block.name.startswith(b"OB"):
         hidden = data_block.head[b"restrictflag"] & _HIDDEN_OBJECT
@@ -209,17 +188,16 @@ def _is_visibility_animated(blend: Blend, data_block: DataBlock) -> bool:
     """Return whether the visibility in renders is animated."""
     used = (blend.data_blocks[address] for address in blend.dependencies_of(data_block))
     for one in (data_block, *(one for one in used if one.name.startswith(b"AC"))):
-        for piece in one.pieces:
-            if blend.structure(piece) == b"FCurve":
-                path = blend.block_at(piece[b"rna_path"])
-                if path is not None and path.as_bytes_string() == b"hide_render":
-                    return True
+        for curve in blend.pieces_of(one, b"FCurve"):
+            path = blend.block_at(curve[b"rna_path"])
+            if path is not None and path.as_bytes_string() == b"hide_render":
+                return True
     return False
 
 
 def _excluded_collections(blend: Blend, scene: DataBlock) -> set[int]:
     """Return the collections that all rendered view layers of a scene exclude."""
-    layers = [piece for piece in scene.pieces if blend.structure(piece) == b"ViewLayer"]
+    layers = blend.pieces_of(scene, b"ViewLayer")
     rendered = [layer for layer in layers if layer[b"flag"] & LAYER_RENDERS]
     included: set[int] = set()
     excluded: set[int] = set()

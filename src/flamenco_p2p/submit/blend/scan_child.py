@@ -29,7 +29,7 @@ from flamenco_p2p.submit.blend.dependencies import (
     ResolvedReference,
     blend_error_text,
 )
-from flamenco_p2p.submit.blend.file_references import FileReference, ReferenceKind
+from flamenco_p2p.submit.blend.findings import FileReference, ReferenceKind
 from flamenco_p2p.submit.blend.paths import split_built_path
 from flamenco_p2p.submit.blend.project_files import project_of
 from flamenco_p2p.submit.blend.scan_messages import (
@@ -153,7 +153,7 @@ class PathRewriting:
         return tuple(sorted(set(edits), key=lambda edit: edit.start))
 
     def _edits_for(self, found: ResolvedReference) -> Iterator[ByteEdit]:
-        reference, target, relative_to = found[0], found[1], self.place(found[2])
+        reference, target, relative_to = found.named, found.target, self.place(found.relative_to)
         if reference.slot is None:
             return
         if reference.kind is ReferenceKind.LISTED:

@@ -5,6 +5,8 @@ One JSON object per line. Paths are bytes, as the system has them.
 
 from __future__ import annotations
 
+import os
+from pathlib import Path
 from typing import Final
 
 import msgspec
@@ -52,6 +54,15 @@ class NeededFile(Struct, frozen=True, kw_only=True, tag="file", gc=False, omit_d
     mtime_ns: int
     inode: int
     edits: tuple[ByteEdit, ...] = ()
+
+    @classmethod
+    def of(cls, path: Path, place: str) -> NeededFile:
+        """Return a file as it is now. Raises `OSError`. Blocks."""
+        status = path.stat()
+        return cls(
+            path=os.fsencode(path), place=place, size=status.st_size, mtime_ns=status.st_mtime_ns,
+            inode=status.st_ino,
+        )  # fmt: skip
 
 
 class CheckoutPlace(Struct, frozen=True, kw_only=True, tag="named"):

@@ -18,12 +18,11 @@ from flamenco_p2p.farm.blender_features import CYCLES, DENOISER
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend.data_blocks import LINKED, Blend, DataBlock
+from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
 from flamenco_p2p.submit.blend.render_visibility import (
     LAYER_RENDERS,
     USE_COMPOSITING,
     USE_SEQUENCER,
-    list_items,
     muted_strips,
 )
 from flamenco_p2p.wire.jobs.submissions import Problem
@@ -48,9 +47,9 @@ _MUTED: Final = 512
 def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
     """Yield the problems of the scene at an address."""
     scene = blend.data_blocks[address]
-    if scene.head.code == LINKED:
+    if scene.is_linked:
         return  # in another file
-    name = scene.name[2:].decode(errors="replace")
+    name = scene.title
     render = {field: scene.head[(b"r", field)] for field in (b"sfra", b"efra", b"mode")}
     if render[b"sfra"] > render[b"efra"]:
         yield problems.reversed_frame_range(name)
@@ -63,7 +62,7 @@ def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
     if (engine := _engine(blend, scene)) not in ENGINES:
         is_old = blend.version < _EEVEE_VERSION
         yield (problems.former_engine if is_old else problems.other_engine)(name, engine)
-    yield from _view_problems(blend, scene, name, set())
+    yield from _view_problems(blend, scene, set())
     for path in _earlier_results(blend, scene):
         yield problems.earlier_results(path, name)
 
@@ -75,7 +74,7 @@ def device_need(blend: Blend, address: int) -> DeviceNeed:
     compositor. So it is a secondary feature if something else is to be seen.
     """
     scene = blend.data_blocks[address]
-    if scene.head.code == LINKED:
+    if scene.is_linked:
         return NO_DEVICE_NEED  # in another file: the machine that renders it will notice
     need = NO_DEVICE_NEED
     if strips := list(_rendered_strips(blend, scene)):
@@ -85,7 +84,7 @@ def device_need(blend: Blend, address: int) -> DeviceNeed:
         if _unmuted(_compositor_nodes(blend, scene), b"CompositorNodeDenoise"):
             need = DeviceNeed(features=(DENOISER,))  # without it, the node does nothing
     needs = [
-        _own_device_need(blend, one) if one and one.head.code != LINKED else NO_DEVICE_NEED
+        _own_device_need(blend, one) if one and not one.is_linked else NO_DEVICE_NEED
         for one in scenes
     ]
     if any(DENOISER not in one.features for one in needs):
@@ -128,7 +127,7 @@ def _uses_denoiser(blend: Blend, scene: DataBlock, settings: Mapping[bytes, int]
     """Return whether Cycles denoises a scene with OpenImageDenoise."""
     if not settings.get(b"use_denoising", blend.version >= _DENOISES_BY_DEFAULT):
         return False
-    layers = [piece for piece in scene.pieces if blend.structure(piece) == b"ViewLayer"]
+    layers = blend.pieces_of(scene, b"ViewLayer")
     return settings.get(b"denoiser", _OPENIMAGEDENOISE) == _OPENIMAGEDENOISE and any(
         layer[b"flag"] & LAYER_RENDERS and _cycles_settings(blend, layer).get(b"use_denoising", 1)
         for layer in layers
@@ -150,9 +149,7 @@ def _cycles_settings(blend: Blend, owner: BlendFileBlock) -> Mapping[bytes, int]
     return {}
 
 
-def _view_problems(
-    blend: Blend, scene: DataBlock, name: str, visited: set[int]
-) -> Iterator[Problem]:
+def _view_problems(blend: Blend, scene: DataBlock, visited: set[int]) -> Iterator[Problem]:
     """Yield problems with cameras and view layers, if they contribute to the picture."""
     visited.add(scene.head.addr_old)
     if strips := list(_rendered_strips(blend, scene)):
@@ -160,45 +157,33 @@ def _view_problems(
             other = blend.data_blocks.get(strip[b"scene"])
             if strip[b"type"] != _SCENE_STRIP or other is None or strip[b"scene"] in visited:
                 continue
-            if (
-                strip[b"flag"] & _STRIP_SHOWS_EDIT
-                or strip[b"scene_camera"]
-                or other.head.code == LINKED
-            ):
+            if strip[b"flag"] & _STRIP_SHOWS_EDIT or strip[b"scene_camera"] or other.is_linked:
                 continue
-            yield from _view_problems(
-                blend, other, other.name[2:].decode(errors="replace"), visited
-            )
+            yield from _view_problems(blend, other, visited)
         return
     for shown in _composed_scenes(blend, scene):
-        if shown.head.code != LINKED:
+        if not shown.is_linked:
             # A job can choose the camera of the scene that it renders, but of no other one.
             cameras = _cameras(blend, shown) if {shown.head.addr_old} == visited else []
-            yield from _layer_problems(
-                blend, shown, shown.name[2:].decode(errors="replace"), cameras
-            )
+            yield from _layer_problems(blend, shown, cameras)
 
 
 def _cameras(blend: Blend, scene: DataBlock) -> list[str]:
     """Return the names of a scene's own cameras."""
     objects = (blend.data_blocks[one] for one in sorted(blend.dependencies_of(scene)))
     return sorted(
-        one.name[2:].decode(errors="replace")
-        for one in objects
-        if one.head.code == b"OB" and one.head[b"type"] == _CAMERA
+        one.title for one in objects if one.head.code == b"OB" and one.head[b"type"] == _CAMERA
     )
 
 
-def _layer_problems(
-    blend: Blend, scene: DataBlock, name: str, cameras: Sequence[str]
-) -> Iterator[Problem]:
+def _layer_problems(blend: Blend, scene: DataBlock, cameras: Sequence[str]) -> Iterator[Problem]:
     """Yield problems with a scene's camera and view layers. `cameras`: those that it may use."""
     markers = list_items(blend, scene.head, b"markers")
     if not scene.head[b"camera"] and not any(marker[b"camera"] for marker in markers):
-        yield problems.no_camera(name, cameras)
-    layers = [piece for piece in scene.pieces if blend.structure(piece) == b"ViewLayer"]
+        yield problems.no_camera(scene.title, cameras)
+    layers = blend.pieces_of(scene, b"ViewLayer")
     if layers and not any(layer[b"flag"] & LAYER_RENDERS for layer in layers):
-        yield problems.no_layer(name)
+        yield problems.no_layer(scene.title)
 
 
 def _rendered_strips(blend: Blend, scene: DataBlock) -> Iterator[BlendFileBlock]:
@@ -233,7 +218,7 @@ def _compositor_nodes(blend: Blend, scene: DataBlock) -> list[BlendFileBlock]:
         return []
     if group := scene.head.get(b"compositing_node_group", 0):  # since Blender 5
         tree = blend.data_blocks.get(group)
-        pieces = [] if tree is None or tree.head.code == LINKED else tree.pieces
+        pieces = [] if tree is None or tree.is_linked else tree.pieces
     else:
         pieces = scene.pieces if scene.head[b"use_nodes"] else []
     return [piece for piece in pieces if blend.structure(piece) == b"bNode"]
@@ -248,7 +233,7 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
             saved.update(_names_of_files(blend, node, files))
     for node in _unmuted(nodes, b"CompositorNodeImage"):
         image = blend.data_blocks.get(node[b"id"])
-        if image is None or image.head.code == LINKED or image.head[b"source"] != _SEQUENCE:
+        if image is None or image.is_linked or image.head[b"source"] != _SEQUENCE:
             continue
         path = image.head[b"name"]
         if _without_number(blend, path.rpartition(b".")[0]) in saved:
@@ -258,10 +243,9 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
 def _names_of_files(blend: Blend, node: BlendFileBlock, files: BlendFileBlock) -> Iterator[str]:
     """Yield the paths to which a File Output node saves, without frame number."""
     folder = files[b"base_path"]
-    yield _without_number(
-        blend, folder + _text_at(blend, files.get(b"file_name", 0))
-    )  # with all layers
-    folder = folder.rstrip(b"/\\") + b"/" + _text_at(blend, files.get(b"file_name", 0))
+    name = _text_at(blend, files.get(b"file_name", 0))
+    yield _without_number(blend, folder + name)  # with all layers
+    folder = folder.rstrip(b"/\\") + b"/" + name
     if (items := blend.block_at(files.get(b"items", 0))) is not None:  # since Blender 5
         for item in dynamic_array(items):
             yield _without_number(blend, folder + _text_at(blend, item[b"name"]))

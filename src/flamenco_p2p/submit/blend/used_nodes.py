@@ -36,9 +36,8 @@ def _uses_nodes(blend: Blend, data_block: DataBlock) -> bool:
 def _connected(blend: Blend, data_block: DataBlock, nodes: list[BlendFileBlock]) -> set[int]:
     """Return the addresses of nodes that lead to an end of the tree, and of those ends."""
     sources: dict[int, list[int]] = defaultdict(list)
-    for piece in data_block.pieces:
-        if blend.structure(piece) == b"bNodeLink":
-            sources[piece[b"tonode"]].append(piece[b"fromnode"])
+    for link in blend.pieces_of(data_block, b"bNodeLink"):
+        sources[link[b"tonode"]].append(link[b"fromnode"])
     return set(reachable((node.addr_old for node in nodes if _is_end(node)), sources.__getitem__))
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.submit.blend.file_references import FileReference
+from flamenco_p2p.submit.blend.findings import FileReference
 from flamenco_p2p.submit.blend.missing_files import MissingFiles
 
 
