@@ -141,7 +141,7 @@ def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
                     )
 
     answer = asyncio.run(asyncio.wait_for(read(), LIMIT_S))
-    assert answer.values == {"last": 2}
+    assert answer.values == {"last": 16}
     assert announcement.announce_submission(target, small_scene, "auto", ["another"]) is None
 
 

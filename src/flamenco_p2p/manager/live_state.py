@@ -28,7 +28,7 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.jobs import FrameProgress, Job
-from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Tag, Worker
 from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
 from flamenco_p2p.manager.wake_ups import WakeUps
@@ -146,6 +146,10 @@ class LiveState:
         """Return a job, counting the steps that its running tasks have done so far."""
         steps = min(job.steps_done + self._steps.get(job.id, 0), job.steps_total)
         return job if steps == job.steps_done else structs.replace(job, steps_done=steps)
+
+    def is_awake(self, worker: WorkerId) -> bool:
+        """Return whether a worker exists, and is awake."""
+        return worker in self.workers and self.workers[worker].status is WorkerStatus.AWAKE
 
     def without_deleted_tag(self, job: Job) -> Job:
         """Return a job without its tag if that was deleted."""

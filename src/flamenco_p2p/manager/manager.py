@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Sequence
+from functools import partial
 from typing import Protocol
 
 from flamenco_p2p import clock
@@ -33,13 +34,14 @@ from flamenco_p2p.manager.jobs.control import JobControl
 from flamenco_p2p.manager.jobs.dispatch import Dispatch
 from flamenco_p2p.manager.jobs.failures import Failures
 from flamenco_p2p.manager.jobs.frame_checks import FrameChecks
-from flamenco_p2p.manager.jobs.held_tasks import HeldTasks
+from flamenco_p2p.manager.jobs.held_tasks import hand_on_held_tasks
 from flamenco_p2p.manager.jobs.image_ranges import ImageRanges
 from flamenco_p2p.manager.jobs.imports import JobImports
-from flamenco_p2p.manager.jobs.missing_cards import MissingCards
+from flamenco_p2p.manager.jobs.missing_cards import allow_processors
 from flamenco_p2p.manager.jobs.one_blender import OneBlender
 from flamenco_p2p.manager.jobs.output_tracking import OutputTracking
 from flamenco_p2p.manager.jobs.pause_tasks import PauseTasks
+from flamenco_p2p.manager.jobs.permissions import Permissions
 from flamenco_p2p.manager.jobs.persistent_data import Comparisons
 from flamenco_p2p.manager.jobs.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.jobs.removal import JobRemoval
@@ -131,8 +133,7 @@ class Manager:
         self.fair_queue = FairQueue(reads, self.live_state, settings, self.wake_ups)
         waiting_jobs = self.live_state.waiting_jobs
         self.ready_tasks = ReadyTasks(
-            reads, self.file_availability, self.worker_availability, capable_workers,
-            image_ranges,
+            reads, capable_workers, image_ranges,
             WholeImages(reads, self.live_state, capable_workers, image_ranges, self.wake_ups),
             self.fair_queue, FrameLinks(reads, waiting_jobs, self.wake_ups),
         )  # fmt: skip
@@ -152,7 +153,7 @@ class Manager:
         self.frame_checks = FrameChecks(thumbnails)
         self.second_attempts = SecondAttempts(
             proposer, reads, self.live_state, self.frame_checks, thumbnails, logs,
-            self.file_availability, self.worker_availability, self.wake_ups,
+            capable_workers, self.worker_availability, self.wake_ups,
         )  # fmt: skip
         one_blender = OneBlender(
             proposer, reads, self.live_state, self.file_availability, self.worker_availability,
@@ -169,6 +170,9 @@ class Manager:
             self.second_attempts, self.trials, settings, one_blender, self._batches,
             self.comparisons,
         )  # fmt: skip
+        self.permissions = Permissions(
+            self.live_state, self.wake_ups, self.second_attempts, self.comparisons
+        )
         self.failures = Failures(
             proposer, self.live_state, reads, logs, settings, self.file_availability,
             capable_workers, self.ready_tasks, self.trials,
@@ -201,8 +205,6 @@ class Manager:
         )
         self.pause_tasks = PauseTasks(proposer, reads, self.live_state, settings)
         removal = JobRemoval(proposer, self.live_state, reads, logs, settings, shaman)
-        held_tasks = HeldTasks(proposer, self.live_state, capable_workers, self.worker_availability)
-        missing_cards = MissingCards(proposer, reads, self.live_state)
         temporary_keys = TemporaryKeys(proposer, self.live_state, settings, nodes)
         checks: tuple[Callable[[int], Awaitable[None]], ...] = (
             self.worker_sessions.fail_silent_workers,
@@ -211,13 +213,13 @@ class Manager:
             lambda _: temporary_keys.check(),
             self.sleep_scheduler.apply_all_schedules,
             self.task_timeouts.check,
-            held_tasks.check,
+            partial(hand_on_held_tasks, proposer, self.live_state, capable_workers),
             self.second_attempts.check,
             self.comparisons.check,
             self.trials.check,
             self.pause_tasks.check,
             lambda _: self.fair_queue.check(),
-            lambda _: missing_cards.check(),
+            lambda _: allow_processors(proposer, reads, self.live_state),
             lambda _: one_blender.check(),
             lambda _: self.output_tracking.check(clock.steady_s()),
         )

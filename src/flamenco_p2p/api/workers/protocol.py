@@ -281,7 +281,7 @@ async def _storable_need(farm: Farm, need: DeviceNeed) -> DeviceNeed | None:
 async def may_worker_run(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
     """GET /api/v3/worker/task/{task_id}/may-i-run"""
     wait_s = requested_wait_s(request)
-    permission = await farm.manager.dispatch.may_run(worker, task_in_path(request), wait_s)
+    permission = await farm.manager.permissions.may_run(worker, task_in_path(request), wait_s)
     answer = wire.MayKeepRunning(
         may_keep_running=permission.allowed,
         reason=permission.reason,

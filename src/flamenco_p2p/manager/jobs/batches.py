@@ -18,8 +18,9 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, BatchTask
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.manager.jobs.image_ranges import ImageRanges
+from flamenco_p2p.manager.jobs.job_queue import Candidate
 from flamenco_p2p.manager.jobs.pause_tasks import PAUSE
-from flamenco_p2p.manager.jobs.ready_tasks import Candidate, ReadyTasks
+from flamenco_p2p.manager.jobs.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
 from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.rules.frames.batches import following_frames, granted_size
@@ -84,7 +85,8 @@ class Batches:
             return first
         if await self._will_pause(first.task.job):
             return first
-        taken = await self._ready_tasks.take_following(first.task.job, first.type, size - 1)
+        queue = self._ready_tasks.queue_of(first.task.job)
+        taken = await queue.take_following(self._reads, first.type, size - 1) if queue else []
         batch: tuple[BatchTask, ...] = ()
         try:
             batch = await self._fitting(first, taken, following)

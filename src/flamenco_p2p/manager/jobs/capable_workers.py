@@ -57,6 +57,11 @@ class CapableWorkers:
         good = {one for one in there if not self._trials.streak_of(one).is_long}
         return good or {one for one in there if not self.is_at_fault(one, job, task_type)}
 
+    def takes(self, worker: Worker, job: Job) -> bool:
+        """Return whether a worker renders for a job's owner now, and can get its files."""
+        renders = self._worker_availability.renders(worker.id, job)
+        return renders and self._file_availability.can_access_files(job, worker)
+
     def is_at_fault(self, worker: WorkerId, job: Job, task_type: str) -> bool:
         """Return whether a worker fails everything because of itself.
 
@@ -113,6 +118,5 @@ class CapableWorkers:
             worker.status is WorkerStatus.AWAKE
             and worker.requested is None
             and task_type in allowed_task_types(job, worker)
-            and self._worker_availability.renders(worker.id, job)
-            and self._file_availability.can_access_files(job, worker)
+            and self.takes(worker, job)
         )

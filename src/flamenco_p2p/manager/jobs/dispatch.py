@@ -1,7 +1,4 @@
-"""Gives tasks to workers, and tells them whether they may go on.
-
-Both questions can wait for an answer (long polling). A task is given out once that is durable.
-"""
+"""Gives tasks to workers, which can wait for one (long polling), once that is durable."""
 
 from __future__ import annotations
 
@@ -9,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Collection
 from typing import Final, NamedTuple
 
-from msgspec import Struct, structs
+from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.decisions import SetWorkerStatus
@@ -22,9 +19,10 @@ from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.jobs.batches import Batches
+from flamenco_p2p.manager.jobs.job_queue import Candidate
 from flamenco_p2p.manager.jobs.one_blender import OneBlender
 from flamenco_p2p.manager.jobs.persistent_data import Comparisons
-from flamenco_p2p.manager.jobs.ready_tasks import Candidate, ReadyTasks
+from flamenco_p2p.manager.jobs.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.jobs.second_attempts import SecondAttempts
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease, LiveState
 from flamenco_p2p.manager.settings import Settings
@@ -34,15 +32,6 @@ from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_vi
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
-
-
-class Permission(Struct, frozen=True):
-    """Whether a worker may go on with its task, and if not, why."""
-
-    allowed: bool
-    reason: str = ""
-    status_change: bool = False
-
 
 RESERVED_S: Final = 12.0
 """Workers renew a reservation long before, while they need it."""
@@ -227,15 +216,14 @@ class Dispatch:
                 raise
             finally:
                 self._release_unassigned_batch(worker.id, reserved)
-            match reason:
-                case RejectionReason.TASK:
-                    self._ready_tasks.drop(chosen)  # an event follows when it is ready again
-                case RejectionReason.FAILED | RejectionReason.BLOCKED:
-                    self._ready_tasks.exclude(chosen, worker.id, reason)
-                    self._put_back(chosen)
-                case RejectionReason.WORKER:
-                    self._put_back(chosen)
-                    return None  # it is busy, or asked to sleep
+            if reason is RejectionReason.TASK:
+                self._ready_tasks.drop(chosen)  # an event follows when it is ready again
+                continue
+            self._put_back(chosen)
+            if reason is RejectionReason.WORKER:
+                return None  # it is busy, or asked to sleep
+            if queue := self._ready_tasks.queue_of(chosen.job):
+                queue.exclude(chosen, worker.id, reason)
 
     async def _has_variables(self, worker: Worker, chosen: Candidate) -> bool:
         """Return whether the variables of a task have values on a worker's system.
@@ -243,7 +231,8 @@ class Dispatch:
         If not, the worker gets no such tasks any more. Where all variables have values, only the
         first task of a type is read, as it may name a variable that does not exist.
         """
-        fitting, this = self._ready_tasks.fitting_types(chosen.job), (chosen.type, worker.platform)
+        queue, this = self._ready_tasks.queue_of(chosen.job), (chosen.type, worker.platform)
+        fitting = queue.fitting_types if queue else set()
         if this in fitting and not self._settings.variables.has_gaps(worker.platform):
             return True
         found = await self._reads.task(chosen.task)
@@ -254,7 +243,8 @@ class Dispatch:
         has_others = await self._reads.has_ready_task_without(
             chosen.job, chosen.type, f"{{{missing[0]}}}"
         )
-        self._ready_tasks.pass_over(chosen, worker.id, whole_type=not has_others)
+        if queue := self._ready_tasks.queue_of(chosen.job):
+            queue.pass_over(chosen, worker.id, whole_type=not has_others)
         return False
 
     async def _choose(
@@ -389,36 +379,3 @@ class Dispatch:
             assignment.task,
             lambda before: add_rendered_frames(assignment.name, commands, before),
         )
-
-    async def may_run(self, worker_id: WorkerId, task: TaskKey, wait_s: float = 0) -> Permission:
-        """Return whether the worker may go on: "no" at once, "yes" after `wait_s` at the latest."""
-        deadline = clock.steady_s() + wait_s
-        with self._wake_ups.subscribe((worker_id,)) as waiter:
-            while True:
-                now_ms = clock.now_ms()
-                self._live_state.mark_seen(worker_id, now_ms)
-                permission = self._check_permission(worker_id, task)
-                if not permission.allowed:
-                    return permission
-                if (lease := self._live_state.lease_of(worker_id, task)) is not None:
-                    lease.last_report_ms = now_ms
-                remaining_s = deadline - clock.steady_s()
-                if remaining_s <= 0 or not await waiter.wait(remaining_s):
-                    return permission
-
-    def _check_permission(self, worker_id: WorkerId, task: TaskKey) -> Permission:
-        worker = self._live_state.worker(worker_id)
-        if (requested := worker.requested) is not None and not requested.is_lazy:
-            return Permission(
-                allowed=False,
-                reason=f"worker is asked to be {requested.status}",
-                status_change=True,
-            )
-        is_theirs = self._live_state.lease_of(worker_id, task) is not None
-        is_theirs = is_theirs or self._comparisons.is_wanted(worker_id, task)
-        if not is_theirs and not self._second_attempts.is_wanted(worker_id, task):
-            return Permission(
-                allowed=False, reason="the task no longer belongs to this worker: it was canceled, "
-                "requeued, deleted or given to another worker",
-            )  # fmt: skip
-        return Permission(allowed=True)

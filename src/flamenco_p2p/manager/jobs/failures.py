@@ -138,10 +138,10 @@ class Failures:
             return ""
         doubtful = self._doubtful(earlier, set(), job, task.type)
         tries = (*(one for one in earlier if one.worker not in doubtful), now)
-        if len(tries) > 1:
+        if len(tries) > 1 and (queue := self._ready_tasks.queue_of(job.id)):
             tries_of = Counter(one.task for one in tries)
             unconfirmed = () if max(tries_of.values()) > 1 else frozenset(tries_of)
-            self._ready_tasks.doubt(job.id, task.type, unconfirmed)
+            queue.doubt(task.type, unconfirmed)
         if not is_fault_of_scene(tries, facts.others, job.tally.total):
             return ""
         workers = dict.fromkeys(one.worker for one in tries if one.cause == now.cause)
@@ -270,16 +270,12 @@ class Failures:
         """
         async with self._judging:
             task, job, failed_by = await find_task(self._reads, key)
-            if (
-                task.worker is None
-                or (lease := self._live_state.lease_of(task.worker, key)) is None
-            ):
+            lease = None if task.worker is None else self._live_state.lease_of(task.worker, key)
+            if lease is None:
                 raise Conflict("No machine runs this task any more.", remedy="Look at its status.")
-            others = await self._capable_workers.available(job, task.type, task.commands) - {
-                lease.worker
-            }
+            there = await self._capable_workers.available(job, task.type, task.commands)
             decision: FailTask | HandBackTasks
-            if others - {*failed_by}:
+            if there - {lease.worker, *failed_by}:
                 decision = FailTask(
                     job=key.job, task=key.no, worker=lease.worker, attempt=lease.attempt,
                     task_type=task.type, hard=False, block=False, epoch=job.epoch, retry=(),

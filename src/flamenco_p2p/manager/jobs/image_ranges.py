@@ -12,7 +12,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
+from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
 from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.rules.frames.image_slices import (
@@ -102,8 +102,7 @@ class ImageRanges:
         """Return whether a worker will probably take more of a job."""
         if leases := self._live_state.leases_of(worker_id):
             return any(one.task.job == job and one.held_since_ms is None for one in leases)
-        worker = self._live_state.workers.get(worker_id)
-        return is_recent and worker is not None and worker.status is WorkerStatus.AWAKE
+        return is_recent and self._live_state.is_awake(worker_id)
 
     def on_event(self, event: TaskChanged | JobChanged | JobRemoved) -> None:
         """Update from an event."""

@@ -6,6 +6,8 @@ prefer that to a slow processor.
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from msgspec import UNSET
 
 from flamenco_p2p.farm.devices import CPU_ALLOWED
@@ -18,32 +20,22 @@ from flamenco_p2p.store.database import DEVICE_NEEDS
 from flamenco_p2p.store.reads.farm import FarmReads
 
 
-class MissingCards:
-    """Looks for jobs that would wait for a card that nobody has."""
-
-    def __init__(self, proposer: Proposer, reads: FarmReads, live_state: LiveState) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._live_state = live_state
-
-    async def check(self) -> None:
-        """Do one round."""
-        waiting = [
-            job.id
-            for job in self._live_state.jobs.values()
-            if job.spec.device.gpu and not job.spec.device.cpu_allowed and is_schedulable(job)
-        ]
-        if not waiting or not self._has_no_card() or await self._reads.level() < DEVICE_NEEDS:
-            return
+async def allow_processors(proposer: Proposer, reads: FarmReads, live_state: LiveState) -> None:
+    """Allow them for the jobs that would wait for a card that nobody has."""
+    waiting = [
+        job.id
+        for job in live_state.jobs.values()
+        if job.spec.device.gpu and not job.spec.device.cpu_allowed and is_schedulable(job)
+    ]
+    if waiting and _has_no_card(live_state) and await reads.level() >= DEVICE_NEEDS:
         for job in waiting:
-            try:
-                await self._proposer.propose(AddDeviceNeed(job=job, device=CPU_ALLOWED))
-            except (Conflict, Unknown):
-                continue  # the job has changed; the next round looks again
+            with suppress(Conflict, Unknown):  # the job has changed; the next round looks again
+                await proposer.propose(AddDeviceNeed(job=job, device=CPU_ALLOWED))
 
-    def _has_no_card(self) -> bool:
-        """Return whether all machines have told their cards, and none has any."""
-        blenders = [one for worker in self._live_state.workers.values() for one in worker.blenders]
-        return bool(blenders) and all(
-            one.devices is not UNSET and not one.devices.cards for one in blenders
-        )
+
+def _has_no_card(live_state: LiveState) -> bool:
+    """Return whether all machines have told their cards, and none has any."""
+    blenders = [one for worker in live_state.workers.values() for one in worker.blenders]
+    return bool(blenders) and all(
+        one.devices is not UNSET and not one.devices.cards for one in blenders
+    )

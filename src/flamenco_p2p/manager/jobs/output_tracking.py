@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.decisions import AnyDecision
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, RequestId, TaskKey
@@ -90,11 +91,7 @@ class OutputTracking:
             job=job_id, tasks=tasks, epoch=job.epoch + 1,
             activity="Its results are neither in the output folder nor on any machine",
         )  # fmt: skip
-        try:
-            await self._proposer.propose(decision)
-        except Refused as error:
-            log.debug("%s", error)  # the node repeats its report
-        else:
+        if await self._propose(decision):  # else the node repeats its report
             log.warning("delivered results of %d tasks of “%s” are lost", len(tasks), job.spec.name)
 
     async def _is_lost_after_delivery(self, gone: FileLocation) -> bool:
@@ -120,17 +117,13 @@ class OutputTracking:
 
     async def _reclaim(self) -> None:
         for lost in await self._files.lost_results():
-            if not self._file_availability.any_up(lost.holders):
-                continue
-            try:
-                await self._proposer.propose(
+            if self._file_availability.any_up(lost.holders):
+                await self._propose(
                     RestoreLostResults(
                         job=lost.task.job, task=lost.task.no, attempt=lost.attempt,
                         again=clock.fresh_attempt_id(), activity="Its results are available again",
                     )
                 )  # fmt: skip
-            except Refused as error:
-                log.debug("%s", error)
 
     async def _find_lost(self, now_s: float) -> None:
         patience_s = self._settings.now.lost_after_ms / 1000
@@ -172,7 +165,13 @@ class OutputTracking:
             job=job_id, tasks=tuple(tasks), epoch=job.epoch + 1,
             activity="Its results were lost with the machines that stored them",
         )  # fmt: skip
+        await self._propose(decision)
+
+    async def _propose(self, decision: AnyDecision) -> bool:
+        """Return False if a decision is refused, as its job has changed meanwhile."""
         try:
             await self._proposer.propose(decision)
         except Refused as error:
             log.debug("%s", error)
+            return False
+        return True

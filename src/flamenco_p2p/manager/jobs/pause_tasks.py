@@ -13,12 +13,13 @@ import msgspec
 from flamenco_p2p.farm.events import JobChanged, TasksReady
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_decisions import SetDesiredState, SetPriority, SetTaskOutcome
-from flamenco_p2p.farm.job_reports import TEST_FRAMES_READY
+from flamenco_p2p.farm.job_reports import TEST_FRAMES_READY, JobState
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.proposer import Proposer
-from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus
+from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.store.reads.farm import FarmReads
 
 PAUSE: Final = "pause"
@@ -61,7 +62,7 @@ class PauseTasks:
                 raise
         limit_ms = self._settings.now.pause_limit_ms
         for job in list(self._live_state.jobs.values()) if limit_ms else ():
-            if _awaits_review(job) and now_ms - job.updated_ms >= limit_ms:
+            if job_state(job, 0) is JobState.APPROVAL and now_ms - job.updated_ms >= limit_ms:
                 activity = "Nobody reviewed its test frames in time, so it was resumed"
                 await self._proposer.propose(
                     SetDesiredState(
@@ -105,7 +106,3 @@ class PauseTasks:
                 await self._proposer.propose(
                     SetPriority(job=job.id, priority=priority, by_itself=True)
                 )
-
-
-def _awaits_review(job: Job) -> bool:
-    return job.status is JobStatus.PAUSED and job.activity == TEST_FRAMES_READY

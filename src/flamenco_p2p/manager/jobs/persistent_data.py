@@ -17,7 +17,7 @@ from flamenco_p2p.farm.events import JobChanged, JobRemoved
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, Preparation
 from flamenco_p2p.farm.jobs import Assignment, Job
-from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
+from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
@@ -194,9 +194,7 @@ class Comparisons:
     async def check(self, now_ms: int) -> None:
         """End comparisons that hang, or whose workers have left."""
         for worker, running in list(self._running.items()):
-            known = self._live_state.workers.get(worker)
-            is_gone = known is None or known.status is not WorkerStatus.AWAKE
-            if is_gone or now_ms > running.until_ms:
+            if not self._live_state.is_awake(worker) or now_ms > running.until_ms:
                 self.end(worker)
 
     def on_event(self, event: JobChanged | JobRemoved) -> None:

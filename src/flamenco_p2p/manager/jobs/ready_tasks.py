@@ -8,8 +8,6 @@ tasks. A task taken from here is verified when it is assigned; if that fails, us
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from heapq import nsmallest
-from typing import NamedTuple
 
 from flamenco_p2p.farm.events import (
     Event,
@@ -19,191 +17,17 @@ from flamenco_p2p.farm.events import (
     TaskChanged,
     TasksReady,
 )
-from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.jobs.capable_workers import CapableWorkers
 from flamenco_p2p.manager.jobs.image_ranges import ImageRanges
-from flamenco_p2p.manager.jobs.task_window import QueuePosition, Window
+from flamenco_p2p.manager.jobs.job_queue import Candidate, Queue
 from flamenco_p2p.manager.jobs.whole_images import WholeImages
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.frame_links import FrameLinks
-from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable
-from flamenco_p2p.rules.queue.frame_gate import FrameGate
-from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
-
-MOST_REPEATED = 10
-"""So many tasks that a worker has failed are looked at when it asks for one."""
-
-
-class Candidate(NamedTuple):
-    """A task that was taken out of the index, and its position there.
-
-    `again`: the worker has failed it before.
-    """
-
-    job: JobId
-    type: str
-    position: QueuePosition
-    again: bool = False
-
-    @property
-    def task(self) -> TaskKey:
-        """Return the task."""
-        return TaskKey(self.job, self.position[1])
-
-
-class Queue:
-    """The ready tasks of one job, and which workers cannot have them."""
-
-    def __init__(self, job: Job) -> None:
-        self.job = job
-        self._windows: dict[str, Window] = {}
-        self._failed: dict[WorkerId, dict[int, Candidate]] = {}
-        self._blocked: set[tuple[str, WorkerId]] = set()
-        self._doubted: dict[str, Collection[int]] = {}
-        self._unfit: dict[WorkerId, set[int]] = {}
-        self._unfit_types: set[tuple[str, WorkerId]] = set()
-        self.fitting_types: set[tuple[str, str]] = set()  # and systems on which a task can run
-        self.gates: Sequence[FrameGate] = ()
-        self._gated: dict[int, tuple[str, QueuePosition]] = {}  # wait for frames of other jobs
-
-    def window(self, task_type: str) -> Window:
-        """Return the window of a type."""
-        if (window := self._windows.get(task_type)) is None:
-            window = self._windows[task_type] = Window()
-        return window
-
-    def exclude(self, task: Candidate, worker: WorkerId, why: RejectionReason) -> None:
-        """Note that a worker cannot have a task, or any task of its type."""
-        if why is RejectionReason.FAILED:
-            self._failed.setdefault(worker, {})[task.position[1]] = task
-        else:
-            self._blocked.add((task.type, worker))
-
-    def pass_over(self, task: Candidate, worker: WorkerId, *, whole_type: bool) -> None:
-        """Note that a worker cannot run a task, or any ready one of its type."""
-        if whole_type:
-            self._unfit_types.add((task.type, worker))
-        else:
-            self._unfit.setdefault(worker, set()).add(task.position[1])
-
-    def add_ready(self, task_type: str, position: QueuePosition) -> None:
-        """Note that a task is ready."""
-        self.clear_exclusions(position[1])
-        self._unfit_types = {one for one in self._unfit_types if one[0] != task_type}
-        self.window(task_type).push(position)
-
-    def clear_exclusions(self, no: int | None = None) -> None:
-        """Let all workers have a task again, or all tasks: something has changed."""
-        if no is None:
-            self._failed.clear()
-            self._blocked.clear()
-            self._unfit.clear()
-            self._unfit_types.clear()
-            self.fitting_types.clear()
-        else:
-            for tasks in self._failed.values():
-                tasks.pop(no, None)
-
-    def failed_by(self, worker: WorkerId, types: Collection[str]) -> list[Candidate]:
-        """Return the first ready tasks that a worker has failed."""
-        tasks = (one for one in self._failed.get(worker, {}).values() if one.type in types)
-        return nsmallest(MOST_REPEATED, tasks, key=lambda one: one.position)
-
-    # --- frames of other jobs
-
-    def _pop(self, task_type: str) -> QueuePosition | None:
-        """Take out the first loaded task that passes the gates; put those before it aside."""
-        window = self.window(task_type)
-        while (position := window.pop()) is not None and not self._passes(position):
-            self._gated[position[1]] = task_type, position
-        return position
-
-    def _passes(self, position: QueuePosition) -> bool:
-        return not self.gates or all(gate.allows(position[1]) for gate in self.gates)
-
-    def try_gates_again(self, numbers: Iterable[int] | None) -> None:
-        """Bring tasks back that were put aside; None: all of them."""
-        for no in list(self._gated) if numbers is None else numbers:
-            if (gated := self._gated.pop(no, None)) is not None:
-                self.window(gated[0]).add(gated[1])
-
-    # --- doubts about the whole job
-
-    @property
-    def repeats_first(self) -> bool:
-        """Whether a worker tries first what it has failed."""
-        return any(self._doubted.values())
-
-    def doubt(self, task_type: str, unconfirmed: Collection[int]) -> None:
-        """Give out these failed tasks of a type first, then its last one."""
-        self._doubted[task_type] = unconfirmed
-
-    def update_task(self, no: int, status: TaskStatus) -> None:
-        """Note that a task has another status."""
-        if status not in (TaskStatus.SOFT_FAILED, TaskStatus.ACTIVE):
-            self.clear_exclusions(no)
-        if status is TaskStatus.COMPLETED:
-            self._doubted.clear()
-
-    async def take(
-        self, reads: FarmReads, worker: WorkerId, types: Sequence[str]
-    ) -> Candidate | None:
-        """Take out the first task that this worker can have."""
-        firsts: list[tuple[QueuePosition, str]] = []
-        try:
-            for task_type in types:
-                if (task_type, worker) not in self._blocked | self._unfit_types:
-                    position = await self._next_position(reads, worker, task_type)
-                    if position is not None:
-                        firsts.append((position, task_type))
-            if not firsts:
-                return None
-            position, task_type = firsts.pop(firsts.index(min(firsts)))
-            return Candidate(self.job.id, task_type, position)
-        finally:
-            for position, task_type in firsts:
-                self.window(task_type).add(position)
-
-    async def take_following(self, reads: FarmReads, task_type: str, most: int) -> list[Candidate]:
-        """Take out the first tasks of a type, unless there are doubts about the job."""
-        window, taken = self.window(task_type), list[Candidate]()
-        if window.is_empty and not window.is_complete:
-            await window.refill(reads, self.job.id, task_type)
-        while not self._doubted and len(taken) < most and (position := self._pop(task_type)):
-            taken.append(Candidate(self.job.id, task_type, position))
-        return taken
-
-    async def _next_position(
-        self, reads: FarmReads, worker: WorkerId, task_type: str
-    ) -> QueuePosition | None:
-        window, barred = self.window(task_type), {*self._failed.get(worker, ())}
-        barred |= self._unfit.get(worker, set())
-        excluded: list[QueuePosition] = []
-        try:
-            while True:
-                position = self._pop(task_type)
-                if position is None:
-                    if window.is_complete:
-                        return None
-                    await window.refill(reads, self.job.id, task_type)
-                elif position[1] in barred:
-                    excluded.append(position)
-                elif position[1] in self._doubted.get(task_type, (position[1],)):
-                    return position
-                else:
-                    window.add(position)
-                    last = window.last(without=barred) or position
-                    last = last if self._passes(last) else position
-                    window.remove(last)
-                    return last
-        finally:
-            for position in excluded:
-                window.add(position)
+from flamenco_p2p.store.reads.farm import FarmReads
 
 
 class ReadyTasks:
@@ -212,8 +36,6 @@ class ReadyTasks:
     def __init__(
         self,
         reads: FarmReads,
-        file_availability: FileAvailability,
-        worker_availability: WorkerAvailability,
         capable_workers: CapableWorkers,
         image_ranges: ImageRanges,
         whole_images: WholeImages,
@@ -226,8 +48,6 @@ class ReadyTasks:
         self._whole_images = whole_images
         self._reads = reads
         self._capable_workers = capable_workers
-        self._file_availability = file_availability
-        self._worker_availability = worker_availability
         self._queues: dict[JobId, Queue] = {}
         self._held_back: frozenset[JobId] = frozenset()
 
@@ -293,10 +113,9 @@ class ReadyTasks:
             queue.try_gates_again(None)
         return True
 
-    async def take_following(self, job: JobId, task_type: str, most: int) -> list[Candidate]:
-        """Take out tasks that follow one of this job and type which a worker has got."""
-        queue = self._queues.get(job)
-        return [] if queue is None else await queue.take_following(self._reads, task_type, most)
+    def queue_of(self, job: JobId) -> Queue | None:
+        """Return the ready tasks of a job; None if it gets no workers."""
+        return self._queues.get(job)
 
     async def _repeated(
         self, queue: Queue, worker: Worker, types: Collection[str]
@@ -322,11 +141,8 @@ class ReadyTasks:
             queue = self._queues.get(entry.id)
             if queue is None or queue.job.tally.ready == 0 or entry.id in self._held_back:
                 continue
-            if (
-                allowed_task_types(queue.job, worker)
-                and self._worker_availability.renders(worker.id, queue.job)
-                and self._file_availability.can_access_files(queue.job, worker)
-            ):
+            job = queue.job
+            if allowed_task_types(job, worker) and self._capable_workers.takes(worker, job):
                 yield queue
 
     def put_back(self, chosen: Candidate) -> None:
@@ -338,29 +154,6 @@ class ReadyTasks:
     def drop(self, chosen: Candidate) -> None:
         """Note that the worker does not get a task that was taken out for it."""
         self._fair_queue.give_up(chosen.task)
-
-    def exclude(self, chosen: Candidate, worker: WorkerId, why: RejectionReason) -> None:
-        """Note that a worker cannot have this task (`FAILED`), or any of its type (`BLOCKED`)."""
-        if (queue := self._queues.get(chosen.job)) is not None:
-            queue.exclude(chosen, worker, why)
-
-    def fitting_types(self, job: JobId) -> set[tuple[str, str]]:
-        """Return the types of a job's tasks of which one can run, with the system; add to it."""
-        queue = self._queues.get(job)
-        return set() if queue is None else queue.fitting_types
-
-    def pass_over(self, chosen: Candidate, worker: WorkerId, *, whole_type: bool) -> None:
-        """Note that a worker cannot run this task, or any ready one of its type in the job."""
-        if (queue := self._queues.get(chosen.job)) is not None:
-            queue.pass_over(chosen, worker, whole_type=whole_type)
-
-    def doubt(self, job: JobId, task_type: str, unconfirmed: Collection[int]) -> None:
-        """Find out soon whether a job can be rendered at all: none of its tasks was completed.
-
-        `unconfirmed`: failed tasks of which one should fail again before that is likely.
-        """
-        if (queue := self._queues.get(job)) is not None:
-            queue.doubt(task_type, unconfirmed)
 
     # --- events
 

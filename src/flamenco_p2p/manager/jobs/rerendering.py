@@ -28,6 +28,7 @@ from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.jobs.rerendering import (
     CompiledTask,
+    PackedTask,
     TaskBatch,
     first_task_number,
     plan_rerender,
@@ -156,7 +157,7 @@ def _require_extendable(job: Job) -> None:
 
 def decode_tasks(slices: Sequence[bytes]) -> list[CompiledTask]:
     """Return the tasks in slices of a compiled job. Blocks."""
-    tasks: list[tuple[int, str, str, int, int, bytes]] = []
+    tasks: list[PackedTask] = []
     predecessors: dict[int, list[int]] = {}
     for payload in slices:
         new_tasks, dependencies = unpack_tasks(payload)

@@ -22,12 +22,12 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import UseSecondAttempt
 from flamenco_p2p.farm.jobs import Assignment, Job, Task
 from flamenco_p2p.farm.proposer import Proposer
-from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus, WorkerStatus
+from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.files.artifacts.frame_looks import read_look
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
-from flamenco_p2p.manager.files.availability import FileAvailability
+from flamenco_p2p.manager.jobs.capable_workers import CapableWorkers
 from flamenco_p2p.manager.jobs.frame_checks import FrameChecks
 from flamenco_p2p.manager.jobs.task_log_notes import assignment_note
 from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
@@ -41,11 +41,7 @@ from flamenco_p2p.rules.frames.second_attempts import (
     FALSE_ALARMS_WHILE_IDLE,
     is_slow,
 )
-from flamenco_p2p.rules.jobs.scheduling import (
-    BLENDER_TASK_TYPE,
-    can_render,
-    is_schedulable,
-)
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, can_render, is_schedulable
 from flamenco_p2p.rules.jobs.stalled_tasks import (
     MIN_SUSPICIOUS_MS,
     suspicious_reason,
@@ -103,7 +99,7 @@ class SecondAttempts:
         frame_checks: FrameChecks,
         thumbnails: Thumbnails,
         logs: TaskLogs,
-        file_availability: FileAvailability,
+        capable_workers: CapableWorkers,
         worker_availability: WorkerAvailability,
         wake_ups: WakeUps,
     ) -> None:
@@ -114,7 +110,7 @@ class SecondAttempts:
         self._frame_checks = frame_checks
         self._thumbnails = thumbnails
         self._logs = logs
-        self._file_availability = file_availability
+        self._capable_workers = capable_workers
         self._worker_availability = worker_availability
         self._wake_ups = wake_ups
         self._running: dict[WorkerId, SecondAttempt] = {}
@@ -205,8 +201,7 @@ class SecondAttempts:
             and (is_schedulable(job) or job.status is JobStatus.COMPLETED)
             and task.type == BLENDER_TASK_TYPE
             and can_render(job, worker)
-            and self._worker_availability.renders(worker.id, job)
-            and self._file_availability.can_access_files(job, worker)
+            and self._capable_workers.takes(worker, job)
             and (worker.id, task.type) not in await self._reads.blocked_workers(job.id)
         )
 
@@ -345,16 +340,12 @@ class SecondAttempts:
         """Look for slow tasks while workers are idle, and forget attempts of workers that left."""
         await self._judge_rendered(now_ms)
         for worker, second in list(self._running.items()):
-            known = self._live_state.workers.get(worker)
-            is_gone = known is None or known.status is not WorkerStatus.AWAKE
-            if is_gone or await self._hangs(second, now_ms):
+            if not self._live_state.is_awake(worker) or await self._hangs(second, now_ms):
                 await self._give_up(second)
                 self._wake_ups.wake(worker)
         is_anybody_idle = any(
-            worker.status is WorkerStatus.AWAKE
-            and worker.id not in self._running
-            and not self._live_state.leases_of(worker.id)
-            for worker in self._live_state.workers.values()
+            worker not in self._running and not self._live_state.leases_of(worker)
+            for worker in filter(self._live_state.is_awake, self._live_state.workers)
         )
         self._slow = await self._slow_tasks(now_ms) if is_anybody_idle else []
         self._beside &= {lease.attempt for lease in self._live_state.leases.values()}

@@ -5,7 +5,6 @@ Names of jobs stay plain text: they mention nobody, and become neither links nor
 
 from __future__ import annotations
 
-import html
 import re
 from collections.abc import Callable
 from enum import Enum
@@ -21,6 +20,7 @@ ZERO_WIDTH_SPACE: Final = "\u200b"  # invisible; breaks up links, mentions and m
 _LINK: Final = lazy_pattern(r"(?i):(?=//)|(?<=\bwww)\.|:(?=[\w+-]+:)")  # also `:smile:`
 _DOMAIN: Final = lazy_pattern(r"(?i)(?<=[\w-])\.(?=(?:com|net|org|info|io|app|dev|xyz|[a-z]{2})\b)")
 _MARKDOWN: Final = lazy_pattern(r"([\\`*_~|<>\[\]#])")
+_ENTITIES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CARD: Final = "application/vnd.microsoft.card.adaptive"
 
 
@@ -61,7 +61,7 @@ def parse_webhook_url(text: str) -> str:
 
 def escape_html(text: str) -> str:
     """Return a text without HTML markup, links and mentions."""
-    return _defuse_links_and_mentions(html.escape(text, quote=False))
+    return _defuse_links_and_mentions(text.translate(_ENTITIES))
 
 
 def service_for_url(address: str) -> ChatService:
@@ -132,7 +132,7 @@ def _discord_body(text: str) -> bytes:
 
 
 def _hookshot_body(text: str) -> bytes:
-    return json.encode({"text": text, "html": html.escape(text, quote=False).replace("\n", "<br>")})
+    return json.encode({"text": text, "html": text.translate(_ENTITIES).replace("\n", "<br>")})
 
 
 def _teams_body(text: str) -> bytes:

@@ -1,0 +1,69 @@
+"""Tells workers whether they may go on with their tasks; they can wait for a "no"."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.ids import TaskKey, WorkerId
+from flamenco_p2p.manager.jobs.persistent_data import Comparisons
+from flamenco_p2p.manager.jobs.second_attempts import SecondAttempts
+from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.wake_ups import WakeUps
+
+
+class Permission(Struct, frozen=True):
+    """Whether a worker may go on with its task, and if not, why."""
+
+    allowed: bool
+    reason: str = ""
+    status_change: bool = False
+
+
+class Permissions:
+    """Answers for assigned tasks, second attempts and comparisons."""
+
+    def __init__(
+        self,
+        live_state: LiveState,
+        wake_ups: WakeUps,
+        second_attempts: SecondAttempts,
+        comparisons: Comparisons,
+    ) -> None:
+        self._live_state = live_state
+        self._wake_ups = wake_ups
+        self._second_attempts = second_attempts
+        self._comparisons = comparisons
+
+    async def may_run(self, worker_id: WorkerId, task: TaskKey, wait_s: float = 0) -> Permission:
+        """Return whether the worker may go on: "no" at once, "yes" after `wait_s` at the latest."""
+        deadline = clock.steady_s() + wait_s
+        with self._wake_ups.subscribe((worker_id,)) as waiter:
+            while True:
+                now_ms = clock.now_ms()
+                self._live_state.mark_seen(worker_id, now_ms)
+                permission = self._check_permission(worker_id, task)
+                if not permission.allowed:
+                    return permission
+                if (lease := self._live_state.lease_of(worker_id, task)) is not None:
+                    lease.last_report_ms = now_ms
+                remaining_s = deadline - clock.steady_s()
+                if remaining_s <= 0 or not await waiter.wait(remaining_s):
+                    return permission
+
+    def _check_permission(self, worker_id: WorkerId, task: TaskKey) -> Permission:
+        worker = self._live_state.worker(worker_id)
+        if (requested := worker.requested) is not None and not requested.is_lazy:
+            return Permission(
+                allowed=False,
+                reason=f"worker is asked to be {requested.status}",
+                status_change=True,
+            )
+        is_theirs = self._live_state.lease_of(worker_id, task) is not None
+        is_theirs = is_theirs or self._comparisons.is_wanted(worker_id, task)
+        if not is_theirs and not self._second_attempts.is_wanted(worker_id, task):
+            return Permission(
+                allowed=False, reason="the task no longer belongs to this worker: it was canceled, "
+                "requeued, deleted or given to another worker",
+            )  # fmt: skip
+        return Permission(allowed=True)
