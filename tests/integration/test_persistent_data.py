@@ -15,7 +15,7 @@ from tests.integration.api.requests import Farm, eventually
 from tests.integration.terminal import LIMIT_S, command, environment
 from tests.projects.blenders import BOTH, make
 
-LOGGER = "flamenco_p2p.manager.jobs.persistent_data"
+LOGGER = "flamenco_p2p.manager.frames.persistent_data"
 
 
 @pytest.fixture(scope="module", params=BOTH)

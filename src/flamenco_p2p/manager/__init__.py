@@ -5,6 +5,6 @@ over at once; only the elected one decides. When a node stops managing, requests
 with `NotManager`, and the API repeats them at the next manager. So every requested decision may be
 proposed twice: it carries a request id, or states the result instead of a difference.
 
-Choices are made from views in memory (`live_state`, `jobs/ready_tasks`) and verified when they are
-applied (`store/farm_state`). If the view was outdated, the manager chooses again.
+Choices are made from views in memory (`live_state`, `dispatch/ready_tasks`) and verified when they
+are applied (`store/farm_state`). If the view was outdated, the manager chooses again.
 """

@@ -14,8 +14,8 @@ from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import Availability
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
 from flamenco_p2p.manager.live_state import BETWEEN_TASKS_MS
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.wire.workers.workers import render_worker
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 

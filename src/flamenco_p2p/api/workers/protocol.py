@@ -38,7 +38,7 @@ from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId, parse_id, parse_
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.workers import StatusRequest
 from flamenco_p2p.files.artifacts.previews import make_thumbnail
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.rules.files.checkout_paths import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.image_slices import frame_of_slice

@@ -1,6 +1,6 @@
 """Find the part of a task's log that belongs to one attempt.
 
-`manager/jobs/task_log_notes` writes the marker line with which an attempt begins.
+`manager/files/task_log_notes` writes the marker line with which an attempt begins.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Where files, logs and pictures are, and copies of them on a second node."""
+"""Where files, results, logs and pictures are, and copies of them on a second node."""

@@ -1,1 +1,1 @@
-"""Jobs from submission to completion: dispatch, updates, timeouts, outputs."""
+"""What people do with jobs: submit, import, control, repair, re-render and ask about them."""

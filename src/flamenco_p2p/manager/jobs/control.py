@@ -34,8 +34,8 @@ from flamenco_p2p.farm.job_decisions import (
 from flamenco_p2p.farm.jobs import Job, Overrides, Task
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
-from flamenco_p2p.manager.jobs.lookup import find_job, find_task
 from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.lookup import find_job, find_task
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.jobs.actions import (
     JobAction,

@@ -21,7 +21,7 @@ from flamenco_p2p.farm.journal import CURRENT_REQUESTER
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.manager.jobs.task_log_notes import TaskLogNotes
+from flamenco_p2p.manager.files.task_log_notes import TaskLogNotes
 from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.migration.records import JobImportStep, MovedJob, MovedTask, TaskOutcome

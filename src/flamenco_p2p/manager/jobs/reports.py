@@ -14,10 +14,10 @@ from flamenco_p2p.farm.job_reports import (
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.jobs.lookup import find_job, find_task
-from flamenco_p2p.manager.jobs.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.lookup import find_job, find_task
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.settings import Settings

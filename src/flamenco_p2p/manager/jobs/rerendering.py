@@ -22,8 +22,8 @@ from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.manager.jobs.lookup import find_job
 from flamenco_p2p.manager.jobs.submission import compile_request
+from flamenco_p2p.manager.lookup import find_job
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.jobs.rerendering import (

@@ -12,7 +12,7 @@ from flamenco_p2p.farm.ids import JobId, RequestId, format_id
 from flamenco_p2p.farm.job_decisions import SetConditions
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.manager.jobs.control import OlderMembers
-from flamenco_p2p.manager.jobs.lookup import find_job
+from flamenco_p2p.manager.lookup import find_job
 from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.queue.shares import parse_amounts

@@ -1,1 +1,1 @@
-"""Workers: sessions, administration, sleep schedules, history."""
+"""Workers: sessions, administration, sleep schedules, history, and who can run a task."""

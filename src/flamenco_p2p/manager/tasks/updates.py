@@ -28,11 +28,11 @@ from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.farm.task_file_provider import ReturnCause
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.jobs.capable_workers import CapableWorkers
-from flamenco_p2p.manager.jobs.failures import Failures
-from flamenco_p2p.manager.jobs.lookup import find_task
-from flamenco_p2p.manager.jobs.task_log_notes import assignment_note
+from flamenco_p2p.manager.files.task_log_notes import assignment_note
 from flamenco_p2p.manager.live_state import Lease, LiveState
+from flamenco_p2p.manager.lookup import find_task
+from flamenco_p2p.manager.tasks.failures import Failures
+from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
 from flamenco_p2p.manager.workers.trials import Trials
 from flamenco_p2p.rules.frames.video_inputs import is_automatic_preview
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE

@@ -17,7 +17,7 @@ from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.files.artifacts.frame_looks import format_look
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook
 from flamenco_p2p.rules.frames.second_attempts import FALSE_ALARMS_WHILE_IDLE
 from flamenco_p2p.store.reads.task_history import TaskHistory

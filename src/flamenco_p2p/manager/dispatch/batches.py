@@ -17,11 +17,11 @@ from flamenco_p2p.farm.events import JobRemoved, TaskChanged, TaskLeaseChanged
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, BatchTask
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
-from flamenco_p2p.manager.jobs.image_ranges import ImageRanges
-from flamenco_p2p.manager.jobs.job_queue import Candidate
-from flamenco_p2p.manager.jobs.pause_tasks import PAUSE
-from flamenco_p2p.manager.jobs.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
+from flamenco_p2p.manager.dispatch.job_queue import Candidate
+from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
+from flamenco_p2p.manager.tasks.pause_tasks import PAUSE
 from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.rules.frames.batches import following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices

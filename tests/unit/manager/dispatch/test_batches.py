@@ -13,10 +13,10 @@ from flamenco_p2p.farm.files import OutputFile, TaskResult
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.jobs import batches
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
+from flamenco_p2p.manager.dispatch import batches
 from flamenco_p2p.manager.queue import fair_queue
-from tests.unit.manager.jobs.test_reservations import CHECKOUT, HOME, LONG_S
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from tests.unit.manager.dispatch.test_reservations import CHECKOUT, HOME, LONG_S
 from tests.unit.manager.queue.test_conditions import change
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.rules.frames.test_batches import commands

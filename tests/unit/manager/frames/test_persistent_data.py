@@ -13,10 +13,10 @@ from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_reports import Preparation, SpeedUp
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.wire.cluster.ephemeral_state import decode_ephemeral_state
-from tests.unit.manager.jobs.test_second_attempts import CHECKOUT, HOME
+from tests.unit.manager.frames.test_second_attempts import CHECKOUT, HOME
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HEAVY = Preparation(preparing_s=9, frame_s=10)

@@ -10,8 +10,8 @@ import pytest
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.files.artifacts.frame_looks import format_look
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnail
-from flamenco_p2p.manager.jobs import frame_checks
-from flamenco_p2p.manager.jobs.frame_checks import FrameChecks
+from flamenco_p2p.manager.frames import frame_checks
+from flamenco_p2p.manager.frames.frame_checks import FrameChecks
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook
 
 JOB, OTHER, ANNA = JobId(b"j" * 16), JobId(b"o" * 16), WorkerId(b"anna")

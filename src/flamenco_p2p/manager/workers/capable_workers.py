@@ -9,8 +9,8 @@ from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.jobs.lookup import find_task
 from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.lookup import find_task
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.manager.workers.trials import Trials

@@ -19,8 +19,8 @@ from flamenco_p2p.farm.job_reports import JobState, Preparation
 from flamenco_p2p.farm.jobs import Assignment, Job
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames

@@ -9,9 +9,9 @@ import logging
 
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import format_id, format_task_id
-from flamenco_p2p.manager.jobs.failures import Failures
 from flamenco_p2p.manager.live_state import Lease, LiveState
 from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.manager.tasks.failures import Failures
 from flamenco_p2p.rules.jobs.stalled_tasks import (
     MIN_STALLED_MS,
     MIN_SUSPICIOUS_MS,

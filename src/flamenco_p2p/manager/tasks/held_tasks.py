@@ -10,8 +10,8 @@ from __future__ import annotations
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.farm.proposer import Proposer
-from flamenco_p2p.manager.jobs.capable_workers import CapableWorkers
 from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
 
 
 async def hand_on_held_tasks(

@@ -5,8 +5,8 @@ from __future__ import annotations
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
 from flamenco_p2p.manager.live_state import Lease
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 MINUTE_MS = 60_000

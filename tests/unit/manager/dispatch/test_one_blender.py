@@ -19,7 +19,7 @@ from flamenco_p2p.farm.jobs import Assignment, BlenderNeed
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, InstalledBlender, Takes
 from flamenco_p2p.manager import live_state
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.store.database import FAIR_FAILURES
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 

@@ -27,13 +27,13 @@ from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.files.artifacts.frame_looks import read_look
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
-from flamenco_p2p.manager.jobs.capable_workers import CapableWorkers
-from flamenco_p2p.manager.jobs.frame_checks import FrameChecks
-from flamenco_p2p.manager.jobs.task_log_notes import assignment_note
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
+from flamenco_p2p.manager.files.task_log_notes import assignment_note
+from flamenco_p2p.manager.frames.frame_checks import FrameChecks
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease, LiveState
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
+from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
 from flamenco_p2p.rules.frames.picture_choice import Choice, choose_picture
 from flamenco_p2p.rules.frames.second_attempts import (
     BAD_FRAMES,

@@ -6,8 +6,8 @@ from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
-from flamenco_p2p.manager.jobs.persistent_data import Comparisons
-from flamenco_p2p.manager.jobs.second_attempts import SecondAttempts
+from flamenco_p2p.manager.frames.persistent_data import Comparisons
+from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.wake_ups import WakeUps
 

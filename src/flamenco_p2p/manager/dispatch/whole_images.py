@@ -8,10 +8,10 @@ from typing import Final
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.manager.jobs.capable_workers import CapableWorkers
-from flamenco_p2p.manager.jobs.image_ranges import ImageRanges
+from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
 from flamenco_p2p.manager.wake_ups import WakeUps
+from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
 from flamenco_p2p.rules.frames.image_slices import count_faster, frame_of_slice
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads

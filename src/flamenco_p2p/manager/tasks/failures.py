@@ -17,12 +17,12 @@ from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
+from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.jobs.capable_workers import CapableWorkers
-from flamenco_p2p.manager.jobs.lookup import find_task
-from flamenco_p2p.manager.jobs.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.lookup import find_task
 from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
 from flamenco_p2p.manager.workers.trials import Trials
 from flamenco_p2p.rules.errors.groups import normalize_message
 from flamenco_p2p.rules.jobs.blender_needs import (

@@ -8,9 +8,9 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import TaskResult
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.jobs import batches, image_ranges
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
-from tests.unit.manager.jobs.test_reservations import CHECKOUT, HOME, LONG_S
+from flamenco_p2p.manager.dispatch import batches, image_ranges
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from tests.unit.manager.dispatch.test_reservations import CHECKOUT, HOME, LONG_S
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.rules.frames.test_image_slices import SLICES, commands
 

@@ -18,12 +18,12 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
-from flamenco_p2p.manager.jobs.batches import Batches
-from flamenco_p2p.manager.jobs.job_queue import Candidate
-from flamenco_p2p.manager.jobs.one_blender import OneBlender
-from flamenco_p2p.manager.jobs.persistent_data import Comparisons
-from flamenco_p2p.manager.jobs.ready_tasks import ReadyTasks
-from flamenco_p2p.manager.jobs.second_attempts import SecondAttempts
+from flamenco_p2p.manager.dispatch.batches import Batches
+from flamenco_p2p.manager.dispatch.job_queue import Candidate
+from flamenco_p2p.manager.dispatch.one_blender import OneBlender
+from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.frames.persistent_data import Comparisons
+from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease, LiveState
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.wake_ups import WakeUps

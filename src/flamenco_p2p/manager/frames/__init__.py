@@ -1,0 +1,1 @@
+"""Frames that are rendered a second time: doubtful ones, slow ones, and for a comparison."""

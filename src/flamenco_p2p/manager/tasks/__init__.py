@@ -1,0 +1,1 @@
+"""Tasks while they run: reports of workers, failures, timeouts and pauses."""
