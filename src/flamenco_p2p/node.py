@@ -40,14 +40,9 @@ from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.integrations.chat import ChatChannel
-from flamenco_p2p.integrations.hooks.service import HookContext, HookService
-from flamenco_p2p.integrations.mail import MailChannel
-from flamenco_p2p.integrations.mqtt import Mqtt
-from flamenco_p2p.integrations.notifier import Notifier
-from flamenco_p2p.integrations.provider.requests import ProviderCaller
+from flamenco_p2p.integrations.hooks.service import HookContext
 from flamenco_p2p.integrations.provider.temporary_node import TemporaryNode
-from flamenco_p2p.integrations.ssdp import SsdpResponder
+from flamenco_p2p.integrations.service import Integrations
 from flamenco_p2p.manager.files.artifact_replication import Member
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
@@ -185,43 +180,18 @@ class _Node:
             wake_machines=cluster.membership.wake_machines,
             is_provisional=lambda: cluster.status.view().provisional,
         )  # fmt: skip
-        self._add_integrations()
-        self.manager.duties = (self.artifact_sync, *self.integrations)
-        await self.manager.reload()
-
-    def _add_integrations(self) -> None:
-        settings, reads, status = self.settings, self.reads, self.cluster.status
-        self.mqtt = Mqtt(self.bus, settings, self.manager.live_state)
-        mail = MailChannel(
-            settings, reads, self._threads(1, "mail"),
-            lambda: {one.name for one in status.view().nodes},
-        )  # fmt: skip
-        self.chat, self.mail = (
-            Notifier(
-                channel, self.bus, settings, reads, self.cluster.replica,
-                self._manager_url, self.previews.newest_as_bytes,
-            )
-            for channel in (ChatChannel(settings), mail)
-        )  # fmt: skip
-        ssdp = SsdpResponder(
-            host=self.config.host,
-            port=lambda: self.server.port,
-            is_enabled=lambda: self.config.discovery and settings.now.autodiscoverable,
-            may_call=NetworkAccess(Networks(), status, settings),
-            software=f"{os_name()}/0.0 UPnP/1.0 flamenco-p2p/{__version__}",
-        )
-        settings.listen(ssdp.on_settings_changed)
         hooks = HookContext(
-            node=self.id, data_dir=self.folder.path, reads=reads, settings=settings,
+            node=self.id, data_dir=self.folder.path, reads=reads, settings=self.settings,
             output_folders=lambda: self.output_folders, url=lambda: self.server.url,
             public_url=self._manager_url,
         )  # fmt: skip
-        self.integrations = (ssdp, self.mqtt, self.chat, self.mail, HookService(hooks, self.bus))
-        self.provider = ProviderCaller(hooks, self.manager.provider, self._permanent_urls)
-
-    def _permanent_urls(self) -> list[str]:
-        own = url_for_others(self.config.host, self.server.url)
-        return [own, *(member.url for member in _members(self.cluster.status))]
+        self.integrations = Integrations(
+            hooks, self.config, self.bus, cluster, self.manager, previews=self.previews,
+            mail_thread=self._threads(1, "mail"), port=lambda: self.server.port,
+            may_call=NetworkAccess(Networks(), cluster.status, self.settings),
+        )  # fmt: skip
+        self.manager.duties = (self.artifact_sync, *self.integrations.duties)
+        await self.manager.reload()
 
     def _manager_url(self) -> str:
         """Return the address of the manager's page for other machines."""
@@ -296,13 +266,8 @@ class _Node:
     async def serve_api(self) -> None:
         """Answer requests, and tell this machine's commands where."""
         config, cluster = self.config, self.cluster
-        watched = (
-            cluster.data_loss,
-            cluster.consistency_check,
-            *self.integrations,
-            self.transfers,
-            self.provider,
-        )
+        checks = cluster.data_loss, cluster.consistency_check
+        watched = (*checks, *self.integrations.parts, self.transfers)
         farm = Farm(
             manager=self.manager,
             reads=self.reads,
@@ -327,7 +292,7 @@ class _Node:
             stop=self.stop_requested.set,
             worker=lambda: self.worker,
             problems=lambda: tuple(line for one in watched for line in one.problem.splitlines()),
-            notification_tests={"chat": self.chat.send_test, "mail": self.mail.send_test},
+            notification_tests=self.integrations.notification_tests,
             submissions=self.submissions,
             transfers=self.transfers,
             output_folders=self.output_folders,
@@ -355,8 +320,8 @@ class _Node:
             cluster.running(manager, manager.ephemeral_state.receive)
         )
         parts = (
-            manager, self.artifact_sync, *self.integrations, integrity_check, self.submissions,
-            transfers, self.provider, self.software,
+            manager, self.artifact_sync, *self.integrations.parts, integrity_check,
+            self.submissions, transfers, self.software,
         )  # fmt: skip
         copied = await self.software.copies.load()
         group = await self.stack.enter_async_context(background(*(one.run() for one in parts)))
@@ -386,7 +351,7 @@ class _Node:
             self._temporary_task.cancel()
         elif self.worker is not None:
             await self.worker.stop()
-        await self.mqtt.close()
+        await self.integrations.mqtt.close()
         self.bus.publish([LifeCycle(starting=False)])
         self.bus.close()
         self.manager.wake_ups.shut_down()

@@ -1,0 +1,69 @@
+"""Puts the integrations of a node together."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from concurrent.futures import Executor
+
+from flamenco_p2p import __version__
+from flamenco_p2p.cluster.service import ClusterService
+from flamenco_p2p.config import Config, os_name
+from flamenco_p2p.event_bus import EventBus
+from flamenco_p2p.files.artifacts.previews import Previews
+from flamenco_p2p.integrations.chat import ChatChannel
+from flamenco_p2p.integrations.hooks.service import HookContext, HookService
+from flamenco_p2p.integrations.mail import MailChannel
+from flamenco_p2p.integrations.mqtt import Mqtt
+from flamenco_p2p.integrations.notifier import Notifier
+from flamenco_p2p.integrations.provider.requests import ProviderCaller
+from flamenco_p2p.integrations.ssdp import SsdpResponder
+from flamenco_p2p.manager.manager import Manager
+from flamenco_p2p.networks import url_for_others
+
+
+class Integrations:
+    """`duties`: those that follow who manages the farm. `parts`: all; each must keep running."""
+
+    def __init__(
+        self,
+        context: HookContext,
+        config: Config,
+        bus: EventBus,
+        cluster: ClusterService,
+        manager: Manager,
+        *,
+        previews: Previews,
+        mail_thread: Executor,
+        port: Callable[[], int],
+        may_call: Callable[[str], bool],
+    ) -> None:
+        """`port`: on which the node listens. `may_call`: whether its API answers an IP address."""
+        settings, reads, status = context.settings, context.reads, cluster.status
+        self.mqtt = Mqtt(bus, settings, manager.live_state)
+        mail_channel = MailChannel(
+            settings, reads, mail_thread, lambda: {one.name for one in status.view().nodes}
+        )
+        chat, mail = (
+            Notifier(
+                channel, bus, settings, reads, cluster.replica, context.public_url,
+                previews.newest_as_bytes,
+            )
+            for channel in (ChatChannel(settings), mail_channel)
+        )  # fmt: skip
+        self.notification_tests = {"chat": chat.send_test, "mail": mail.send_test}
+        ssdp = SsdpResponder(
+            host=config.host,
+            port=port,
+            is_enabled=lambda: config.discovery and settings.now.autodiscoverable,
+            may_call=may_call,
+            software=f"{os_name()}/0.0 UPnP/1.0 flamenco-p2p/{__version__}",
+        )
+        settings.listen(ssdp.on_settings_changed)
+
+        def permanent_urls() -> list[str]:
+            others = (one for one in status.other_nodes() if one.online and not one.temporary)
+            own = url_for_others(config.host, context.url())
+            return [own, *(one.url for one in others if one.url)]
+
+        self.duties = (ssdp, self.mqtt, chat, mail, HookService(context, bus))
+        self.parts = (*self.duties, ProviderCaller(context, manager.provider, permanent_urls))
