@@ -135,7 +135,9 @@ def home(*, as_json: bool) -> None:
     added = call_farm(FarmClient.networks)
     if not added:
         raise Refused("This node has no network.", remedy="Connect it to one, then try again.")
-    call_farm(FarmClient.add_homes, sorted({network["fingerprint"] for network in added}))
+    call_farm(
+        FarmClient.add_trusted_networks, sorted({network["fingerprint"] for network in added})
+    )
     if as_json:
         print_json({"networks": added})
         return

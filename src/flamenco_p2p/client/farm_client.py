@@ -80,13 +80,15 @@ class FarmClient(
         await self._write("/api/p2p/v1/cluster/accept", {"farm": farm, "name": name})
 
     async def networks(self) -> list[AnyJson]:
-        """Return the node's networks, each with the fingerprint for `add_homes`."""
+        """Return the node's networks, each with the fingerprint for `add_trusted_networks`."""
         return list((await self._read("/api/p2p/v1/node/networks"))["networks"])
 
-    async def add_homes(self, fingerprints: Iterable[str]) -> None:
+    async def add_trusted_networks(self, fingerprints: Iterable[str]) -> None:
         """Trust these networks: new nodes on them join the farm by themselves."""
         body = {"fingerprints": list(fingerprints)}
         await self._write("/api/p2p/v1/cluster/homes", body)
+
+    add_homes = add_trusted_networks  # its released name
 
     async def reach(self, port: int) -> AnyJson:
         """Return whether the node can connect to this port of the calling machine."""

@@ -91,10 +91,12 @@ class FileMethods(BaseClient):
         )
         answer.must_be(204)
 
-    async def say_held(self, node: str, job: str) -> None:
+    async def report_job_files(self, node: str, job: str) -> None:
         """Report that a node has all files that a job brings along."""
         held = [{"job_id": job, "how": "held"}]
         await self._write("/api/p2p/v1/holdings", {"node": node, "held": held})
+
+    say_held = report_job_files  # its released name
 
     async def tell_holdings(self, holdings: Holdings) -> None:
         """Report which files of jobs a node has, and which it has no longer."""

@@ -162,7 +162,7 @@ class SubmissionRun:
             files = job.get("storage", {}).get("files")
             if files and "home" not in files:
                 node = self._context.target.node
-                await self._retry(lambda: farm.say_held(node, submitted.id))
+                await self._retry(lambda: farm.report_job_files(node, submitted.id))
             if self._is_cancelled:
                 await self._retry(lambda: farm.delete_job(submitted.id))
 

@@ -10,7 +10,7 @@ import './elements/key-help.js';
 import './elements/toasts.js';
 import './elements/unsaved.js';
 import './pages/finder/finder.js';
-import './pages/home.js';
+import './pages/overview.js';
 import './pages/jobs/jobs.js';
 import './pages/machines/machines.js';
 import './pages/settings/settings.js';
@@ -27,7 +27,7 @@ import { onNextFrame, publish, subscribe } from './lib/farm/topics.js';
 import { capitalize } from './lib/format.js';
 
 const VIEWS = [
-  { view: '', name: 'Farm', key: 'f', render: () => html`<home-view></home-view>` },
+  { view: '', name: 'Farm', key: 'f', render: () => html`<farm-overview></farm-overview>` },
   { view: 'jobs', name: 'Jobs', key: 'g', render: () => html`<jobs-view></jobs-view>` },
   { view: 'machines', name: 'Machines', key: 'm', render: () => html`<machines-view></machines-view>` },
   { view: 'settings', name: 'Settings', key: 's', render: () => html`<settings-view></settings-view>` },

@@ -171,7 +171,7 @@ def restore(*, jobs: tuple[str, ...], as_json: bool) -> None:
 
     `flamenco-p2p jobs --bin` lists the deleted jobs.
     """
-    _change_jobs(jobs, FarmClient.restore_job, as_json=as_json, list_candidates=_binned_jobs)
+    _change_jobs(jobs, FarmClient.restore_job, as_json=as_json, list_candidates=_deleted_jobs)
 
 
 @click.command()
@@ -200,12 +200,12 @@ def _set_job_statuses(jobs: tuple[str, ...], status: str, *, as_json: bool) -> N
     _change_jobs(jobs, lambda farm, job: farm.set_job_status(job, status, _REASON), as_json=as_json)
 
 
-async def _binned_jobs(farm: FarmClient) -> list[AnyJson]:
+async def _deleted_jobs(farm: FarmClient) -> list[AnyJson]:
     return await farm.jobs({"bin": "true"})
 
 
 async def _all_jobs(farm: FarmClient) -> list[AnyJson]:
-    return await farm.jobs() + await _binned_jobs(farm)
+    return await farm.jobs() + await _deleted_jobs(farm)
 
 
 def _change_jobs(

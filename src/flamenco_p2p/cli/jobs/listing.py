@@ -40,7 +40,7 @@ _ORDERS: Final = ("oldest", "newest", "priority")
 @click.option("--tag", metavar="TAG", help="Show only jobs for machines with this tag.")
 @click.option("--type", metavar="TYPE", help="Show only jobs of this type.")
 @click.option(
-    "--bin", "binned", is_flag=True, help="Show deleted jobs; `restore` brings them back."
+    "--bin", "deleted", is_flag=True, help="Show deleted jobs; `restore` brings them back."
 )
 @click.option(
     "--search",
@@ -51,7 +51,7 @@ _ORDERS: Final = ("oldest", "newest", "priority")
 @click.option("--limit", type=click.IntRange(1, 10_000), metavar="N", help="Show at most N jobs.")
 @farm_options
 def jobs(
-    *, job: str | None, tag: str | None, binned: bool, as_json: bool, **filters: str | int | None
+    *, job: str | None, tag: str | None, deleted: bool, as_json: bool, **filters: str | int | None
 ) -> None:
     """List all jobs, newest last; or show the details of JOB.
 
@@ -65,7 +65,7 @@ def jobs(
     if wanted is not None:
         query["status"] = wanted.statuses
     limit = None if wanted is None or wanted.is_exact else int(query.pop("limit", 0)) or None
-    if binned:
+    if deleted:
         query["bin"] = "true"
     if tag is not None:
         query["tag"] = call_farm(find_tag, tag)["id"]

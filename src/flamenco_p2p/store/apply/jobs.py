@@ -19,7 +19,7 @@ from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES
 from flamenco_p2p.rules.jobs.blender_needs import format_needs, join_device_needs
 from flamenco_p2p.store.apply.conditions import pause_waiting_jobs
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
-from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.database import OVERRIDES, queries
 from flamenco_p2p.store.rows import JobRow, format_checkout, format_overrides, format_warnings
 
 FILES = queries("files")
@@ -52,7 +52,7 @@ def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
     spec = decision.spec
     device = _storable(work, spec.device)
     later = format_overrides(spec.overrides), work.stamp, format_warnings(spec.warnings)
-    if not work.last_write_wins:  # older members do not know them
+    if work.level < OVERRIDES:  # older members do not know them
         device, later = NO_DEVICE_NEED, ("", b"", "")
     work.db.execute(
         JOBS["insert"],

@@ -19,7 +19,7 @@ from flamenco_p2p.rules.jobs.job_status import SCHEDULABLE, too_many_failed
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.store.apply.files import record_new_results
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
-from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS, queries
 from flamenco_p2p.store.rows import JobRow, TaskRow
 
 JOBS = queries("jobs")
@@ -49,7 +49,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
         or task.tally_key() != "ready"
         or (task.failed_at and not may_repeat and _has_failed(work, task, worker.id))
         or _is_blocked(work, task, worker.id)
-        or len(held) >= (decision.at_once if work.last_write_wins else 1)
+        or len(held) >= (decision.at_once if work.level >= SEVERAL_TASKS else 1)
         or work.db.execute(TASKS["attempt"], (job.id, task.no, decision.attempt)).fetchone()
     ):
         raise Conflict("The task cannot be given to this worker any more.")
@@ -110,7 +110,7 @@ def _assignment(work: UnitOfWork, task: TaskRow) -> Assignment:
         task=task.key, attempt=task.attempt, epoch=task.epoch, name=task.name, type=task.type,
         priority=task.priority, steps_total=task.steps, commands=commands,
         job_priority=job.priority, job_type=job.spec.type, blender=blender,
-        device=job.spec.device_of_frames if work.last_write_wins else CPU_ALLOWED,
+        device=job.spec.device_of_frames if work.level >= DEVICE_NEEDS else CPU_ALLOWED,
         overrides=job.overrides,
         outputs_stale=stale,
         from_scratch=task.no >= FIRST_ADDED_TASK and job.spec.checkout is None,

@@ -13,7 +13,7 @@ from flamenco_p2p.farm.workers import InstalledBlender, StatusRequest, Tag
 from flamenco_p2p.rules.workers import worker_status as rules
 from flamenco_p2p.store.apply.tasks import return_tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
-from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.database import DEVICE_NEEDS, queries
 from flamenco_p2p.store.rows import WorkerRow
 
 WORKERS = queries("workers")
@@ -53,7 +53,7 @@ def _known_to_all(work: UnitOfWork, blender: InstalledBlender) -> InstalledBlend
     if work.fair_failures or blender.devices is UNSET:
         return blender
     devices = structs.replace(blender.devices, missing_features=())
-    return structs.replace(blender, devices=devices if work.last_write_wins else UNSET)
+    return structs.replace(blender, devices=devices if work.level >= DEVICE_NEEDS else UNSET)
 
 
 def set_worker_status(work: UnitOfWork, decision: d.SetWorkerStatus) -> None:

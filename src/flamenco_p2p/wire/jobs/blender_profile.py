@@ -21,7 +21,7 @@ class UsedAddon(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     `module`: its name in Blender. `path`: its folder or only file on the artist's machine.
     `reason`: for what the scene uses it. `preferences`: those that are not at their default and are
-    numbers, choices or switches; texts stay at home, as they may be private. `copy`: the artist
+    numbers, choices or switches; texts are left out, as they may be private. `copy`: the artist
     allows that the farm copies it.
     """
 

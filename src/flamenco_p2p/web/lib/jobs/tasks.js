@@ -57,9 +57,9 @@ export class Tasks {
     if (unsorted) this.#sort();
   }
 
-  /** @param {[number, number, number][]} stills frame, task, instant */
-  setThumbnails(stills) {
-    for (const [frame, , at] of stills) {
+  /** @param {[number, number, number][]} thumbnails frame, task, instant */
+  setThumbnails(thumbnails) {
+    for (const [frame, , at] of thumbnails) {
       if ((this.thumbnails.get(frame) ?? 0) < at) this.thumbnails.set(frame, at);
     }
   }

@@ -40,7 +40,7 @@ const MAX_ASKED = 12;
 const MAX_STUCK = 6;
 const MAX_EXPLAINED = 6; // failed jobs that name their frames; the farm is asked for them
 
-class HomeView extends Component {
+class FarmOverview extends Component {
   get topics() {
     return ['farm', 'settings', 'jobs', 'work', 'workers', 'thumbnails', 'route'];
   }
@@ -71,7 +71,7 @@ class HomeView extends Component {
     ];
     return html`<header class="headline"><div>${headline(recent)}</div>
         <button ?hidden=${farm.readOnly} title=${isFarmPaused() ? 'Render again' : 'Finish running frames, and start no others'} @click=${() => pauseFarm(!isFarmPaused())}>${isFarmPaused() ? 'Resume farm' : 'Pause farm'}</button></header>
-      <div class="home">
+      <div class="overview">
         <section class="wall" ?data-few=${tiles.length <= FEW_TILES} aria-label="Newest frames">${each(tiles, (job) => job.id, tile)}
           <a class="more small" ?hidden=${working.length <= MAX_TILES} href="/jobs?show=works">${counted(working.length - MAX_TILES, 'more', 'more')}</a></section>
         <div class="side">
@@ -167,4 +167,4 @@ function silentMachines() {
 const machineRow = (machine) => html`<li><a href=${`/machines/${machine.id}`}>
   <span>${chip(stateOf(machine), machine.name)}${managerMark(machine)}</span><span class="small dim ellipsis">${activityText(machine)}</span></a></li>`;
 
-customElements.define('home-view', HomeView);
+customElements.define('farm-overview', FarmOverview);
