@@ -43,12 +43,7 @@ class ConfirmButton extends Component {
 
   connectedCallback() {
     super.connectedCallback();
-    for (const name of ['pointerdown', 'keydown']) addEventListener(name, this.#closeOnOtherInput);
-  }
-
-  disconnectedCallback() {
-    super.disconnectedCallback();
-    for (const name of ['pointerdown', 'keydown']) removeEventListener(name, this.#closeOnOtherInput);
+    for (const name of ['pointerdown', 'keydown']) this.listen(window, name, this.#closeOnOtherInput);
   }
 
   /** Any click or Escape elsewhere means "No"; the second click of a double click does not count. */

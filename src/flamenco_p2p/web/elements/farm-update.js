@@ -19,7 +19,6 @@ const MAX_SHOWN = 8;
 const LISTED = { failed: 'failed', updating: 'active', 'by-hand': 'soft-failed', waiting: 'queued' };
 
 class FarmUpdate extends Component {
-  #timer = 0;
   #ticks = 0;
 
   get topics() {
@@ -28,16 +27,11 @@ class FarmUpdate extends Component {
 
   connectedCallback() {
     super.connectedCallback();
-    this.#timer = window.setInterval(() => {
+    this.repeat(BUSY_INTERVAL_MS, () => {
       const update = knownAnswer(PATH);
       const isBusy = update?.is_running || notesOf(update).length > 0;
       if (!document.hidden && (isBusy || ++this.#ticks % CALM_TICKS === 0)) refetch(PATH);
-    }, BUSY_INTERVAL_MS);
-  }
-
-  disconnectedCallback() {
-    super.disconnectedCallback();
-    clearInterval(this.#timer);
+    });
   }
 
   draw() {

@@ -32,9 +32,7 @@ export class ListBox extends Component {
   /** Height and scroll position are cached: reading them while drawing would force a layout each time. */
   #viewHeight = 0;
   #scrolled = 0;
-  #resizeObserver = new ResizeObserver(([{ contentRect }]) => this.#measure(contentRect.height));
   #revealKey = '';
-  #hasListeners = false;
   #activateTimer = 0;
   #holdTimer = 0;
   /** What the finger on the list has done: touched it, or selected a row by holding. @type {'' | 'touches' | 'held'} */
@@ -73,23 +71,20 @@ export class ListBox extends Component {
     this.setAttribute('tabindex', '0');
     this.setAttribute('role', 'listbox');
     this.setAttribute('aria-multiselectable', 'true');
-    this.#resizeObserver.observe(this);
-    if (this.#hasListeners) return;
-    this.#hasListeners = true;
-    this.addEventListener('scroll', () => {
+    this.watchSize(({ height }) => this.#measure(height));
+    this.listen(this, 'scroll', () => {
       this.#scrolled = this.scrollTop;
       this.redraw();
     });
-    this.addEventListener('click', (event) => this.#onClick(event));
-    this.addEventListener('keydown', (event) => this.#onKey(event));
-    this.addEventListener('pointerdown', (event) => this.#onPointerDown(event));
-    for (const end of ['pointerup', 'pointercancel']) this.addEventListener(end, () => clearTimeout(this.#holdTimer));
-    this.addEventListener('contextmenu', (event) => this.#touchState && event.preventDefault());
+    this.listen(this, 'click', (event) => this.#onClick(event));
+    this.listen(this, 'keydown', (event) => this.#onKey(event));
+    this.listen(this, 'pointerdown', (event) => this.#onPointerDown(event));
+    for (const end of ['pointerup', 'pointercancel']) this.listen(this, end, () => clearTimeout(this.#holdTimer));
+    this.listen(this, 'contextmenu', (event) => this.#touchState && event.preventDefault());
   }
 
   disconnectedCallback() {
     super.disconnectedCallback();
-    this.#resizeObserver.disconnect();
     if (this.selection.selected.size) this.clearSelection(); // the rows are not visible any more
     clearTimeout(this.#activateTimer);
   }

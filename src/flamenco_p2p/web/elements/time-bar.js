@@ -23,11 +23,6 @@ class TimeBar extends Component {
   #history;
   /** @type {DOMRectReadOnly | undefined} */
   #box;
-  /** Also reports the first size: asking a hundred bars for theirs would lay out the page a hundred times. */
-  #resizeObserver = new ResizeObserver(([{ contentRect }]) => {
-    this.#box = contentRect;
-    this.afterDraw();
-  });
 
   /** @param {History | undefined} history */
   set history(history) {
@@ -41,12 +36,15 @@ class TimeBar extends Component {
 
   connectedCallback() {
     super.connectedCallback();
-    this.#resizeObserver.observe(this);
+    // Asking a hundred bars for their size would lay out the page a hundred times.
+    this.watchSize((box) => {
+      this.#box = box;
+      this.afterDraw();
+    });
   }
 
   disconnectedCallback() {
     super.disconnectedCallback();
-    this.#resizeObserver.disconnect();
     this.#box = undefined;
   }
 

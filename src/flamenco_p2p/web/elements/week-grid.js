@@ -39,7 +39,6 @@ class WeekGrid extends Component {
   });
   /** The schedule in words, from the farm. @type {{key: string, words: string, now: string}} */
   #description = { key: '', words: '', now: '' };
-  #timer = 0;
   /** Saves a schedule; returns whether the farm accepted it. @type {(schedule: Schedule) => Promise<boolean>} */
   save = async () => false;
   /** What would be lost if the worker slept at once. */
@@ -57,15 +56,10 @@ class WeekGrid extends Component {
 
   connectedCallback() {
     super.connectedCallback();
-    this.#timer = window.setInterval(() => {
+    this.repeat(MINUTE_MS, () => {
       this.#description.key = ''; // "until 19:00" becomes outdated
       this.redraw();
-    }, MINUTE_MS);
-  }
-
-  disconnectedCallback() {
-    super.disconnectedCallback();
-    clearInterval(this.#timer);
+    });
   }
 
   draw() {

@@ -19,6 +19,8 @@ export class Component extends HTMLElement {
   /** @type {() => void} */
   #unsubscribe = () => {};
   #topicsKey = '';
+  /** What ends when it leaves the page. @type {(() => void)[]} */
+  #endings = [];
 
   /** The topics that it shows. @returns {string[]} */
   get topics() {
@@ -62,6 +64,26 @@ export class Component extends HTMLElement {
   disconnectedCallback() {
     this.#unsubscribe();
     this.#topicsKey = '';
+    for (const end of this.#endings.splice(0)) end();
+  }
+
+  /** Handle events until it leaves the page. @param {EventTarget | null} target @param {string} type @param {(event: any) => unknown} listener */
+  listen(target, type, listener) {
+    target?.addEventListener(type, listener);
+    this.#endings.push(() => target?.removeEventListener(type, listener));
+  }
+
+  /** Report its first size, and each new one, until it leaves the page. @param {(box: DOMRectReadOnly) => void} report */
+  watchSize(report = () => this.redraw()) {
+    const observer = new ResizeObserver(([{ contentRect }]) => report(contentRect));
+    observer.observe(this);
+    this.#endings.push(() => observer.disconnect());
+  }
+
+  /** Repeat an action until it leaves the page. @param {number} interval_ms @param {() => void} action */
+  repeat(interval_ms, action) {
+    const timer = setInterval(action, interval_ms);
+    this.#endings.push(() => clearInterval(timer));
   }
 
   /** Draw again with the next frame. */

@@ -23,20 +23,12 @@ class FrameMenu extends Component {
   #frame = null;
   #position = { x: 0, y: 0 };
   #isOpening = false;
-  /** @type {Element | null} */
-  #container = null;
   /** Re-renders frames. @type {(frames: string) => unknown} */
   rerender = () => {};
 
   connectedCallback() {
     super.connectedCallback();
-    this.#container = this.parentElement;
-    this.#container?.addEventListener('contextmenu', this.#open);
-  }
-
-  disconnectedCallback() {
-    super.disconnectedCallback();
-    this.#container?.removeEventListener('contextmenu', this.#open);
+    this.listen(this.parentElement, 'contextmenu', this.#open);
   }
 
   #open = (/** @type {any} */ event) => {

@@ -22,9 +22,7 @@ const FAINTEST = 0.2;
 const RANK = { failed: 5, 'soft-failed': 4, active: 3, queued: 2, paused: 2, canceled: 1, completed: 0 };
 
 class FrameStrip extends Component {
-  #hasListeners = false;
   #shadesByTime = false;
-  #resizeObserver = new ResizeObserver(() => this.redraw());
 
   get topics() {
     return ['tasks', 'route', 'shown-frame', 'thumbnails', 'theme'];
@@ -32,23 +30,16 @@ class FrameStrip extends Component {
 
   connectedCallback() {
     super.connectedCallback();
-    this.#resizeObserver.observe(this);
-    if (this.#hasListeners) return;
-    this.#hasListeners = true;
-    this.addEventListener('pointerdown', (event) => {
+    this.watchSize();
+    this.listen(this, 'pointerdown', (event) => {
       if (event.button || /** @type {Element} */ (event.target).localName !== 'canvas') return;
       this.setPointerCapture(event.pointerId);
       this.#showFrameAt(event, selectionBy(event));
     });
-    this.addEventListener('pointermove', (event) => {
+    this.listen(this, 'pointermove', (event) => {
       if (this.hasPointerCapture(event.pointerId)) this.#showFrameAt(event, selectionBy(event) && 'range');
     });
-    this.addEventListener('keydown', stepWithKeys);
-  }
-
-  disconnectedCallback() {
-    super.disconnectedCallback();
-    this.#resizeObserver.disconnect();
+    this.listen(this, 'keydown', stepWithKeys);
   }
 
   draw() {

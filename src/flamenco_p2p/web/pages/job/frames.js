@@ -17,8 +17,6 @@ const GAP = 8;
 const CAPTION = 20;
 
 class JobFrames extends Component {
-  #resizeObserver = new ResizeObserver(() => this.redraw());
-  #onScroll = () => this.redraw();
   /** @type {Element | null} */
   #pane = null;
 
@@ -29,14 +27,8 @@ class JobFrames extends Component {
   connectedCallback() {
     this.#pane = this.closest('job-view');
     super.connectedCallback();
-    this.#resizeObserver.observe(this);
-    this.#pane?.addEventListener('scroll', this.#onScroll);
-  }
-
-  disconnectedCallback() {
-    super.disconnectedCallback();
-    this.#resizeObserver.disconnect();
-    this.#pane?.removeEventListener('scroll', this.#onScroll);
+    this.watchSize();
+    this.listen(this.#pane, 'scroll', () => this.redraw());
   }
 
   /** Where a range begins that is selected with the mouse; touches scroll the page. @type {number | null} */

@@ -30,7 +30,6 @@ class JobTimes extends Component {
   #hovered = -1;
   /** The timer until the pointer counts as resting; 0: it rests. */
   #moveTimer = 0;
-  #resizeObserver = new ResizeObserver(() => this.redraw());
 
   get topics() {
     return ['tasks', 'workers', 'shown-frame', 'theme', 'thumbnails'];
@@ -38,12 +37,7 @@ class JobTimes extends Component {
 
   connectedCallback() {
     super.connectedCallback();
-    this.#resizeObserver.observe(this);
-  }
-
-  disconnectedCallback() {
-    super.disconnectedCallback();
-    this.#resizeObserver.disconnect();
+    this.watchSize();
   }
 
   draw() {
