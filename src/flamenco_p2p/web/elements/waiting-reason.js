@@ -31,6 +31,7 @@ const OBSTACLES = {
   blender: ['has no suitable Blender', 'have no suitable Blender'],
   device: ['has no suitable graphics card', 'have no suitable graphics card'],
   memory: ['has too little memory', 'have too little memory'],
+  variable: ['has no value for a variable', 'have no value for a variable'],
   blocked: ['is blocked after too many failures', 'are blocked after too many failures'],
   failed: ['has failed it', 'have failed it'],
   declined: ['has returned it', 'have returned it'],

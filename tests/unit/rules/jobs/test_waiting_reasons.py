@@ -401,3 +401,8 @@ def test_the_manual_lists_all_codes() -> None:
     for codes, table in zip((Code, WorkerCode), text.split("| Code |")[1:], strict=True):
         cells = " ".join(re.findall(r"^\| (`[^|]+)", table, re.MULTILINE))
         assert set(re.findall(r"`(.+?)`", cells)) == set(codes)
+
+
+def test_the_page_has_words_for_all_obstacles_of_workers() -> None:
+    script = (MANUAL.parent / "web/elements/waiting-reason.js").read_text("utf-8")
+    assert set(re.findall(r"^  '?([a-z-]+)'?: \['", script, re.MULTILINE)) == set(WorkerCode)
