@@ -43,7 +43,7 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.integrations.hooks.service import HookContext
 from flamenco_p2p.integrations.provider.temporary_node import TemporaryNode
 from flamenco_p2p.integrations.service import Integrations
-from flamenco_p2p.manager.files.artifact_replication import Member
+from flamenco_p2p.manager.files.artifact_replication import connected_members
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager
@@ -102,7 +102,8 @@ async def running_node(config: Config, folder: DataFolder) -> AsyncIterator[Runn
         await node.open_submissions()
         await node.serve_api()
         await node.take_part()
-        _tune_garbage_collection()
+        gc.freeze()  # the garbage collector checks long-lived objects less often
+        gc.set_threshold(50_000, 20, 50)
         node.bus.publish([LifeCycle(starting=True)])
         try:
             server, cluster = node.server, node.cluster
@@ -152,8 +153,9 @@ class _Node:
         await asyncio.to_thread(self.previews.load)
         self.artifact_sync = ArtifactSync(
             node=self.id, parts=parts, logs=self.logs, previews=self.previews,
-            thumbnails=self.thumbnails, members=lambda: _members(self.cluster.status),
-            removed=self.reads.removed_jobs, stamp=self.cluster.replica.stamp,
+            thumbnails=self.thumbnails, removed=self.reads.removed_jobs,
+            members=lambda: connected_members(self.cluster.status.other_nodes()),
+            stamp=self.cluster.replica.stamp,
         )  # fmt: skip
 
     async def open_manager(self) -> None:
@@ -377,16 +379,6 @@ def _emptied_folder(folder: Path) -> Path:
     return folder
 
 
-def _members(view: ClusterStatus) -> list[Member]:
-    """Return the connected permanent members except this node."""
-    return [
-        Member(id=node.id, url=node.url, votes=node.role in ("voter", "standby", "leader"),
-               manages=node.role == "leader")
-        for node in view.other_nodes()
-        if node.online and node.url and not node.temporary
-    ]  # fmt: skip
-
-
 def _connected(view: ClusterStatus) -> list[Peer]:
     """Return the nodes from which files can be downloaded."""
     return [
@@ -399,9 +391,3 @@ def _connected(view: ClusterStatus) -> list[Peer]:
 def _script_folders(config: Config, folder: Path) -> list[Path]:
     own = Path(config.job_types) if config.job_types else folder / "job-types"
     return [own, bundled_folder("jobtypes")]
-
-
-def _tune_garbage_collection() -> None:
-    """Make the garbage collector check long-lived objects less often."""
-    gc.freeze()
-    gc.set_threshold(50_000, 20, 50)

@@ -17,6 +17,7 @@ from flamenco_p2p.integrations.mqtt import Mqtt
 from flamenco_p2p.integrations.notifier import Notifier
 from flamenco_p2p.integrations.provider.requests import ProviderCaller
 from flamenco_p2p.integrations.ssdp import SsdpResponder
+from flamenco_p2p.manager.files.artifact_replication import connected_members
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.networks import url_for_others
 
@@ -61,9 +62,8 @@ class Integrations:
         settings.listen(ssdp.on_settings_changed)
 
         def permanent_urls() -> list[str]:
-            others = (one for one in status.other_nodes() if one.online and not one.temporary)
             own = url_for_others(config.host, context.url())
-            return [own, *(one.url for one in others if one.url)]
+            return [own, *(one.url for one in connected_members(status.other_nodes()))]
 
         self.duties = (ssdp, self.mqtt, chat, mail, HookService(context, bus))
         self.parts = (*self.duties, ProviderCaller(context, manager.provider, permanent_urls))

@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.peer_files import PeerFiles
+from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.artifacts.store import ArtifactStore
@@ -46,6 +47,16 @@ class Member(NamedTuple):
     url: str
     votes: bool = False
     manages: bool = False
+
+
+def connected_members(nodes: Iterable[NodeView]) -> list[Member]:
+    """Return those of these nodes that are connected and permanent."""
+    return [
+        Member(id=node.id, url=node.url, votes=node.role in ("voter", "standby", "leader"),
+               manages=node.role == "leader")
+        for node in nodes
+        if node.online and node.url and not node.temporary
+    ]  # fmt: skip
 
 
 class ArtifactReplicator:
