@@ -40,15 +40,10 @@ from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.integrations.chat import ChatChannel
-from flamenco_p2p.integrations.hooks.service import HookContext, HookService
-from flamenco_p2p.integrations.mail import MailChannel
-from flamenco_p2p.integrations.mqtt import Mqtt
-from flamenco_p2p.integrations.notifier import Notifier
-from flamenco_p2p.integrations.provider.requests import ProviderCaller
+from flamenco_p2p.integrations.hooks.service import HookContext
 from flamenco_p2p.integrations.provider.temporary_node import TemporaryNode
-from flamenco_p2p.integrations.ssdp import SsdpResponder
-from flamenco_p2p.manager.files.artifact_replication import Member
+from flamenco_p2p.integrations.service import Integrations
+from flamenco_p2p.manager.files.artifact_replication import connected_members
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager
@@ -107,7 +102,8 @@ async def running_node(config: Config, folder: DataFolder) -> AsyncIterator[Runn
         await node.open_submissions()
         await node.serve_api()
         await node.take_part()
-        _tune_garbage_collection()
+        gc.freeze()  # the garbage collector checks long-lived objects less often
+        gc.set_threshold(50_000, 20, 50)
         node.bus.publish([LifeCycle(starting=True)])
         try:
             server, cluster = node.server, node.cluster
@@ -157,8 +153,9 @@ class _Node:
         await asyncio.to_thread(self.previews.load)
         self.artifact_sync = ArtifactSync(
             node=self.id, parts=parts, logs=self.logs, previews=self.previews,
-            thumbnails=self.thumbnails, members=lambda: _members(self.cluster.status),
-            removed=self.reads.removed_jobs, stamp=self.cluster.replica.stamp,
+            thumbnails=self.thumbnails, removed=self.reads.removed_jobs,
+            members=lambda: connected_members(self.cluster.status.other_nodes()),
+            stamp=self.cluster.replica.stamp,
         )  # fmt: skip
 
     async def open_manager(self) -> None:
@@ -185,43 +182,18 @@ class _Node:
             wake_machines=cluster.membership.wake_machines,
             is_provisional=lambda: cluster.status.view().provisional,
         )  # fmt: skip
-        self._add_integrations()
-        self.manager.duties = (self.artifact_sync, *self.integrations)
-        await self.manager.reload()
-
-    def _add_integrations(self) -> None:
-        settings, reads, status = self.settings, self.reads, self.cluster.status
-        self.mqtt = Mqtt(self.bus, settings, self.manager.live_state)
-        mail = MailChannel(
-            settings, reads, self._threads(1, "mail"),
-            lambda: {one.name for one in status.view().nodes},
-        )  # fmt: skip
-        self.chat, self.mail = (
-            Notifier(
-                channel, self.bus, settings, reads, self.cluster.replica,
-                self._manager_url, self.previews.newest_as_bytes,
-            )
-            for channel in (ChatChannel(settings), mail)
-        )  # fmt: skip
-        ssdp = SsdpResponder(
-            host=self.config.host,
-            port=lambda: self.server.port,
-            is_enabled=lambda: self.config.discovery and settings.now.autodiscoverable,
-            may_call=NetworkAccess(Networks(), status, settings),
-            software=f"{os_name()}/0.0 UPnP/1.0 flamenco-p2p/{__version__}",
-        )
-        settings.listen(ssdp.on_settings_changed)
         hooks = HookContext(
-            node=self.id, data_dir=self.folder.path, reads=reads, settings=settings,
+            node=self.id, data_dir=self.folder.path, reads=reads, settings=self.settings,
             output_folders=lambda: self.output_folders, url=lambda: self.server.url,
             public_url=self._manager_url,
         )  # fmt: skip
-        self.integrations = (ssdp, self.mqtt, self.chat, self.mail, HookService(hooks, self.bus))
-        self.provider = ProviderCaller(hooks, self.manager.provider, self._permanent_urls)
-
-    def _permanent_urls(self) -> list[str]:
-        own = url_for_others(self.config.host, self.server.url)
-        return [own, *(member.url for member in _members(self.cluster.status))]
+        self.integrations = Integrations(
+            hooks, self.config, self.bus, cluster, self.manager, previews=self.previews,
+            mail_thread=self._threads(1, "mail"), port=lambda: self.server.port,
+            may_call=NetworkAccess(Networks(), cluster.status, self.settings),
+        )  # fmt: skip
+        self.manager.duties = (self.artifact_sync, *self.integrations.duties)
+        await self.manager.reload()
 
     def _manager_url(self) -> str:
         """Return the address of the manager's page for other machines."""
@@ -296,13 +268,8 @@ class _Node:
     async def serve_api(self) -> None:
         """Answer requests, and tell this machine's commands where."""
         config, cluster = self.config, self.cluster
-        watched = (
-            cluster.data_loss,
-            cluster.consistency_check,
-            *self.integrations,
-            self.transfers,
-            self.provider,
-        )
+        checks = cluster.data_loss, cluster.consistency_check
+        watched = (*checks, *self.integrations.parts, self.transfers)
         farm = Farm(
             manager=self.manager,
             reads=self.reads,
@@ -327,7 +294,7 @@ class _Node:
             stop=self.stop_requested.set,
             worker=lambda: self.worker,
             problems=lambda: tuple(line for one in watched for line in one.problem.splitlines()),
-            notification_tests={"chat": self.chat.send_test, "mail": self.mail.send_test},
+            notification_tests=self.integrations.notification_tests,
             submissions=self.submissions,
             transfers=self.transfers,
             output_folders=self.output_folders,
@@ -355,8 +322,8 @@ class _Node:
             cluster.running(manager, manager.ephemeral_state.receive)
         )
         parts = (
-            manager, self.artifact_sync, *self.integrations, integrity_check, self.submissions,
-            transfers, self.provider, self.software,
+            manager, self.artifact_sync, *self.integrations.parts, integrity_check,
+            self.submissions, transfers, self.software,
         )  # fmt: skip
         copied = await self.software.copies.load()
         group = await self.stack.enter_async_context(background(*(one.run() for one in parts)))
@@ -386,7 +353,7 @@ class _Node:
             self._temporary_task.cancel()
         elif self.worker is not None:
             await self.worker.stop()
-        await self.mqtt.close()
+        await self.integrations.mqtt.close()
         self.bus.publish([LifeCycle(starting=False)])
         self.bus.close()
         self.manager.wake_ups.shut_down()
@@ -412,16 +379,6 @@ def _emptied_folder(folder: Path) -> Path:
     return folder
 
 
-def _members(view: ClusterStatus) -> list[Member]:
-    """Return the connected permanent members except this node."""
-    return [
-        Member(id=node.id, url=node.url, votes=node.role in ("voter", "standby", "leader"),
-               manages=node.role == "leader")
-        for node in view.other_nodes()
-        if node.online and node.url and not node.temporary
-    ]  # fmt: skip
-
-
 def _connected(view: ClusterStatus) -> list[Peer]:
     """Return the nodes from which files can be downloaded."""
     return [
@@ -434,9 +391,3 @@ def _connected(view: ClusterStatus) -> list[Peer]:
 def _script_folders(config: Config, folder: Path) -> list[Path]:
     own = Path(config.job_types) if config.job_types else folder / "job-types"
     return [own, bundled_folder("jobtypes")]
-
-
-def _tune_garbage_collection() -> None:
-    """Make the garbage collector check long-lived objects less often."""
-    gc.freeze()
-    gc.set_threshold(50_000, 20, 50)

@@ -22,12 +22,13 @@ from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.manager.jobs.lookup import find_job
 from flamenco_p2p.manager.jobs.submission import compile_request
+from flamenco_p2p.manager.lookup import find_job
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.jobs.rerendering import (
     CompiledTask,
+    PackedTask,
     TaskBatch,
     first_task_number,
     plan_rerender,
@@ -156,7 +157,7 @@ def _require_extendable(job: Job) -> None:
 
 def decode_tasks(slices: Sequence[bytes]) -> list[CompiledTask]:
     """Return the tasks in slices of a compiled job. Blocks."""
-    tasks: list[tuple[int, str, str, int, int, bytes]] = []
+    tasks: list[PackedTask] = []
     predecessors: dict[int, list[int]] = {}
     for payload in slices:
         new_tasks, dependencies = unpack_tasks(payload)

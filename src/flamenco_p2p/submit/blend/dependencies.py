@@ -20,18 +20,19 @@ from flamenco_p2p.farm.blender_features import FILE_FEATURES
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.files.missing_content import missing_content
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
+from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.awaited_files import AwaitedPaths
-from flamenco_p2p.submit.blend.data_blocks import LINKED, Blend, DataBlock
+from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock
 from flamenco_p2p.submit.blend.file_finder import ANY, LARGE_BYTES, MAX_IN_FOLDER, FileFinder
-from flamenco_p2p.submit.blend.file_references import (
+from flamenco_p2p.submit.blend.file_references import file_references
+from flamenco_p2p.submit.blend.findings import (
     FileReference,
     Finding,
     ReferenceKind,
     SceneWarning,
     data_block_label,
-    file_references,
 )
 from flamenco_p2p.submit.blend.linked_files import Link, links_in
 from flamenco_p2p.submit.blend.missing_files import MissingFiles
@@ -144,7 +145,7 @@ class DependencyTracer:
     def _check_scene(self, blend: Blend, address: int) -> None:
         """Check a scene that is rendered, or remember to do so in the library that contains it."""
         scene = blend.data_blocks[address]
-        self._linked_scene = scene.name if scene.head.code == LINKED else b""
+        self._linked_scene = scene.name if scene.is_linked else b""
         self.problems += scene_problems(blend, address)
         self.device = join_device_needs(self.device, device_need(blend, address))
 
@@ -168,7 +169,7 @@ class DependencyTracer:
         for address in addresses:
             data_block = blend.data_blocks[address]
             library = blend.library_of(data_block)
-            if data_block.head.code == LINKED:
+            if data_block.is_linked:
                 if library is not None:
                     linked[library.name][data_block.name] = address in visible
                 continue
@@ -369,12 +370,7 @@ def _need_of_file(path: str) -> DeviceNeed:
 
 def _closure(blend: Blend, addresses: Iterable[int]) -> set[int]:
     """Return these data-blocks with all their direct and indirect dependencies."""
-    found, pending = set(addresses), list(addresses)
-    while pending:
-        new = blend.dependencies_of(blend.data_blocks[pending.pop()]) - found
-        found |= new
-        pending += new
-    return found
+    return set(reachable(addresses, lambda one: blend.dependencies_of(blend.data_blocks[one])))
 
 
 def _warning_problem(warning: SceneWarning, used_by: str) -> Problem:

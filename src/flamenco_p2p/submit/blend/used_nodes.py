@@ -8,6 +8,7 @@ from typing import Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
+from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock
 
 _ALWAYS_VERSION: Final = 500  # since Blender 5, nodes cannot be switched off
@@ -35,16 +36,9 @@ def _uses_nodes(blend: Blend, data_block: DataBlock) -> bool:
 def _connected(blend: Blend, data_block: DataBlock, nodes: list[BlendFileBlock]) -> set[int]:
     """Return the addresses of nodes that lead to an end of the tree, and of those ends."""
     sources: dict[int, list[int]] = defaultdict(list)
-    for piece in data_block.pieces:
-        if blend.structure(piece) == b"bNodeLink":
-            sources[piece[b"tonode"]].append(piece[b"fromnode"])
-    pending = [node.addr_old for node in nodes if _is_end(node)]
-    found: set[int] = set()
-    while pending:
-        if (address := pending.pop()) not in found:
-            found.add(address)
-            pending += sources[address]
-    return found
+    for link in blend.pieces_of(data_block, b"bNodeLink"):
+        sources[link[b"tonode"]].append(link[b"fromnode"])
+    return set(reachable((node.addr_old for node in nodes if _is_end(node)), sources.__getitem__))
 
 
 def _is_end(node: BlendFileBlock) -> bool:

@@ -9,8 +9,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
 from flamenco_p2p.manager.queue import forecast
+from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.rules.jobs.estimates import Pace
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -24,6 +24,15 @@ async def test_a_job_that_a_new_manager_holds_back_says_so(farm: SmallFarm) -> N
     later = await farm.job(Task())
     _, (reason,) = await farm.manager.job_reports.why_job(later)
     assert reason.code is Code.SOON
+
+
+async def test_a_worker_with_tasks_of_two_jobs_is_named_for_both(farm: SmallFarm) -> None:
+    jobs = [await farm.job(Task()), await farm.job(Task())]
+    anna = await farm.worker("anna")
+    await farm.manager.dispatch.next_task(anna, running={await farm.gets(anna)})
+    for job in jobs:
+        _, (reason,) = await farm.manager.job_reports.why_job(job)
+        assert reason.sentence == "It runs on anna."
 
 
 async def test_steps_of_canceled_tasks_do_not_count_for_the_estimate(

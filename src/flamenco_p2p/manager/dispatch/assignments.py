@@ -1,0 +1,381 @@
+"""Gives tasks to workers, which can wait for one (long polling), once that is durable."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection
+from typing import Final, NamedTuple
+
+from msgspec import structs
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.decisions import SetWorkerStatus
+from flamenco_p2p.farm.devices import CPU_ALLOWED
+from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
+from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.job_decisions import AssignTask
+from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.workers import StatusRequest, Worker
+from flamenco_p2p.manager.dispatch.batches import Batches
+from flamenco_p2p.manager.dispatch.job_queue import Candidate
+from flamenco_p2p.manager.dispatch.one_blender import OneBlender
+from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.frames.persistent_data import Comparisons
+from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease, LiveState
+from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.manager.wake_ups import WakeUps
+from flamenco_p2p.manager.workers.trials import Trials
+from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_video
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
+from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS
+from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
+
+RESERVED_S: Final = 12.0
+"""Workers renew a reservation long before, while they need it."""
+
+
+class Reservation(NamedTuple):
+    """A task that a worker will get after its present one.
+
+    `expiry`: gives it to others, unless the worker asks for it again.
+    """
+
+    candidate: Candidate
+    assignment: Assignment
+    present: TaskKey
+    expiry: asyncio.TimerHandle
+
+
+class Dispatch:
+    """Assigns tasks to workers."""
+
+    def __init__(
+        self,
+        proposer: Proposer,
+        live_state: LiveState,
+        ready_tasks: ReadyTasks,
+        reads: FarmReads,
+        wake_ups: WakeUps,
+        second_attempts: SecondAttempts,
+        trials: Trials,
+        settings: Settings,
+        one_blender: OneBlender,
+        batches: Batches,
+        comparisons: Comparisons,
+    ) -> None:
+        self._comparisons = comparisons
+        self._batches = batches
+        self._one_blender = one_blender
+        self._trials = trials
+        self._proposer = proposer
+        self._live_state = live_state
+        self._ready_tasks = ready_tasks
+        self._reads = reads
+        self._wake_ups = wake_ups
+        self._second_attempts = second_attempts
+        self._settings = settings
+        self._choice_lock = asyncio.Lock()
+        self._reserved: dict[WorkerId, Reservation] = {}
+
+    async def next_task(
+        self,
+        worker_id: WorkerId,
+        wait_s: float = 0,
+        is_connected: Callable[[], bool] = lambda: True,
+        running: Collection[TaskKey] = (),
+    ) -> Assignment | StatusRequest | None:
+        """Return the worker's task or requested status; None if there is none after `wait_s`.
+
+        `running`: tasks that the worker runs already, and beside which it wants another one.
+        Also None if the worker has disconnected: a task given to nobody would wait for its timeout.
+        Raises `Conflict` if the worker is not awake.
+        """
+        deadline = clock.steady_s() + wait_s
+        self._comparisons.end(worker_id)  # it has forgotten its last one
+        with self._wake_ups.subscribe((WORK_AVAILABLE, worker_id)) as waiter:
+            while is_connected():
+                worker = await self._require_awake(worker_id)
+                if worker.requested is not None:
+                    self._release(worker_id)
+                    return worker.requested
+                leases = self._live_state.leases_of(worker_id)
+                missed = next((one for one in leases if one.task not in running), None)
+                if missed is not None:
+                    task = await self._assign_again(worker, missed)
+                elif self._settings.now.is_paused:
+                    self._release(worker_id)
+                    task = None
+                elif worker_id not in self._reserved and self._comparisons.is_next(worker):
+                    # Other frames on the machine would distort its times.
+                    task = None if leases else await self._begin_comparison(worker)
+                elif running:
+                    task = await self._assign_next(worker)
+                else:
+                    task = (
+                        await self._assign_doubtful(worker)
+                        or await self._assign_next(worker)
+                        or await self._second_attempts.next_task(worker, is_idle=True)
+                        or await self._comparisons.begin(worker, is_idle=True)
+                    )
+                if task is not None:
+                    return task
+                remaining_s = deadline - clock.steady_s()
+                if remaining_s <= 0 or not await waiter.wait(remaining_s):
+                    return None
+                self._live_state.mark_seen(worker_id, clock.now_ms())
+        return None
+
+    async def task_beside(
+        self, worker_id: WorkerId, present: TaskKey, batch: int = 1
+    ) -> Assignment | None:
+        """Assign another task of the same job, which the worker runs at the same time.
+
+        Returns None if there is none, or if the worker would get a task of another job next.
+        `batch`: how many frames it wants to render in one go.
+        """
+        worker = self._live_state.worker(worker_id)
+        may_have_more = (
+            worker.requested is None
+            and not self._settings.now.is_paused
+            and not self._trials.streak_of(worker_id).is_long
+            and self._live_state.lease_of(worker_id, present) is not None
+            and await self._reads.level() >= SEVERAL_TASKS  # older members allow only one task
+        )
+        assignment = await self._assign_next(worker, present.job) if may_have_more else None
+        if assignment is None:
+            return None
+        async with self._choice_lock:
+            assignment = await self._batches.extend(assignment, batch)
+        self._release_unassigned_batch(worker_id, assignment)
+        return assignment
+
+    def _release_unassigned_batch(self, worker: WorkerId, first: Assignment | None) -> None:
+        """Release the batch of an assignment unless the worker has just this one."""
+        if first is not None:
+            lease = self._live_state.lease_of(worker, first.task)
+            if lease is None or lease.attempt != first.attempt:
+                self._batches.release(first.task)
+
+    async def _require_awake(self, worker_id: WorkerId) -> Worker:
+        worker = self._live_state.worker(worker_id)
+        if worker.requested is None and worker.status is WorkerStatus.ERROR:
+            # It was marked as silent, but it is here, so nobody has to wake it.
+            await self._proposer.propose(
+                SetWorkerStatus(worker=worker_id, status=WorkerStatus.AWAKE)
+            )
+            worker = self._live_state.worker(worker_id)
+        if worker.requested is None and worker.status is not WorkerStatus.AWAKE:
+            raise Conflict(
+                f"This worker is “{worker.status or 'not signed on'}”, so it gets no tasks.",
+                remedy="Sign on, then report the status “awake”.",
+            )
+        return worker
+
+    async def _assign_again(self, worker: Worker, lease: Lease) -> Assignment | None:
+        """Assign the worker's present task again: it may have restarted, or missed the answer."""
+        try:
+            return await self._assign(worker.id, lease.task, lease.attempt)
+        except Refused:
+            return None
+
+    async def _assign_doubtful(self, worker: Worker) -> Assignment | None:
+        """Assign a second attempt, unless the worker may have begun its reserved task already."""
+        if worker.id in self._reserved:
+            return None
+        return await self._second_attempts.next_task(worker, is_idle=False)
+
+    async def _begin_comparison(self, worker: Worker) -> Assignment | None:
+        comparison = await self._comparisons.begin(worker, is_idle=False)
+        return comparison or await self._assign_next(worker)
+
+    async def _assign_next(self, worker: Worker, job: JobId | None = None) -> Assignment | None:
+        while True:
+            chosen, reserved = await self._choose(worker, job)
+            if chosen is None:
+                return None
+            try:
+                is_frame = chosen.type == BLENDER_TASK_TYPE
+                if not await self._has_variables(worker, chosen) or (
+                    is_frame and not await self._one_blender.may_get(worker, chosen.task)
+                ):
+                    self._put_back(chosen)
+                    continue
+                attempt = self._attempt(reserved)
+                try:
+                    task = await self._assign(worker.id, chosen.task, attempt, again=chosen.again)
+                    if reserved is None or not self._batches.is_image(chosen.job):
+                        return task
+                    return structs.replace(task, batch=reserved.batch)
+                except (Conflict, Unknown):
+                    reason = await self._reads.rejection_reason(chosen.task, worker.id)
+            except BaseException:
+                self._put_back(chosen)
+                raise
+            finally:
+                self._release_unassigned_batch(worker.id, reserved)
+            if reason is RejectionReason.TASK:
+                self._ready_tasks.drop(chosen)  # an event follows when it is ready again
+                continue
+            self._put_back(chosen)
+            if reason is RejectionReason.WORKER:
+                return None  # it is busy, or asked to sleep
+            if queue := self._ready_tasks.queue_of(chosen.job):
+                queue.exclude(chosen, worker.id, reason)
+
+    async def _has_variables(self, worker: Worker, chosen: Candidate) -> bool:
+        """Return whether the variables of a task have values on a worker's system.
+
+        If not, the worker gets no such tasks any more. Where all variables have values, only the
+        first task of a type is read, as it may name a variable that does not exist.
+        """
+        queue, this = self._ready_tasks.queue_of(chosen.job), (chosen.type, worker.platform)
+        fitting = queue.fitting_types if queue else set()
+        if this in fitting and not self._settings.variables.has_gaps(worker.platform):
+            return True
+        found = await self._reads.task(chosen.task)
+        missing = found and self._settings.missing_variables(found[0].commands, worker.platform)
+        if not missing:
+            fitting.add(this)
+            return True
+        has_others = await self._reads.has_ready_task_without(
+            chosen.job, chosen.type, f"{{{missing[0]}}}"
+        )
+        if queue := self._ready_tasks.queue_of(chosen.job):
+            queue.pass_over(chosen, worker.id, whole_type=not has_others)
+        return False
+
+    async def _choose(
+        self, worker: Worker, job: JobId | None
+    ) -> tuple[Candidate | None, Assignment | None]:
+        """Take out the next task for a worker: the reserved one, if there is one.
+
+        That comes with the assignment that the worker expects. `job`: only a task of this job, and
+        not the reserved one.
+        """
+        async with self._choice_lock:
+            reservation = None if job else self._reserved.pop(worker.id, None)
+            if reservation is not None:
+                reservation.expiry.cancel()
+                return reservation.candidate, reservation.assignment
+            chosen = await self._ready_tasks.take(worker)
+            if chosen is not None and job not in (None, chosen.job):
+                self._ready_tasks.put_back(chosen)
+                chosen = None
+            if chosen is None or not self._batches.is_image(chosen.job):
+                return chosen, None
+            try:  # inside the lock, as the slices of a range must be neighbours
+                first = await self._expected_assignment(worker, chosen)
+                return chosen, first and await self._batches.extend_range(first, worker.id)
+            except BaseException:
+                self._put_back(chosen)
+                raise
+
+    def _attempt(self, reserved: Assignment | None) -> AttemptId:
+        """Return the reserved attempt; a new one if the worker has not prepared what it gets."""
+        if reserved is None:
+            return clock.fresh_attempt_id()
+        if (job := self._live_state.jobs.get(reserved.task.job)) is None:
+            return reserved.attempt
+        now = job.spec.overrides, job.spec.blender_of_frames
+        is_outdated = now != (reserved.overrides, reserved.blender)
+        return clock.fresh_attempt_id() if is_outdated else reserved.attempt
+
+    async def reserve_next(
+        self, worker_id: WorkerId, present: TaskKey, batch: int = 1
+    ) -> Assignment | None:
+        """Return the task that a worker will get after its present one; None if that is unknown.
+
+        The worker may prepare the task and begin to render. The task is its own only once
+        `next_task` has returned the same assignment. Only tasks whose files are copied are
+        reserved, as they change nothing before that. `batch`: how many frames of the same job the
+        worker wants to render in one go.
+        """
+        worker = self._live_state.worker(worker_id)
+        async with self._choice_lock:
+            reserved = self._reserved.get(worker_id)
+            if reserved is not None and reserved.present == present:
+                self._reserve(worker_id, reserved.candidate, reserved.assignment, present)
+                return reserved.assignment  # the worker may have begun it
+            self._release(worker_id)
+            if self._settings.now.is_paused or self._trials.streak_of(worker_id).is_long:
+                return None
+            if await self._second_attempts.find(worker, is_idle=False) is not None:
+                return None  # that comes next
+            if self._comparisons.is_next(worker) or self._comparisons.is_wanted(worker_id, present):
+                return None
+            chosen = await self._ready_tasks.take(worker)
+            if chosen is None:
+                return None
+            assignment = None
+            try:
+                if not self._batches.is_image(chosen.job):  # others may be ready for it sooner
+                    assignment = await self._expected_assignment(worker, chosen)
+                if assignment is not None and chosen.job == present.job:
+                    assignment = await self._batches.extend(assignment, batch)
+            finally:
+                is_present = self._live_state.lease_of(worker_id, present) is not None
+                if assignment is None or not is_present or worker.requested is not None:
+                    assignment = None
+                    self._batches.release(chosen.task)
+                    self._put_back(chosen)
+            if assignment is not None:
+                self._reserve(worker_id, chosen, assignment, present)
+        return assignment
+
+    def _reserve(
+        self, worker: WorkerId, chosen: Candidate, assignment: Assignment, present: TaskKey
+    ) -> None:
+        if (held := self._reserved.get(worker)) is not None:
+            held.expiry.cancel()
+        expiry = asyncio.get_running_loop().call_later(RESERVED_S, self._release, worker)
+        self._reserved[worker] = Reservation(chosen, assignment, present, expiry)
+
+    async def _expected_assignment(self, worker: Worker, chosen: Candidate) -> Assignment | None:
+        """Return the assignment that `next_task` would return, if the job's files are copied."""
+        found = None if chosen.type != BLENDER_TASK_TYPE else await self._reads.task(chosen.task)
+        if found is None or found[1].spec.checkout is None:
+            return None
+        task, present, _ = found
+        if (job := await self._one_blender.expected(worker, task, present)) is None:
+            return None
+        knows_devices = await self._reads.level() >= DEVICE_NEEDS
+        device = job.spec.device_of_frames if knows_devices else CPU_ALLOWED
+        return Assignment.with_copied_files(job, task, clock.fresh_attempt_id(), device)
+
+    def _release(self, worker: WorkerId) -> None:
+        """Give others the task that is reserved for a worker, if there is one."""
+        if (held := self._reserved.pop(worker, None)) is not None:
+            held.expiry.cancel()
+            self._batches.release(held.candidate.task)
+            self._put_back(held.candidate)
+
+    def _put_back(self, chosen: Candidate) -> None:
+        self._ready_tasks.put_back(chosen)
+        self._wake_ups.wake(WORK_AVAILABLE)  # workers that asked meanwhile have missed it
+
+    async def _assign(
+        self, worker: WorkerId, task: TaskKey, attempt: AttemptId, *, again: bool = False
+    ) -> Assignment:
+        others = [one for one in self._live_state.leases_of(worker) if one.task != task]
+        decision = AssignTask(
+            job=task.job, task=task.no, worker=worker, attempt=attempt, at_once=len(others) + 1,
+            again=again,
+        )  # fmt: skip
+        assignment = (await self._proposer.propose(decision)).assignment
+        assert assignment is not None  # noqa: S101 -- an applied decision has one
+        if (lease := self._live_state.lease_of(worker, task)) is not None:
+            lease.last_report_ms = clock.now_ms()
+        return assignment
+
+    async def commands_of(self, assignment: Assignment) -> bytes:
+        """Return a task's commands; for a video, with the frames that it shows."""
+        commands = assignment.commands
+        if not makes_video(commands):
+            return commands
+        return await self._reads.from_dependency_commands(
+            assignment.task,
+            lambda before: add_rendered_frames(assignment.name, commands, before),
+        )

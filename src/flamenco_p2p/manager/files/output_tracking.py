@@ -1,0 +1,177 @@
+"""Renders results again that no node has any more, or restores them when they reappear.
+
+Results are lost when every node that has them has been gone for too long and somebody needs them.
+Delivered ones are lost when the artist's node reports that it cannot get them back.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+from typing import Final
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.decisions import AnyDecision
+from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, ReplicaState
+from flamenco_p2p.farm.ids import JobId, NodeId, RequestId, TaskKey
+from flamenco_p2p.farm.job_decisions import (
+    RequeueLostResults,
+    RequeueTasks,
+    RestoreLostResults,
+    UpdateFileLocations,
+)
+from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.farm.statuses import TaskState
+from flamenco_p2p.manager.files.availability import FileAvailability
+from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.files import FileReads, UndeliveredResults
+
+log = logging.getLogger(__name__)
+
+CHECK_INTERVAL_S: Final = 5.0
+
+
+class OutputTracking:
+    """Records where results are, and requeues the tasks of lost ones."""
+
+    def __init__(
+        self,
+        proposer: Proposer,
+        reads: FarmReads,
+        files: FileReads,
+        file_availability: FileAvailability,
+        settings: Settings,
+    ) -> None:
+        self._proposer = proposer
+        self._reads = reads
+        self._files = files
+        self._file_availability = file_availability
+        self._settings = settings
+        self._next_check_s = 0.0
+
+    async def record_locations(
+        self, node: NodeId, held: Sequence[FileLocation], request: RequestId
+    ) -> None:
+        """Record which files a node has, or has no more."""
+        gone: dict[JobId, list[FileLocation]] = {}
+        changes = []
+        for location in held:
+            if await self._is_gone_after_delivery(location):  # repeated until they are back
+                gone.setdefault(location.job, []).append(location)
+            else:
+                changes.append(location)
+        if changes or not gone:
+            await self._proposer.propose(
+                UpdateFileLocations(node=node, held=tuple(changes)), request=request
+            )
+        for job_id, locations in gone.items():
+            await self._requeue_delivered(job_id, node, locations)
+
+    async def _is_gone_after_delivery(self, location: FileLocation) -> bool:
+        if location.how is not ReplicaState.GONE or location.task == JOB_INPUTS:
+            return False
+        holders = await self._files.locations(location.job, location.task)
+        return ReplicaState.DELIVERED in holders.values()
+
+    async def _requeue_delivered(
+        self, job_id: JobId, node: NodeId, gone: Sequence[FileLocation]
+    ) -> None:
+        """Requeue the tasks whose delivered results the artist's node has reported as gone."""
+        job = await self._reads.job(job_id)
+        if job is None or job.spec.checkout is None or job.deleted_ms is not None:
+            return
+        if await self._files.delivery_node(job.spec.checkout) != node:
+            return
+        tasks = tuple([one.task for one in gone if await self._is_lost_after_delivery(one)])
+        if not tasks:
+            return
+        decision = RequeueTasks(
+            job=job_id, tasks=tasks, epoch=job.epoch + 1,
+            activity="Its results are neither in the output folder nor on any machine",
+        )  # fmt: skip
+        if await self._propose(decision):  # else the node repeats its report
+            log.warning("delivered results of %d tasks of “%s” are lost", len(tasks), job.spec.name)
+
+    async def _is_lost_after_delivery(self, gone: FileLocation) -> bool:
+        """The node has asked the machines that are on. Those that are off may come back."""
+        found = await self._reads.task(TaskKey(gone.job, gone.task))
+        if found is None or (found[0].state, found[0].epoch) != (TaskState.DONE, gone.epoch):
+            return False
+        holders = await self._files.locations(gone.job, gone.task)
+        off = [node for node in holders if not self._file_availability.any_up([node])]
+        patience_s = self._settings.now.lost_after_ms / 1000 or float("inf")
+        return self._file_availability.all_down_for(off, patience_s, clock.steady_s())
+
+    async def check(self, now_s: float) -> None:
+        """Do one round if it is time. `now_s`: of the steady clock."""
+        if now_s < self._next_check_s:
+            return
+        began_s = clock.steady_s()
+        await self._reclaim()
+        await self._find_lost(now_s)
+        took_s = clock.steady_s() - began_s
+        # A farm whose artists are away may have many results to check.
+        self._next_check_s = now_s + max(CHECK_INTERVAL_S, 10 * took_s)
+
+    async def _reclaim(self) -> None:
+        for lost in await self._files.lost_results():
+            if self._file_availability.any_up(lost.holders):
+                await self._propose(
+                    RestoreLostResults(
+                        job=lost.task.job, task=lost.task.no, attempt=lost.attempt,
+                        again=clock.fresh_attempt_id(), activity="Its results are available again",
+                    )
+                )  # fmt: skip
+
+    async def _find_lost(self, now_s: float) -> None:
+        patience_s = self._settings.now.lost_after_ms / 1000
+        if not patience_s:
+            return
+        lost: dict[JobId, list[tuple[int, int]]] = {}
+        async for page in self._files.undelivered_pages():
+            for results in page:
+                if self._is_lost(results, patience_s, now_s):
+                    lost.setdefault(results.task.job, []).append((results.task.no, results.epoch))
+        for job_id, tasks in lost.items():
+            await self._requeue_lost(job_id, tasks)
+
+    def _is_lost(self, results: UndeliveredResults, patience_s: float, now_s: float) -> bool:
+        """Return whether results must be rendered again.
+
+        If their job has ended and they are only on machines that are off, they can wait while the
+        artist's machine is off, too. Else a farm would render old jobs again every night.
+        """
+        artist_node = results.checkout.submitting_node
+        can_wait = (
+            results.ended
+            and results.holders
+            and (
+                artist_node is None
+                or not self._file_availability.is_up_for(artist_node, patience_s, now_s)
+            )
+        )
+        return not can_wait and self._file_availability.all_down_for(
+            results.holders, patience_s, now_s
+        )
+
+    async def _requeue_lost(self, job_id: JobId, tasks: list[tuple[int, int]]) -> None:
+        job = await self._reads.job(job_id)
+        if job is None or job.is_deleted:
+            return  # it is not rendered, so the results must stay known in case they reappear
+        log.warning("results of %d tasks of “%s” are lost", len(tasks), job.spec.name)
+        decision = RequeueLostResults(
+            job=job_id, tasks=tuple(tasks), epoch=job.epoch + 1,
+            activity="Its results were lost with the machines that stored them",
+        )  # fmt: skip
+        await self._propose(decision)
+
+    async def _propose(self, decision: AnyDecision) -> bool:
+        """Return False if a decision is refused, as its job has changed meanwhile."""
+        try:
+            await self._proposer.propose(decision)
+        except Refused as error:
+            log.debug("%s", error)
+            return False
+        return True

@@ -1,0 +1,108 @@
+"""Tasks of the type `pause`: a job pauses there until somebody has reviewed its test frames.
+
+The manager completes these tasks itself; no worker gets them. The job type decides which frames
+come first, by the task's dependencies. Only the first round pauses: re-rendered frames do not.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from flamenco_p2p.farm.events import JobChanged, TasksReady
+from flamenco_p2p.farm.ids import JobId, TaskKey
+from flamenco_p2p.farm.job_decisions import SetDesiredState, SetPriority, SetTaskOutcome
+from flamenco_p2p.farm.job_reports import TEST_FRAMES_READY, JobState
+from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
+from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.rules.jobs.job_summary import job_state
+from flamenco_p2p.store.reads.farm import FarmReads
+
+PAUSE: Final = "pause"
+
+
+class PauseTasks:
+    """Pauses jobs at such tasks, and resumes them if nobody reviews them in time."""
+
+    def __init__(
+        self, proposer: Proposer, reads: FarmReads, live_state: LiveState, settings: Settings
+    ) -> None:
+        self._proposer = proposer
+        self._reads = reads
+        self._live_state = live_state
+        self._settings = settings
+        self._due: set[JobId] = set()  # jobs that may have reached such a task
+
+    def load(self) -> None:
+        """Start with all present jobs."""
+        self._due = set(self._live_state.jobs)
+
+    def on_event(self, event: TasksReady | JobChanged) -> None:
+        """Update from an event."""
+        match event:
+            case TasksReady(job=job, tasks=tasks) if any(task[0] == PAUSE for task in tasks):
+                self._due.add(job)
+            case JobChanged(job=changed, refresh_tasks=True):
+                self._due.add(changed.id)
+            case _:
+                pass
+
+    async def check(self, now_ms: int) -> None:
+        """Do one round."""
+        while self._due:
+            job_id = self._due.pop()
+            try:
+                await self._pause(job_id)
+            except BaseException:
+                self._due.add(job_id)
+                raise
+        limit_ms = self._settings.now.pause_limit_ms
+        for job in list(self._live_state.jobs.values()) if limit_ms else ():
+            if job_state(job, 0) is JobState.APPROVAL and now_ms - job.updated_ms >= limit_ms:
+                activity = "Nobody reviewed its test frames in time, so it was resumed"
+                await self._proposer.propose(
+                    SetDesiredState(
+                        job=job.id, desired=DesiredState.ACTIVE, activity=activity, by_itself=True
+                    )
+                )
+
+    async def _pause(self, job_id: JobId) -> None:
+        job = self._live_state.jobs.get(job_id)
+        if job is None or job.desired is DesiredState.CANCELED or not job.tally.ready:
+            return
+        for _, no in await self._reads.ready_tasks(job_id, PAUSE, None, 1):
+            if (task_and_job := await self._reads.task(TaskKey(job_id, no))) is None:
+                continue
+            task = task_and_job[0]
+            if task.epoch == 1 and job.desired is DesiredState.ACTIVE:
+                await self._lower_priority(job, task)  # first: a paused job is skipped
+                await self._proposer.propose(
+                    SetDesiredState(
+                        job=job_id,
+                        desired=DesiredState.PAUSED,
+                        activity=TEST_FRAMES_READY,
+                        by_itself=True,
+                    )
+                )
+            await self._proposer.propose(
+                SetTaskOutcome(
+                    job=job_id,
+                    task=no,
+                    epoch=task.epoch,
+                    outcome=AttemptOutcome.COMPLETED,
+                    activity="",
+                )
+            )
+
+    async def _lower_priority(self, job: Job, task: Task) -> None:
+        """Give a job its lower priority after the test frames, which go before other jobs."""
+        for command in msgspec.json.decode(task.commands):
+            priority = command["parameters"].get("priority")
+            if isinstance(priority, int) and priority < job.priority:
+                await self._proposer.propose(
+                    SetPriority(job=job.id, priority=priority, by_itself=True)
+                )

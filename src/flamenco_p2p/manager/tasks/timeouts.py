@@ -1,0 +1,129 @@
+"""Ends attempts that are silent, run for too long or have stalled, so that others may try the task.
+
+Also lists the running tasks, with those first that look stuck.
+"""
+
+from __future__ import annotations
+
+import logging
+
+from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.ids import format_id, format_task_id
+from flamenco_p2p.manager.live_state import Lease, LiveState
+from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.manager.tasks.failures import Failures
+from flamenco_p2p.rules.jobs.stalled_tasks import (
+    MIN_STALLED_MS,
+    MIN_SUSPICIOUS_MS,
+    run_time_limit,
+    silence_timeout,
+    stalled_reason,
+    suspicious_reason,
+    usual_step_ms,
+)
+from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.task_history import TaskHistory
+from flamenco_p2p.wire.workers.running_tasks import RunningTask
+
+log = logging.getLogger(__name__)
+
+STALL_CHECK_INTERVAL_MS = 30_000
+
+
+class TaskTimeouts:
+    """Checks running tasks."""
+
+    def __init__(
+        self, live_state: LiveState, reads: FarmReads, failures: Failures, settings: Settings
+    ) -> None:
+        self._live_state = live_state
+        self._reads = reads
+        self._history = TaskHistory(reads)
+        self._failures = failures
+        self._settings = settings
+        self._stalls_checked_ms = 0
+
+    async def check(self, now_ms: int) -> None:
+        """Do one round."""
+        limits = self._settings.now
+        for lease in self._running_leases():
+            silent_ms, ran_ms = now_ms - lease.last_report_ms, now_ms - lease.started_ms
+            if why := (
+                silence_timeout(silent_ms=silent_ms, limit_ms=limits.task_timeout_ms)
+                or run_time_limit(ran_ms=ran_ms, limit_ms=limits.run_limit_ms)
+            ):
+                await self._time_out(lease, why)
+        if limits.freeze_factor and abs(now_ms - self._stalls_checked_ms) > STALL_CHECK_INTERVAL_MS:
+            self._stalls_checked_ms = now_ms
+            await self._end_stalled(now_ms)
+
+    def _running_leases(self) -> list[Lease]:
+        """Return all leases but those whose machine is in use: these tasks wait."""
+        return [one for one in self._live_state.leases.values() if one.held_since_ms is None]
+
+    async def running_tasks(self, now_ms: int) -> list[RunningTask]:
+        """Return the running tasks: first those that look stuck, then by run time."""
+        leases = self._running_leases()
+        long_running = [
+            lease.task for lease in leases if now_ms - lease.started_ms >= MIN_SUSPICIOUS_MS
+        ]
+        types = await self._history.task_types(long_running)
+        usual_ms = {
+            (job_id, type_): usual_step_ms(await self._history.task_durations(job, type_))
+            for job_id, type_ in {(task.job, type_) for task, type_ in types.items()}
+            if (job := self._live_state.jobs.get(job_id)) is not None
+        }
+        running = [
+            self._describe(
+                lease, now_ms, usual_ms.get((lease.task.job, types.get(lease.task, "")), 0)
+            )
+            for lease in leases
+        ]
+        return sorted(running, key=lambda one: (not one.stuck, -one.ran_s, one.worker_id))
+
+    def _describe(self, lease: Lease, now_ms: int, usual_ms: int) -> RunningTask:
+        ran_ms = max(0, now_ms - lease.started_ms)
+        silent_ms = max(0, now_ms - lease.last_progress_ms)
+        job = self._live_state.jobs.get(lease.task.job)
+        worker = self._live_state.workers.get(lease.worker)
+        return RunningTask(
+            task_id=format_task_id(lease.task),
+            job_id=format_id(lease.task.job),
+            name=lease.name,
+            job_name="" if job is None else job.spec.name,
+            worker_id=format_id(lease.worker),
+            worker_name="" if worker is None else worker.name,
+            ran_s=ran_ms / 1000,
+            silent_s=silent_ms / 1000,
+            usual_s=usual_ms / 1000,
+            stuck=suspicious_reason(
+                steps_done=lease.steps_done, ran_ms=ran_ms, silent_ms=silent_ms, usual_ms=usual_ms
+            ),
+        )
+
+    async def _end_stalled(self, now_ms: int) -> None:
+        for lease in self._running_leases():
+            if now_ms - lease.last_progress_ms < MIN_STALLED_MS:
+                continue  # it cannot have stalled yet
+            found = await self._reads.task(lease.task)
+            durations = (
+                [] if found is None else await self._history.task_durations(found[1], found[0].type)
+            )
+            why = stalled_reason(
+                silent_ms=now_ms - lease.last_progress_ms,  # it may have progressed meanwhile
+                steps_done=lease.steps_done,
+                steps_total=lease.steps_total,
+                finished_tasks=durations,
+                factor=self._settings.now.freeze_factor,
+            )
+            if why:
+                await self._time_out(lease, why)
+
+    async def _time_out(self, lease: Lease, why: str) -> None:
+        """End an attempt as timed out, unless it has just ended by itself."""
+        try:
+            await self._failures.record(
+                lease.worker, lease.task, lease.attempt, why, timed_out=True
+            )
+        except FarmError as error:
+            log.info("task %s ended by itself meanwhile: %s", format_task_id(lease.task), error)

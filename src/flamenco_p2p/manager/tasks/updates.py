@@ -1,0 +1,297 @@
+"""Handles what workers report about tasks: progress, logs and results.
+
+How a task ended is replicated, its log goes into a file, and its progress is only published.
+"""
+
+from __future__ import annotations
+
+from msgspec import UNSET, Struct, structs
+
+from flamenco_p2p import clock
+from flamenco_p2p.event_bus import EventBus
+from flamenco_p2p.farm.completion import Completion, TaskTimes
+from flamenco_p2p.farm.devices import DeviceNeed
+from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.farm.files import OutputFile, TaskResult
+from flamenco_p2p.farm.ids import AttemptId, RequestId, TaskKey, WorkerId, parse_id
+from flamenco_p2p.farm.job_decisions import (
+    AddDeviceNeed,
+    CompleteTask,
+    CompleteWithResults,
+    HandBackTasks,
+    RecordResults,
+)
+from flamenco_p2p.farm.job_reports import Preparation
+from flamenco_p2p.farm.jobs import FrameProgress, Task
+from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.farm.task_file_provider import ReturnCause
+from flamenco_p2p.files.artifacts.task_logs import TaskLogs
+from flamenco_p2p.manager.files.availability import FileAvailability
+from flamenco_p2p.manager.files.task_log_notes import assignment_note
+from flamenco_p2p.manager.live_state import Lease, LiveState
+from flamenco_p2p.manager.lookup import find_task
+from flamenco_p2p.manager.tasks.failures import Failures
+from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
+from flamenco_p2p.manager.workers.trials import Trials
+from flamenco_p2p.rules.frames.video_inputs import is_automatic_preview
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
+from flamenco_p2p.store.database import BATCHES, DEVICE_NEEDS, TASK_TIMES
+from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.wire.jobs.completion_message import (
+    add_times,
+    completion_message,
+    reported_completion,
+)
+from flamenco_p2p.wire.jobs.tasks import BatchLog
+
+
+class TaskUpdate(Struct, frozen=True, kw_only=True):
+    """A worker's report about a task; all fields are optional.
+
+    `needs`: the devices that the scene needs and the worker lacks, for which the task failed.
+    `times`: how a completed task's time was used. `frame`: how far the present frame is.
+    `batch`, `batch_logs`: results and logs of the tasks that were rendered with this one.
+    `cause`: why the task is returned. `preparation`, `gain`: see `persistent_data`.
+    """
+
+    status: TaskStatus | None = None
+    activity: str | None = None
+    log: str | None = None
+    steps_done: int | None = None
+    attempt: AttemptId | None = None
+    outputs: tuple[str, ...] = ()
+    files: tuple[OutputFile, ...] = ()
+    redelivered: bool = False
+    needs: DeviceNeed | None = None
+    times: TaskTimes | None = None
+    frame: FrameProgress | None = None
+    batch: tuple[TaskResult, ...] = ()
+    batch_logs: tuple[BatchLog, ...] = ()
+    cause: ReturnCause | None = None
+    preparation: Preparation | None = None
+    gain: float | None = None
+
+    @property
+    def message(self) -> str:
+        """The activity, with how the time was used."""
+        activity = self.activity or ""
+        return activity if self.times is None else add_times(activity, self.times)
+
+    @property
+    def completion(self) -> Completion:
+        """What a completed task has measured."""
+        return reported_completion(self.activity or "", self.times)
+
+
+class TaskUpdates:
+    """Handles task updates."""
+
+    def __init__(
+        self,
+        proposer: Proposer,
+        live_state: LiveState,
+        reads: FarmReads,
+        logs: TaskLogs,
+        bus: EventBus,
+        file_availability: FileAvailability,
+        capable_workers: CapableWorkers,
+        failures: Failures,
+        trials: Trials,
+    ) -> None:
+        self._proposer = proposer
+        self._capable_workers = capable_workers
+        self._failures = failures
+        self._trials = trials
+        self._file_availability = file_availability
+        self._live_state = live_state
+        self._reads = reads
+        self._logs = logs
+        self._bus = bus
+
+    async def handle(
+        self,
+        worker_id: WorkerId,
+        key: TaskKey,
+        update: TaskUpdate,
+        request: RequestId | None = None,
+    ) -> None:
+        """Handle a report; when this returns, its outcome is durable.
+
+        A report that arrives twice, for instance because the manager changed, takes effect once: a
+        failure by its `request`, a log by `redelivered`; repeating a completion changes nothing.
+        Raises `Unknown` if there is no such task, `Conflict` if it is not this worker's.
+        """
+        now_ms = clock.now_ms()
+        self._live_state.mark_seen(worker_id, now_ms)
+        lease = self._live_state.lease_of(worker_id, key)
+        if lease is None or update.attempt not in (None, lease.attempt):
+            ended = update.status in (TaskStatus.COMPLETED, TaskStatus.FAILED)
+            if not ended and not update.files:
+                task, _, _ = await find_task(self._reads, key)
+                if not _is_late_log(update, task, worker_id):
+                    raise Conflict("This task is not assigned to this worker.")
+                await self._append_log(worker_id, key, update)
+                return
+            # Refused if the worker never had the task, or has it no more.
+            await self._record_outcome(worker_id, key, update, request)
+            await self._append_log(worker_id, key, update)
+            return
+        lease.last_report_ms = now_ms
+        if update.log or update.steps_done not in (None, lease.steps_done):
+            lease.last_progress_ms = now_ms
+        # Before anything is awaited: the lease may end meanwhile.
+        self._update_lease(lease, update)
+        await self._append_log(worker_id, key, update)
+        await self._record_outcome(
+            worker_id, key, structs.replace(update, attempt=lease.attempt), request
+        )
+
+    async def _append_log(self, worker_id: WorkerId, key: TaskKey, update: TaskUpdate) -> None:
+        if update.batch_logs:
+            name = self._live_state.worker(worker_id).name
+            texts = {
+                TaskKey(key.job, one.task): _with_assignment_note(one, name)
+                for one in update.batch_logs
+            }
+            await self._logs.append_each(texts, skip_duplicate=update.redelivered)
+        if update.log:
+            await self._logs.append(key, update.log, skip_duplicate=update.redelivered)
+
+    def _update_lease(self, lease: Lease, update: TaskUpdate) -> None:
+        """Update the lease, and publish the progress."""
+        if update.activity is not None:
+            lease.activity = update.activity
+        if update.frame is not None:
+            lease.frame = update.frame
+            self._bus.publish(self._live_state.progress_events(lease, clock.now_ms())[:1])
+        if update.steps_done is None or update.steps_done == lease.steps_done:
+            return
+        steps = min(max(0, update.steps_done), lease.steps_total)
+        self._live_state.update_steps(lease, steps)
+        self._bus.publish(self._live_state.progress_events(lease, clock.now_ms()))
+
+    async def _record_outcome(
+        self, worker: WorkerId, key: TaskKey, update: TaskUpdate, request: RequestId | None
+    ) -> None:
+        activity = update.activity or ""
+        if update.status is not TaskStatus.COMPLETED:
+            await self._record_results(worker, key, update)
+        match update.status:
+            case TaskStatus.COMPLETED:
+                await self._complete(worker, key, update)
+                self._trials.record_success(worker)
+                # An open Blender keeps more data than a frame needs.
+                if update.times is None or update.times.starting or update.times.reopening:
+                    await self._learn_memory(key, update.completion.peak_bytes)
+            case TaskStatus.FAILED:
+                await self._failures.record(
+                    worker, key, update.attempt, activity, needs=update.needs, request=request
+                )
+            case TaskStatus.QUEUED | TaskStatus.PAUSED | TaskStatus.CANCELED:
+                availability = self._live_state.availability.get(worker)
+                is_in_use = availability is not None and bool(availability.reason)
+                job = self._live_state.jobs.get(key.job)
+                is_unshared = update.cause is ReturnCause.NOT_SHARED
+                if job is not None and (
+                    is_unshared or (not is_in_use and job.spec.checkout is not None)
+                ):
+                    # A drive can be mounted at any moment.
+                    self._file_availability.record_decline(
+                        job, worker, activity, is_growing=not is_unshared
+                    )
+                is_full = update.cause is ReturnCause.NO_DISK_SPACE
+                if is_full and await self._is_impossible_preview(worker, key):
+                    remark = f"There is no preview video. {activity}"
+                    await self._proposer.propose(
+                        CompleteTask(
+                            job=key.job, task=key.no, worker=worker, attempt=update.attempt,
+                            activity=completion_message(0, [remark]),
+                            completion=Completion(remarks=remark),
+                        )
+                    )  # fmt: skip
+                    return
+                await self._proposer.propose(
+                    HandBackTasks(
+                        worker=worker, attempt=update.attempt,
+                        activity=activity or "Handed back by its machine",
+                    ),
+                    request=request,
+                )  # fmt: skip
+            case _:
+                pass
+
+    async def _record_results(self, worker: WorkerId, key: TaskKey, update: TaskUpdate) -> None:
+        if update.files and update.attempt is not None:
+            await self._proposer.propose(
+                RecordResults(
+                    job=key.job, task=key.no, worker=worker, attempt=update.attempt,
+                    files=update.files,
+                )
+            )  # fmt: skip
+
+    async def _complete(self, worker: WorkerId, key: TaskKey, update: TaskUpdate) -> None:
+        level = await self._reads.level()
+        if (update.files or update.batch) and update.attempt is not None and level >= BATCHES:
+            others = {one.task: one for one in update.batch if one.task != key.no}
+            await self._proposer.propose(
+                CompleteWithResults(
+                    job=key.job, task=key.no, worker=worker, attempt=update.attempt,
+                    activity=update.message, files=update.files, batch=tuple(others.values()),
+                    completion=update.completion,
+                )
+            )  # fmt: skip
+            return
+        await self._record_results(worker, key, update)
+        # Older members find the memory only in messages without times.
+        activity = update.message if level >= TASK_TIMES else update.activity or ""
+        await self._proposer.propose(
+            CompleteTask(
+                job=key.job, task=key.no, worker=worker, attempt=update.attempt,
+                activity=activity, outputs=update.outputs, completion=update.completion,
+            )
+        )  # fmt: skip
+
+    async def _learn_memory(self, key: TaskKey, peak_bytes: int) -> None:
+        """Keep a job from machines with less memory than one of its tasks has used."""
+        job, peak_mib = self._live_state.jobs.get(key.job), peak_bytes >> 20
+        if job is None or peak_mib <= job.spec.device.memory_over_mib:
+            return
+        sizes = (
+            one.devices.memory_mib
+            for worker in self._live_state.workers.values()
+            for one in worker.blenders
+            if one.devices is not UNSET
+        )
+        # Only the sizes of machines count, so that few tasks change the job.
+        too_small = max((size for size in sizes if size <= peak_mib), default=0)
+        if (
+            too_small > job.spec.device.memory_over_mib
+            and await self._reads.level() >= DEVICE_NEEDS
+            and (await find_task(self._reads, key))[0].type == BLENDER_TASK_TYPE
+        ):
+            need = DeviceNeed(memory_over_mib=too_small)
+            await self._proposer.propose(AddDeviceNeed(job=key.job, device=need))
+
+    async def _is_impossible_preview(self, worker: WorkerId, key: TaskKey) -> bool:
+        """Return whether a job would wait forever for a video that nobody requested."""
+        if (details := await self._reads.task(key)) is None:
+            return False
+        task = details[0]
+        if not is_automatic_preview(task.name, task.commands):
+            return False
+        return not await self._capable_workers.untried(key, worker)
+
+
+def _is_late_log(update: TaskUpdate, task: Task, worker: WorkerId) -> bool:
+    """Return whether an update has last lines of Flamenco's worker, which names no attempt."""
+    has_ended = task.status not in (TaskStatus.QUEUED, TaskStatus.PAUSED, TaskStatus.ACTIVE)
+    is_only_log = bool(update.log) and update.status is None and update.attempt is None
+    return is_only_log and has_ended and task.worker == worker
+
+
+def _with_assignment_note(part: BatchLog, worker_name: str) -> str:
+    """Return a part of a log; the first one begins as if its task had been assigned."""
+    if (attempt := parse_id(part.attempt)) is None:
+        return part.log
+    return f"{assignment_note(worker_name, AttemptId(attempt))}\n{part.log}"

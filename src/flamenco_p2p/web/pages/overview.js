@@ -1,0 +1,170 @@
+// @ts-check
+/**
+ * The overview: what the farm does and until when, the newest frames, what needs attention, why jobs
+ * wait, and the machines.
+ */
+
+import './start.js';
+import '../elements/farm-update.js';
+import '../elements/time-ago.js';
+import { farmNotes } from '../elements/farm-notes.js';
+import { actionButton } from '../elements/action-button.js';
+import { fixButton } from '../elements/fix-button.js';
+import { progress } from '../elements/progress.js';
+import { dismissFailure } from '../lib/jobs/jobs.js';
+import { chip, statusText } from '../elements/status.js';
+import { thumbnail } from '../elements/frames/thumbnail.js';
+import { isNextInLine, waitingReason } from '../elements/waiting-reason.js';
+import { farm, now } from '../lib/farm/farm.js';
+import { isFarmPaused, pauseFarm } from '../lib/farm/pause.js';
+import { each, html } from '../lib/html.js';
+import { awaitsApproval, kindOf, needsAttention, progressText, shortProgressText, summaryOf } from '../lib/jobs/summary.js';
+import { USE_AGAIN, managerMark, activityText, listMachines, stateOf, statusOf } from '../lib/machines/machines.js';
+import { Component } from '../lib/component.js';
+import { route } from '../lib/browser/route.js';
+import { taskLabel } from '../lib/jobs/tasks.js';
+import { taskLogUrl, runningTasks, tryOtherMachine } from '../lib/jobs/running-tasks.js';
+import { failureText } from '../lib/jobs/failures.js';
+import { estimateOf, finishRange, finishTime, forecast } from '../lib/jobs/estimates.js';
+import { firstSteps } from '../lib/first-steps.js';
+import { counted, formatTime } from '../lib/format.js';
+
+/** @typedef {import('../lib/farm/farm.js').Job} Job */
+
+const DAY_MS = 24 * 3600_000;
+const MAX_TILES = 24;
+const MAX_ENDED = 12;
+const FEW_TILES = 4; // with so few, the first one is larger
+const MAX_WAITING = 6;
+const MAX_ASKED = 12;
+const MAX_STUCK = 6;
+const MAX_EXPLAINED = 6; // failed jobs that name their frames; the farm is asked for them
+
+class FarmOverview extends Component {
+  get topics() {
+    return ['farm', 'settings', 'jobs', 'work', 'workers', 'thumbnails', 'route'];
+  }
+
+  draw() {
+    if (!farm.position) return html`<p class="headline dim">Loading…</p>`;
+    if (route.view === 'start' || (!farm.jobs.size && !farm.archivedCount)) return html`<first-steps></first-steps>`;
+    const jobs = [...farm.jobs.values()].sort((a, b) => Date.parse(b.updated) - Date.parse(a.updated));
+    const working = jobs.filter((job) => kindOf(job) === 'works').sort((a, b) => b.priority - a.priority || Date.parse(a.created) - Date.parse(b.created));
+    const toApprove = jobs.filter(awaitsApproval);
+    const toRepair = jobs.filter((job) => kindOf(job) === 'waits' && needsAttention(job));
+    const waiting = jobs.filter((job) => ['waits', 'paused'].includes(kindOf(job)) && !toApprove.includes(job) && !toRepair.includes(job));
+    const recent = jobs.filter((job) => ['done', 'fails'].includes(kindOf(job)) && farm.thumbnails.has(job.id));
+    const tiles = [...working, ...toApprove, ...recent].slice(0, Math.min(MAX_TILES, Math.max(working.length, MAX_ENDED)));
+    // Tasks of a running job may wait, too, although workers are idle.
+    const idle = [...farm.workers.values()].some((worker) => statusOf(worker) === 'awake');
+    const blocked = idle ? working.filter(({ tally }) => tally.ready) : [];
+    const inLine = waiting.slice(0, MAX_ASKED).filter(isNextInLine); // asking for all of a thousand jobs would take long
+    const reasons = [...waiting.slice(0, MAX_ASKED).filter((job) => !inLine.includes(job)), ...blocked].slice(0, MAX_WAITING).map((job) => ({ job, text: waitingReason(job) })).filter(({ job, text }) => text || kindOf(job) !== 'works');
+    const failedJobs = jobs.filter((job) => kindOf(job) === 'fails' && needsAttention(job) && now() - Date.parse(job.updated) < DAY_MS);
+    const attention = [
+      ...toApprove.map((job) => ({ key: job.id, text: approvalItem(job) })),
+      ...runningTasks().filter((task) => task.stuck).slice(0, MAX_STUCK).map((task) => ({ key: task.task_id, text: stuckItem(task) })),
+      ...troubledMachines(),
+      ...toRepair.map((job) => ({ key: job.id, text: summaryOf(job).is_held_up ? heldUpItem(job) : failedItem(job, false) })),
+      ...failedJobs.map((job, at) => ({ key: job.id, text: failedItem(job, at < MAX_EXPLAINED) })),
+      ...[...silentMachines(), ...farmNotes()].map((text, at) => ({ key: at, text })),
+    ];
+    return html`<header class="headline"><div>${headline(recent)}</div>
+        <button ?hidden=${farm.readOnly} title=${isFarmPaused() ? 'Render again' : 'Finish running frames, and start no others'} @click=${() => pauseFarm(!isFarmPaused())}>${isFarmPaused() ? 'Resume farm' : 'Pause farm'}</button></header>
+      <div class="overview">
+        <section class="wall" ?data-few=${tiles.length <= FEW_TILES} aria-label="Newest frames">${each(tiles, (job) => job.id, tile)}
+          <a class="more small" ?hidden=${working.length <= MAX_TILES} href="/jobs?show=works">${counted(working.length - MAX_TILES, 'more', 'more')}</a></section>
+        <div class="side">
+          ${remainingSteps()}
+          ${attention.length ? html`<section class="attention"><h2>Needs attention</h2><ul>${each(attention, ({ key }) => key, ({ text }) => text)}</ul></section>` : ''}
+          <farm-update></farm-update>
+          ${waiting.length ? html`<section><h2>Waiting</h2><ul class="waiting">${each(reasons, ({ job }) => job.id, ({ job, text }) => html`<li>
+              <a href=${`/jobs/${job.id}`}>${job.name}</a><p class="small dim">${text}</p></li>`)}</ul>
+            <a class="small" ?hidden=${waiting.length <= reasons.length} href="/jobs?show=waits">${counted(waiting.length - reasons.length, reasons.length ? 'more' : 'job', reasons.length ? 'more' : 'jobs')}${
+              inLine.length ? ' in the queue' : ''}</a></section>` : ''}
+          <section><h2><a href="/machines">Machines</a></h2><ul class="machine-list">${each(listMachines(), ({ id }) => id, machineRow)}</ul></section>
+        </div>
+      </div>`;
+  }
+}
+
+/** Return the first steps until all are done. */
+function remainingSteps() {
+  const steps = firstSteps();
+  return steps.length ? html`<section><h2><a href="/start">First steps</a></h2><ul>${steps.map(({ name, status }) =>
+    html`<li>${chip(status, name)}<span class="visually-hidden">: ${statusText(status)}</span></li>`)}</ul></section>` : '';
+}
+
+/** Return what the farm does, and until when or since when. @param {Job[]} recent */
+function headline(recent) {
+  const [, rendering = '', rest = farm.headline] = /^(Rendering)(.*)$/.exec(farm.headline) ?? [];
+  const last = recent.find((job) => kindOf(job) === 'done');
+  return html`<h1><span class="works">${rendering}</span>${rest}</h1>${rendering ? html`<p>${queueEstimate()}</p>`
+    : last ? html`<p>The last finished job was <a href=${`/jobs/${last.id}`}>${last.name}</a>, ${formatTime(Date.parse(last.updated))}.</p>` : ''}`;
+}
+
+/** Return when all jobs will be finished; "" unless that is known of each of them. */
+function queueEstimate() {
+  const expected = forecast();
+  if (!expected || expected.unknown || expected.eta.likely_s === undefined) return '';
+  const range = finishRange(expected.eta);
+  return `All jobs finish ${range ? `between ${range.replace('–', ' and ')}` : finishTime(expected.eta)}.`;
+}
+
+/** @param {Job} job */
+function tile(job) {
+  const { state, failures } = summaryOf(job);
+  const isRendered = state === 'rendering';
+  const picture = farm.thumbnails.get(job.id);
+  const eta = isRendered ? estimateOf(job) : undefined;
+  const until = eta?.is_failing ? html`<span class="fails">frames keep failing</span>` : finishTime(eta);
+  return html`<a class="tile" href=${`/jobs/${job.id}`} data-state=${state}>
+    ${thumbnail(picture, picture ? `Frame ${picture.frame}` : '')}
+    <span class="caption">
+      <strong class="ellipsis">${job.name}</strong>
+      <span class="small">${isRendered ? '' : chip(state, state === 'failed' && failures ? '' : undefined)}
+        <span class="dim">${shortProgressText(job)}</span></span>
+      <span class="small until">${until || (isRendered ? '' : html`<time-ago at=${job.updated}></time-ago>`)}</span>
+    </span>
+    ${progress(job)}
+  </a>`;
+}
+
+/** Return a job that failed, or cannot begin, with the reason and the button that helps. @param {Job} job @param {boolean} namesFrames */
+function failedItem(job, namesFrames) {
+  const cause = namesFrames ? failureText(job) : summaryOf(job).failure;
+  const hasFailed = kindOf(job) === 'fails';
+  return html`<li>${chip(hasFailed ? 'failed' : 'soft-failed', '')}<div>
+    <p class="title"><a class="ellipsis" href=${`/jobs/${job.id}${hasFailed ? '?tab=problems' : ''}`}>${job.name}</a> <time-ago class="small dim" at=${job.updated}></time-ago>
+      <button class="quiet" ?hidden=${!hasFailed} title="It needs no attention any more; the job stays failed" @click=${() => dismissFailure(job)}>Dismiss</button></p>
+    <p class="small dim">${progressText(job)}.</p><p class="cause small" title=${cause}>${cause}</p>${fixButton(job)}</div></li>`;
+}
+
+/** @param {Job} job */
+const heldUpItem = (job) => html`<li>${chip('soft-failed', '')}<div><a href=${`/jobs/${job.id}`}>${job.name}</a><p class="small dim">${waitingReason(job)}</p></div></li>`;
+
+/** @param {Job} job */
+const approvalItem = (job) => html`<li>${chip('paused', '')}<div><a href=${`/jobs/${job.id}`}>${job.name}</a>
+  <p class="small dim">Its test frames wait for your approval.</p></div></li>`;
+
+/** @param {import('../lib/jobs/running-tasks.js').Running} task */
+const stuckItem = (task) => html`<li>${chip('soft-failed', '')}<div><a href=${taskLogUrl(task)}>${task.job_name} · ${taskLabel(task.name)}</a>
+  <p class="small dim">${task.stuck}, on ${task.worker_name}.</p><button @click=${() => tryOtherMachine(task)}>Try another machine</button></div></li>`;
+
+/** Return the machines that fail what others complete. */
+const troubledMachines = () =>
+  [...farm.workers.values()].filter((worker) => worker.status === 'awake' && worker.trouble).map((worker) => ({ key: worker.id, text: html`<li>${chip('failing', '')}<div>
+    <a href=${`/machines/${worker.id}`}>${worker.name}</a><p class="small dim">${worker.trouble}</p>${actionButton(USE_AGAIN, [worker])}</div></li>` }));
+
+/** Return the machines that stopped responding. */
+function silentMachines() {
+  const silent = [...farm.workers.values()].filter((worker) => worker.status === 'error');
+  return silent.map((worker) => html`<li>${chip('error', '')}<div><a href=${`/machines/${worker.id}`}>${worker.name}</a>
+    <p class="small dim">It stopped responding while it was rendering. Is it switched on?</p></div></li>`);
+}
+
+/** @param {import('../lib/machines/machines.js').Machine} machine */
+const machineRow = (machine) => html`<li><a href=${`/machines/${machine.id}`}>
+  <span>${chip(stateOf(machine), machine.name)}${managerMark(machine)}</span><span class="small dim ellipsis">${activityText(machine)}</span></a></li>`;
+
+customElements.define('farm-overview', FarmOverview);
