@@ -1,7 +1,7 @@
 """Deliver results into the output folders on this machine.
 
-Results are downloaded and delivered as soon as their task is done. If this or another node was off,
-or a disk was full, the delivery is tried again later.
+Results are downloaded and delivered as soon as their task is done. Now and then, all undelivered
+results are read: this or another node may have been off, or a disk full.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.frames.output_paths import VIDEO_FRAMES, is_video
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.files import FileReads, UndeliveredResults
+from flamenco_p2p.store.reads.results import PAGE
 from flamenco_p2p.transfers.disk_cache import DiskCache
 from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.file_locations import NoSource
@@ -105,6 +106,8 @@ class Delivery:
         self._platform = platform
         self._slots = asyncio.Semaphore(AT_ONCE)
         self._wake_up = asyncio.Event()
+        self._finished: set[TaskKey] = set()  # since the last round
+        self._check_all_at_s = 0.0
         self._claimed_jobs: set[JobId] = set()  # jobs that have claimed their folder
         self._delivered: set[tuple[TaskKey, int]] = set()  # not yet known to the farm
         self._not_downloaded: set[tuple[TaskKey, int]] = set()  # some blobs are not here
@@ -152,33 +155,48 @@ class Delivery:
     def on_event(self, event: ResultsUndelivered) -> None:
         """Wake up when results for this machine are ready."""
         if event.checkout.submitting_node == self._node:
+            self._finished.add(event.task)
             self._wake_up.set()
 
     async def run(self) -> None:
         """Deliver until cancelled."""
         while True:
             try:
-                await self.deliver()
+                await self._deliver_finished()
+                if clock.steady_s() >= self._next_check_s():
+                    await self.deliver()
             except Exception:  # try again in the next round
                 log.exception("delivering results failed")
             with suppress(TimeoutError):
-                async with asyncio.timeout(self._next_check_s()):
+                async with asyncio.timeout(max(0.1, self._next_check_s() - clock.steady_s())):
                     await self._wake_up.wait()
             self._wake_up.clear()
 
     def _next_check_s(self) -> float:
-        due_s = min((backoff.until_s for backoff in self._backoffs.values()), default=float("inf"))
-        return max(0.1, min(CHECK_EVERY_S, due_s - clock.steady_s()))
+        return min([self._check_all_at_s, *(one.until_s for one in self._backoffs.values())])
+
+    async def _deliver_finished(self) -> None:
+        """Deliver the results of the tasks that have just finished."""
+        tasks, self._finished = sorted(self._finished), set()
+        is_usual = len(tasks) <= PAGE and {task.job for task in tasks} <= self._claimed_jobs
+        if tasks and is_usual:
+            await self._deliver_page(await self._files.undelivered_of(tasks))
+        if not is_usual or (tasks and self._videos):  # a video's frames go when all is delivered
+            self._check_all_at_s = 0.0
+
+    async def _deliver_page(self, page: Sequence[UndeliveredResults]) -> None:
+        async with asyncio.TaskGroup() as together:
+            for group in await self._groups(page):
+                together.create_task(self._try_delivery(group))
 
     async def deliver(self) -> None:
         """Deliver all results that are available now."""
+        self._check_all_at_s = clock.steady_s() + CHECK_EVERY_S
         await self._claim_output_folders()
         self._lost_folders = await asyncio.to_thread(self._output_folders.lost_folders)
         seen: set[tuple[TaskKey, int]] = set()
         async for page in self._files.undelivered_pages(submitting_node=self._node):
-            async with asyncio.TaskGroup() as together:
-                for group in await self._groups(page):
-                    together.create_task(self._try_delivery(group))
+            await self._deliver_page(page)
             seen |= {(results.task, results.epoch) for results in page}
         self._delivered &= seen
         self._not_downloaded &= seen
@@ -238,7 +256,7 @@ class Delivery:
         self._backoffs = {
             task: one for task, one in self._backoffs.items() if task.job != job or not one.problem
         }
-        self._logged_failure = ""
+        self._logged_failure, self._check_all_at_s = "", 0.0
         self._wake_up.set()
 
     async def _try_delivery(self, group: Sequence[UndeliveredResults]) -> None:

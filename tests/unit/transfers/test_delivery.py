@@ -17,6 +17,7 @@ from flamenco_p2p.store.local import output_folders
 from flamenco_p2p.transfers import delivery
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.transfers.farm_with_transfers import Member
+from tests.unit.worker.test_process import until
 
 
 @pytest.fixture(autouse=True)
@@ -33,6 +34,25 @@ async def test_results_of_other_nodes_are_delivered(farm: SmallFarm, trio: list[
     await anna.run_background_tasks()
     assert anna.output_files() == {"one.png": b"1", "two.png": b"2", "three.png": b"3"}
     assert (await farm.manager.files.count_results(job)).delivered == 3
+
+
+async def test_a_finished_task_is_delivered_without_reading_all_undelivered_ones(
+    farm: SmallFarm, trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(delivery, "CHECK_EVERY_S", 3600.0)
+    anna, bert, carl = trio
+    await anna.submit(Task(), Task())
+    await bert.render(one=b"1")
+    bert.go_offline()
+    await anna.run_background_tasks()
+    bert.go_online()
+    farm.bus.subscribe(anna.transfers.delivery.on_event)
+    async with asyncio.timeout(60), asyncio.TaskGroup() as group:
+        running = group.create_task(anna.transfers.delivery.run())
+        await carl.render(two=b"2")
+        await until((anna.frames / "two.png").exists)
+        running.cancel()
+    assert not (anna.frames / "one.png").exists(), "it waits for the next check of all results"
 
 
 async def test_results_are_delivered_once_the_artists_node_is_online(trio: list[Member]) -> None:

@@ -131,15 +131,26 @@ class FileReads(ResultReads):
         start = after or TaskKey(JobId(b""), 0)
         while len(results) < limit:
             rows = db.execute(FILES["away"], (*start, limit)).fetchall()
-            for job, no, epoch, text, ended in rows:
-                start = TaskKey(JobId(job), no)
-                checkout = _present_checkout(text, successors)
-                if submitting_node is None or checkout.submitting_node == submitting_node:
-                    holders = _locations(db, start, epoch)
-                    results.append(UndeliveredResults(start, epoch, checkout, holders, bool(ended)))
+            for row in rows:
+                start = TaskKey(*row[:2])
+                if submitting_node in (None, _present_checkout(row[3], successors).submitting_node):
+                    results.append(_undelivered_results(db, row, successors))
             if len(rows) < limit:
                 break
         return results[:limit]
+
+    @query
+    def undelivered_of(
+        self, db: sqlite3.Connection, tasks: Iterable[TaskKey]
+    ) -> list[UndeliveredResults]:
+        """Return those of these tasks that have undelivered results."""
+        successors = _successors(db)
+        return [
+            _undelivered_results(db, row, successors)
+            for task in tasks
+            for row in db.execute(FILES["away"], (task.job, task.no - 1, 1)).fetchall()
+            if row[:2] == task
+        ]
 
     async def undelivered_pages(
         self, *, submitting_node: NodeId | None = None
@@ -228,6 +239,14 @@ class FileReads(ResultReads):
     def delivery_node(self, db: sqlite3.Connection, checkout: Checkout) -> NodeId | None:
         """Return the node that delivers a job's results now; None if people fetch them."""
         return _present_node(checkout.submitting_node, _successors(db))
+
+
+def _undelivered_results(
+    db: sqlite3.Connection, row: tuple[bytes, int, int, str, int], successors: _Successors
+) -> UndeliveredResults:
+    job, no, epoch, text, ended = row
+    task, checkout = TaskKey(JobId(job), no), _present_checkout(text, successors)
+    return UndeliveredResults(task, epoch, checkout, _locations(db, task, epoch), bool(ended))
 
 
 def _successors(db: sqlite3.Connection) -> _Successors:
