@@ -243,6 +243,8 @@ async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> Non
         redelivered=update.redelivered or context_of(request).resent,
         needs=None if update.needs is msgspec.UNSET else await _storable_need(farm, update.needs),
         times=None if update.times is msgspec.UNSET else update.times,
+        memory_bytes=None if update.memory_bytes is msgspec.UNSET else update.memory_bytes,
+        remarks=update.remarks,
         cause=update.return_cause,
         frame=None if update.frame is msgspec.UNSET else update.frame,
         preparation=None if update.preparation is msgspec.UNSET else update.preparation,
@@ -259,7 +261,12 @@ def _output_files(files: Iterable[ResultFile]) -> tuple[OutputFile, ...]:
 
 
 def _batch_result(result: wire.BatchResult) -> TaskResult:
-    report = TaskUpdate(activity=result.activity, times=result.times)
+    report = TaskUpdate(
+        activity=result.activity,
+        times=result.times,
+        memory_bytes=None if result.memory_bytes is msgspec.UNSET else result.memory_bytes,
+        remarks=result.remarks,
+    )
     return TaskResult(
         task=result.task,
         attempt=AttemptId(parse_id(result.attempt) or b""),

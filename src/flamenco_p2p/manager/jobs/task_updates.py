@@ -50,7 +50,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True):
     """A worker's report about a task; all fields are optional.
 
     `needs`: the devices that the scene needs and the worker lacks, for which the task failed.
-    `times`: how a completed task's time was used. `frame`: how far the present frame is.
+    `times`, `memory_bytes`, `remarks`: of a completed task. `frame`: how far the present frame is.
     `batch`, `batch_logs`: results and logs of the tasks that were rendered with this one.
     `cause`: why the task is returned. `preparation`, `gain`: see `persistent_data`.
     """
@@ -65,6 +65,8 @@ class TaskUpdate(Struct, frozen=True, kw_only=True):
     redelivered: bool = False
     needs: DeviceNeed | None = None
     times: TaskTimes | None = None
+    memory_bytes: int | None = None
+    remarks: tuple[str, ...] = ()
     frame: FrameProgress | None = None
     batch: tuple[TaskResult, ...] = ()
     batch_logs: tuple[BatchLog, ...] = ()
@@ -81,7 +83,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True):
     @property
     def completion(self) -> Completion:
         """What a completed task has measured."""
-        return reported_completion(self.activity or "", self.times)
+        return reported_completion(self.activity or "", self.times, self.memory_bytes, self.remarks)
 
 
 class TaskUpdates:

@@ -1,9 +1,9 @@
 """The message of a completed task: its memory, how its time was used, and what its result lacks.
 
-People read it. Programs use the `Completion` that is stored beside it; this module alone knows the
-sentence, for reports of workers and for rows without a `Completion`. The memory is that of the
-process, because Blender's own numbers are too low: 5 reports none for most scenes, 3 and 4 leave
-out much.
+People read it, and so do older managers. Programs use the `Completion` that is stored beside it;
+this module alone knows the sentence, for reports of older workers and for rows without a
+`Completion`. The memory is that of the process, because Blender's own numbers are too low: 5
+reports none for most scenes, 3 and 4 leave out much.
 """
 
 from __future__ import annotations
@@ -56,9 +56,17 @@ def add_times(message: str, times: TaskTimes) -> str:
     return f"{beginning[0]} ({text}){message[beginning.end() :]}"
 
 
-def reported_completion(message: str, times: TaskTimes | None) -> Completion:
-    """Return the facts of a worker's report, as exact as its message shows them."""
-    completion = read_completion(message)
+def reported_completion(
+    message: str,
+    times: TaskTimes | None,
+    memory_bytes: int | None = None,
+    remarks: Sequence[str] = (),
+) -> Completion:
+    """Return the facts of a worker's report, with times as exact as its message shows them."""
+    if memory_bytes is None and not remarks:
+        completion = read_completion(message)
+    else:
+        completion = Completion(memory_bytes or 0, remarks=" ".join(remarks))
     if times is None:
         return completion
     shown = TaskTimes(*[round(seconds, 2) for seconds in structs.astuple(times)])

@@ -33,6 +33,7 @@ from flamenco_p2p.wire.json import LARGEST_INTEGER, BadBody, Timestamp, decode, 
 MAX_TO_CHANGE: Final = 10_000
 
 TaskNumber = Annotated[int, Meta(ge=1, le=MAX_TASK_NUMBER)]
+_Count = Annotated[int, Meta(ge=0, le=LARGEST_INTEGER)]
 Commands = Annotated[
     Raw,
     Meta(extra_json_schema={"type": "array", "items": {"$ref": "#/components/schemas/Command"}}),
@@ -79,10 +80,12 @@ class BatchResult(Struct, frozen=True, kw_only=True):
 
     task: TaskNumber
     attempt: str
-    epoch: Annotated[int, Meta(ge=0, le=LARGEST_INTEGER)]
+    epoch: _Count
     activity: str
     files: Annotated[tuple[ResultFile, ...], Meta(max_length=MAX_AT_ONCE)]
     times: TaskTimes | None = None
+    memory_bytes: _Count | UnsetType = UNSET
+    remarks: tuple[str, ...] = ()
 
 
 class BatchLog(Struct, frozen=True, kw_only=True):
@@ -99,7 +102,9 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     The farm's own workers add the `attempt`, the paths of written `outputs`, and `redelivered`:
     they could not deliver the report earlier. `needs`: the task failed because its scene needs a
     device that this machine does not have. If the farm copies the job's files, they also report
-    the written `files` before the task ends. `times`: how a completed task's time was used.
+    the written `files` before the task ends. `times`: how a completed task's time was used;
+    `memory_bytes`: the most memory that its programs used; `remarks`: sentences about what its
+    result lacks. If both are absent, they are read from the `activity`, as older workers write it.
     `frame`: how far the present frame is. `batch` and `batch_logs`: results and logs of the tasks
     that were rendered together with this one. `cause`: why the task is returned, for programs.
     `preparation`: of the task's last frame. `gain`: how many times as fast a compared frame was
@@ -109,13 +114,15 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     task_status: TaskStatus | UnsetType = UNSET
     activity: str | UnsetType = UNSET
     log: str = ""
-    steps_completed: Annotated[int, Meta(ge=0, le=LARGEST_INTEGER)] | UnsetType = UNSET
+    steps_completed: _Count | UnsetType = UNSET
     attempt: str = ""
     outputs: tuple[str, ...] = ()
     files: Annotated[tuple[ResultFile, ...], Meta(max_length=MAX_AT_ONCE)] = ()
     redelivered: bool = False
     needs: DeviceNeed | UnsetType = UNSET
     times: TaskTimes | UnsetType = UNSET
+    memory_bytes: _Count | UnsetType = UNSET
+    remarks: tuple[str, ...] = ()
     frame: FrameProgress | UnsetType = UNSET
     batch: Annotated[tuple[BatchResult, ...], Meta(max_length=MAX_AT_ONCE)] = ()
     batch_logs: Annotated[tuple[BatchLog, ...], Meta(max_length=MAX_AT_ONCE)] = ()

@@ -22,7 +22,6 @@ from flamenco_p2p.farm.task_file_provider import ReportProgress, TaskFolders
 from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
 from flamenco_p2p.rules.frames.batches import with_frames
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
-from flamenco_p2p.wire.jobs.completion_message import completion_message
 from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
@@ -30,12 +29,14 @@ from flamenco_p2p.worker.commands.context import CommandContext
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture
 from flamenco_p2p.worker.tasks.task_files import TaskFiles, with_artists_paths
-from flamenco_p2p.worker.tasks.task_reports import TaskReports
+from flamenco_p2p.worker.tasks.task_reports import TaskReports, completion_fields
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 from flamenco_p2p.worker.temporary_folder import keep_file
 
 LONG_FRAME_S: Final = 10.0
 """A frame that takes longer is broken off: it would keep the rest of its batch from others."""
+
+_MOST_REMARKS: Final = 32 * 1024  # characters; one report has them twice, and must fit a request
 
 
 class _Frame(Struct):
@@ -48,6 +49,9 @@ class _Frame(Struct):
     picture: tuple[Path, float] | None = None
     paths: Sequence[str] = ()
     files: Sequence[OutputFile] = ()
+
+    def result(self, peak_bytes: int) -> dict[str, object]:
+        return completion_fields(peak_bytes, self.remarks, self.stopwatch.result())
 
 
 class Batch:
@@ -118,6 +122,8 @@ class Batch:
         """Keep the present frame. Raises `CommandFailed`."""
         if not paths or sum(len(one.paths) for one in self._finished) + len(paths) > MAX_AT_ONCE:
             raise CommandFailed(f"It has made {len(paths)} files.")
+        if sum(len(text) for one in self._finished for text in one.remarks) > _MOST_REMARKS:
+            raise CommandFailed("The frames before have many remarks.")
         self._present.paths = paths
         self._finished.append(self._present)
         following = self._task.batch[len(self._finished) - 1 :]
@@ -152,15 +158,13 @@ class Batch:
         batch = [
             {
                 "task": frame.task.task, "attempt": frame.task.attempt, "epoch": frame.task.epoch,
-                "activity": completion_message(peak_bytes, frame.remarks),
-                "times": frame.stopwatch.result(), "files": frame.files,
+                "files": frame.files, **frame.result(peak_bytes),
             }
             for frame in others
             if frame.task is not None
         ]  # fmt: skip
         await self._reports.report_files(first.files)
-        message = completion_message(peak_bytes, first.remarks)
-        await self._reports.completed(message, (), first.stopwatch.result(), batch)
+        await self._reports.completed(first.result(peak_bytes), batch=batch)
 
     # --- for the command
 

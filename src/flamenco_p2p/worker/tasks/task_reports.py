@@ -11,7 +11,7 @@ so that no program can fill the disks of the farm.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from itertools import groupby
 from operator import itemgetter
@@ -23,12 +23,12 @@ from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import OutputFile
-from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.task_file_provider import StorageUnfit
 from flamenco_p2p.rules.durations import describe_duration
 from flamenco_p2p.store.local.outbox import Update
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
+from flamenco_p2p.wire.jobs.completion_message import completion_message
 from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.outbox import DeliveryResult
 
@@ -92,28 +92,13 @@ class TaskReports:
         if await self._report(body) is DeliveryResult.REFUSED:
             raise TaskReassigned
 
-    async def completed(
-        self,
-        message: str,
-        outputs: Sequence[str],
-        times: TaskTimes | None = None,
-        batch: Sequence[object] = (),
-        preparation: Preparation | None = None,
-    ) -> None:
-        """Report that the task is completed. `outputs`: absolute paths. Raises `TaskReassigned`.
+    async def completed(self, result: Mapping[str, object], **more: object) -> None:
+        """Report that the task is completed. Raises `TaskReassigned`.
 
-        `times`: how its time was used, if that is known. `batch`: the results of its other tasks.
+        `result`: see `completion_fields`. `more`: other fields of the report, unless empty.
         """
-        body: dict[str, Any] = {"activity": message, "taskStatus": "completed"}
-        if batch:
-            body["batch"] = batch
-        if outputs:
-            body["outputs"] = outputs
-        if times is not None:
-            body["times"] = times
-        if preparation is not None:
-            body["preparation"] = preparation
-        await self._report_end(body)
+        body = {name: value for name, value in more.items() if value}
+        await self._report_end({**result, **body, "taskStatus": "completed"})
 
     async def compared(self, sentence: str, gain: float | None) -> None:
         """Report the end of a comparison. Raises `TaskReassigned`.
@@ -297,6 +282,15 @@ class TaskReports:
         if result is DeliveryResult.REASSIGNED:
             raise TaskReassigned
         return result
+
+
+def completion_fields(
+    peak_bytes: int, remarks: Sequence[str], times: TaskTimes | None
+) -> dict[str, object]:
+    """Return the facts of a completed task as fields of a report. `times`: None if unknown."""
+    message = completion_message(peak_bytes, remarks)
+    fields: dict[str, object] = {"activity": message, "memory_bytes": peak_bytes}
+    return fields | ({"remarks": remarks} if remarks else {}) | ({"times": times} if times else {})
 
 
 def _json(body: dict[str, Any]) -> bytes:

@@ -17,7 +17,6 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.task_file_provider import TaskFileProvider, TaskFolders
 from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
 from flamenco_p2p.rules.frames.image_slices import image_part
-from flamenco_p2p.wire.jobs.completion_message import completion_message
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.frames_at_once import FrameCost
 from flamenco_p2p.worker.commands import CommandFailed, run_command
@@ -38,7 +37,7 @@ from flamenco_p2p.worker.tasks.task_files import (
     with_artists_paths,
 )
 from flamenco_p2p.worker.tasks.task_needs import explain_failure, required_blender
-from flamenco_p2p.worker.tasks.task_reports import TaskReassigned, TaskReports
+from flamenco_p2p.worker.tasks.task_reports import TaskReassigned, TaskReports, completion_fields
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 from flamenco_p2p.worker.temporary_folder import keep_file
 
@@ -242,12 +241,10 @@ class TaskRun:
         elif why is None and self._batch:
             await self._batch.report(self.memory.peak_bytes)
         elif why is None:
-            message = completion_message(self.memory.peak_bytes, self._remarks)
             await self._reports.completed(
-                message,
-                [] if self._task_files else list(self._saved),
-                self.stopwatch.result(),
-                other_slices(self._task) if self._is_range else (),
+                completion_fields(self.memory.peak_bytes, self._remarks, self.stopwatch.result()),
+                outputs=[] if self._task_files else list(self._saved),
+                batch=other_slices(self._task) if self._is_range else (),
                 preparation=self.stopwatch.preparation,
             )
         else:

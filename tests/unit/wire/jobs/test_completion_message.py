@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.farm.completion import TaskTimes
+from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.wire.jobs.completion_message import (
     add_times,
     completion_message,
@@ -64,6 +64,12 @@ def test_reported_times_are_as_exact_as_the_message_shows_them() -> None:
     message = completion_message(2 * GB, ["It is dark."])
     for times in (TaskTimes(1.234, starting=0.004, saving=0.5), TaskTimes(0.001, copying=3)):
         assert reported_completion(message, times) == read_completion(add_times(message, times))
+
+
+def test_the_message_is_not_read_if_the_report_has_the_facts() -> None:
+    message = completion_message(2 * GB, ["It is dark."])
+    assert reported_completion(message, None, 0) == Completion()
+    assert reported_completion("Done", None, 7, ["A.", "B."]) == Completion(7, None, "A. B.")
 
 
 def test_an_absurd_amount_of_memory_is_unknown() -> None:

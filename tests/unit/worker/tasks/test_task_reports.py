@@ -70,7 +70,7 @@ async def test_a_batch_is_never_larger_than_the_farm_accepts() -> None:
         await reports.log("\x01" * 100)  # each takes six bytes in JSON
     reports.close()
     await reports.send_pending()
-    await reports.completed("Completed", [])
+    await reports.completed({"activity": "Completed"})
     chunks = [outbox.updates.get_nowait()["log"] for _ in range(outbox.updates.qsize())]
     assert sum(map(len, chunks)) == 2000 * 101
     assert max(len(msgspec.json.encode(chunk)) for chunk in chunks) < 256 * 1024
@@ -85,7 +85,7 @@ async def test_the_end_of_a_task_comes_with_its_last_lines_steps_and_files() -> 
     reports.close()
     await reports.send_pending()
     await reports.report_files([OutputFile("1.png", "cd" * 32, 1)])
-    await reports.completed("Completed", [])
+    await reports.completed({"activity": "Completed"})
     assert await outbox.next() == {
         "activity": "Completed", "taskStatus": "completed", "attempt": "attempt-1",
         "steps_completed": 5, "log": "the last line\n",
@@ -99,7 +99,7 @@ async def test_many_files_are_reported_in_batches(monkeypatch: pytest.MonkeyPatc
     outbox = FakeOutbox()
     reports = TaskReports("task-1", "attempt-1", outbox.send, outbox.send_or_drop)
     await reports.report_files([OutputFile(f"{n}.png", "cd" * 32, 1) for n in range(5)])
-    await reports.completed("Completed", [])
+    await reports.completed({"activity": "Completed"})
     batches = [outbox.updates.get_nowait()["files"] for _ in range(outbox.updates.qsize())]
     assert [[file["path"] for file in batch] for batch in batches] == [
         ["0.png", "1.png"], ["2.png", "3.png"], ["4.png"],
@@ -143,7 +143,7 @@ async def test_of_a_flood_of_lines_the_farm_gets_the_beginning_samples_and_the_e
                 reports.step()  # wakes it up
                 await asyncio.sleep(0)
         reports.close()
-    await reports.completed("done", ())
+    await reports.completed({"activity": "done"})
     lines = "".join(update.get("log", "") for update in all_of(outbox)).splitlines()
     numbers = [int(line.removeprefix("line ")) for line in lines if line.startswith("line ")]
     assert numbers == sorted(set(numbers))

@@ -188,6 +188,24 @@ async def test_times_are_reported_unless_a_program_may_have_rendered_unnoticed(
     assert [end.get("times") for end in ends] == [{"rendering": 2.5, "saving": 0.5}, None]
 
 
+async def test_memory_and_remarks_are_reported_as_fields_and_in_the_message(
+    farm: FakeManager, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def render(_values: object, context: CommandContext) -> None:
+        await context.remark("It is dark.")
+        await context.remark("It is silent.")
+
+    async with run_of(farm, tmp_path, task(a_command(monkeypatch, "render", render))) as run:
+        run.memory.add(1_234_567_890)
+        assert await run.run()
+    end = farm.updates[-1]
+    assert (end["memory_bytes"], end["remarks"]) == (
+        1_234_567_890,
+        ["It is dark.", "It is silent."],
+    )
+    assert end["activity"] == "Completed with up to 1.23 GB of memory. It is dark. It is silent."
+
+
 async def test_every_log_line_is_reported_once_and_in_order(
     farm: FakeManager, tmp_path: Path
 ) -> None:
