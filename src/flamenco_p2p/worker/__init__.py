@@ -7,7 +7,8 @@ verified outputs use optional fields and headers.
 - `service` runs the worker as a part of its node.
 - `state_machine` makes all decisions; `protocol` has its events and instructions; `loop` carries
   them out.
-- `task_run` runs one task: its `commands` one after the other, each program in a `process`.
+- `task_run` runs one task: `task_commands` its `commands` one after the other, each program in a
+  `process`.
 - `task_reports` collects what the farm should know about a task, and `outbox` delivers it.
 
 The end of a task is on disk before the worker reports it, and stays there until the farm has

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Protocol
+from dataclasses import dataclass
 
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.jobs import FrameProgress
@@ -19,56 +19,40 @@ class CommandFailed(Exception):
     """The command has failed. The text becomes the task's activity and goes into its log."""
 
 
-class CommandContext(Protocol):
-    """The running task, for its commands. Paths are absolute."""
+@dataclass(kw_only=True, eq=False)
+class CommandContext:
+    """The running task, for its commands. Paths are absolute.
 
-    @property
-    def programs(self) -> Programs:
-        """This machine's Blenders and FFmpeg."""
+    This class ignores all that commands report; each subclass takes what it needs.
+    """
 
-    @property
-    def required_blender(self) -> BlenderRequirement | None:
-        """The Blender that the job needs; None: unknown."""
-
-    @property
-    def device_need(self) -> DeviceNeed:
-        """The devices with which the job may be rendered."""
-
-    @property
-    def card(self) -> int | None:
-        """The number of the only graphics card that the task may use, from 0; None: all."""
-
-    @property
-    def folders(self) -> TaskFolders | None:
-        """The job's own folders if the farm copies its files. It may use no other folders."""
-
-    @property
-    def known_outputs(self) -> frozenset[str]:
-        """Files that an earlier attempt of this task has saved and checked."""
-
-    @property
-    def stale_outputs(self) -> frozenset[str]:
-        """Files of this task from before it was requeued."""
-
-    @property
-    def from_scratch(self) -> bool:
-        """Whether all existing frames of this task are outdated."""
-
-    @property
-    def oom_score_adjust(self) -> int | None:
-        """The score of the task's programs for Linux' out-of-memory killer; None: the usual one."""
-
-    @property
-    def resident_blender(self) -> ResidentBlender:
-        """The Blender that stays open between tasks."""
-
-    @property
-    def stopwatch(self) -> TaskStopwatch:
-        """Measures how the task's time is used."""
-
-    @property
-    def frame_finished(self) -> Callable[[Sequence[str]], None] | None:
-        """In a batch: takes the files of each frame, below the output folder; else None."""
+    programs: Programs
+    resident_blender: ResidentBlender
+    stopwatch: TaskStopwatch
+    required_blender: BlenderRequirement | None
+    """The Blender that the job needs; None: unknown."""
+    device_need: DeviceNeed
+    """The devices with which the job may be rendered."""
+    card: int | None
+    """The number of the only graphics card that the task may use, from 0; None: all."""
+    oom_score_adjust: int | None
+    """The score of the task's programs for Linux' out-of-memory killer; None: the usual one."""
+    on_start: Callable[[int], None]
+    """Remembers a running program, so that it can be ended after a crash of this one."""
+    on_end: Callable[[int], None]
+    """Forgets a program that has ended."""
+    measured: Callable[[FrameCost | None], None]
+    """Remembers what a frame took of the machine; None: that is not known."""
+    folders: TaskFolders | None = None
+    """The job's own folders if the farm copies its files. It may use no other folders."""
+    known_outputs: frozenset[str] = frozenset()
+    """Files that an earlier attempt of this task has saved and checked."""
+    stale_outputs: frozenset[str] = frozenset()
+    """Files of this task from before it was requeued."""
+    from_scratch: bool = False
+    """Whether all existing frames of this task are outdated."""
+    frame_finished: Callable[[Sequence[str]], None] | None = None
+    """In a batch: takes the files of each frame, below the output folder; else None."""
 
     async def log(self, line: str) -> None:
         """Add a line, without line end, to the task's log."""
@@ -96,12 +80,3 @@ class CommandContext(Protocol):
 
     def skipped(self, path: str) -> None:
         """Report a file of the task that existed already and that a program left unchanged."""
-
-    def measured(self, cost: FrameCost | None) -> None:
-        """Remember what a frame took of the machine; None: that is not known."""
-
-    def on_start(self, pid: int) -> None:
-        """Remember a running program, so that it can be ended after a crash of this one."""
-
-    def on_end(self, pid: int) -> None:
-        """Forget a program that has ended."""

@@ -7,7 +7,7 @@ wrong, it ends there without a failure: that frame is rendered alone next, which
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -17,9 +17,7 @@ from msgspec import Struct, field, structs
 from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import format_task_id, parse_task_id
-from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.task_file_provider import ReportProgress, TaskFolders
-from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
+from flamenco_p2p.farm.task_file_provider import ReportProgress
 from flamenco_p2p.rules.frames.batches import with_frames
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.jobs.tasks import BatchTask
@@ -54,40 +52,23 @@ class _Frame(Struct):
         return completion_fields(peak_bytes, self.remarks, self.stopwatch.result())
 
 
-class Batch:
-    """One attempt at a batch, and the `CommandContext` of its command."""
-
-    known_outputs = stale_outputs = frozenset[str]()
-    from_scratch = False
+class Batch(CommandContext):
+    """One attempt at a batch. Its frames are short, so it reports no progress."""
 
     def __init__(
-        self, task: AssignedTask, context: CommandContext, reports: TaskReports, files: TaskFiles
+        self, context: CommandContext, task: AssignedTask, reports: TaskReports, files: TaskFiles
     ) -> None:
         """All arguments are those of the first task."""
-        self.programs, self.resident_blender = context.programs, context.resident_blender
-        self.required_blender, self.device_need = context.required_blender, context.device_need
-        self.card, self.oom_score_adjust = context.card, context.oom_score_adjust
-        self.on_start, self.on_end = context.on_start, context.on_end
-        self.measured = context.measured
-        self.frame_finished: Callable[[Sequence[str]], None] | None = self._finish_frame
+        super().__init__(**vars(context))
+        self.frame_finished = self._finish_frame
         self.task_files = files.for_batch()
         self._task = task
         self._reports = reports
         self._finished: list[_Frame] = []
-        self._present = _Frame(None)
+        self._begin_frame(None)
         self._limit = asyncio.Timeout(None)
         self._is_rendering = False
         self._command: Command | None = None
-
-    @property
-    def folders(self) -> TaskFolders | None:
-        """The batch's own folders."""
-        return self.task_files.folders
-
-    @property
-    def stopwatch(self) -> TaskStopwatch:
-        """Measures the present frame."""
-        return self._present.stopwatch
 
     def __len__(self) -> int:
         """Return the number of finished frames."""
@@ -96,6 +77,7 @@ class Batch:
     async def prepare(self, report_progress: ReportProgress) -> None:
         """Lay out the files; see `TaskFiles.prepare`."""
         (command,) = await self.task_files.prepare(self._task.commands, report_progress)
+        self.folders = self.task_files.folders
         args = with_frames(command.parameters["args"], (one.frame for one in self._task.batch))
         self._command = structs.replace(command, parameters=command.parameters | {"args": args})
 
@@ -118,6 +100,11 @@ class Batch:
             self._is_rendering = False
             self._limit.reschedule(0)
 
+    def _begin_frame(self, task: BatchTask | None) -> None:
+        self._present = _Frame(task)
+        self.stopwatch = self._present.stopwatch
+        self._reports.log_into(task)
+
     def _finish_frame(self, paths: Sequence[str]) -> None:
         """Keep the present frame. Raises `CommandFailed`."""
         if not paths or sum(len(one.paths) for one in self._finished) + len(paths) > MAX_AT_ONCE:
@@ -127,9 +114,7 @@ class Batch:
         self._present.paths = paths
         self._finished.append(self._present)
         following = self._task.batch[len(self._finished) - 1 :]
-        self._present = _Frame(following[0] if following else None)
-        if following:
-            self._reports.log_into(following[0])
+        self._begin_frame(following[0] if following else None)
         if self._is_rendering and not self._limit.expired():
             self._limit.reschedule(asyncio.get_running_loop().time() + LONG_FRAME_S)
 
@@ -189,15 +174,3 @@ class Batch:
             self._present.picture = await asyncio.to_thread(
                 lambda: (keep_file(Path(path)), invalid_share(Path(frame)))
             )
-
-    async def show_range(self, path: str, shown: ShownRange) -> None:
-        """Do nothing: a batch has whole frames."""
-
-    async def step(self) -> None:
-        """Do nothing: the frames are reported soon."""
-
-    def frame_progress(self, progress: FrameProgress) -> None:
-        """Do nothing: the frames are short."""
-
-    def skipped(self, path: str) -> None:
-        """Do nothing: the folder was empty."""

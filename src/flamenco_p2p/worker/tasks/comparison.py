@@ -13,11 +13,9 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from flamenco_p2p.client.answers import Command
-from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
+from flamenco_p2p.farm.task_file_provider import TaskFolders
 from flamenco_p2p.rules.frames.overrides import apply_overrides
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
-from flamenco_p2p.worker.blender.frames_at_once import FrameCost
 from flamenco_p2p.worker.blender.pixel_digests import pixel_digests
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.context import CommandContext
@@ -35,21 +33,14 @@ class Finding(NamedTuple):
     gain: float | None = None
 
 
-class Comparison:
-    """One comparison, and the `CommandContext` of its commands."""
+class Comparison(CommandContext):
+    """One comparison. Nobody sees its frames, and all files in its output folder count."""
 
-    known_outputs = stale_outputs = frozenset[str]()
-    from_scratch = False
-    frame_finished = None
-
-    def __init__(self, context: CommandContext) -> None:
-        """`context`: of the task whose commands are used, with its files laid out."""
-        self.programs, self.resident_blender = context.programs, context.resident_blender
-        self.required_blender, self.device_need = context.required_blender, context.device_need
-        self.card, self.oom_score_adjust = context.card, context.oom_score_adjust
-        self.on_start, self.on_end = context.on_start, context.on_end
-        self.folders = context.folders
-        self.stopwatch = TaskStopwatch()
+    def __init__(self, context: CommandContext, folders: TaskFolders | None) -> None:
+        """`context`: of the task whose commands are used. `folders`: with its files laid out."""
+        super().__init__(**vars(context))
+        self.folders, self.stopwatch = folders, TaskStopwatch()
+        self.measured = lambda _: None  # the job's frames cost something else
         self._frames_s: list[float] = []
 
     async def run(self, commands: Sequence[Command], before: int, frame: int) -> Finding:
@@ -89,9 +80,6 @@ class Comparison:
 
     # --- for the command
 
-    async def show_range(self, path: str, shown: ShownRange) -> None:
-        """Do nothing: whole frames are compared."""
-
     async def step(self) -> None:
         """Remember how long the frame took."""
         self._frames_s.append(self.stopwatch.last_frame_s)
@@ -99,24 +87,6 @@ class Comparison:
     async def log(self, line: str) -> None:
         """Keep a line from the task's log, which is about its real frames."""
         log.debug("comparison: %s", line)
-
-    async def remark(self, sentence: str) -> None:
-        """Do nothing: the real frames tell the same."""
-
-    async def saved(self, path: str) -> None:
-        """Do nothing: all files in the folder count."""
-
-    async def preview(self, path: str, frame: str) -> None:
-        """Do nothing: nobody sees these frames."""
-
-    def frame_progress(self, progress: FrameProgress) -> None:
-        """Do nothing: nobody waits for these frames."""
-
-    def skipped(self, path: str) -> None:
-        """Do nothing: the folder was empty."""
-
-    def measured(self, cost: FrameCost | None) -> None:
-        """Do nothing: the job's frames cost something else."""
 
 
 def _delete_files(folder: str) -> None:

@@ -6,45 +6,36 @@ import asyncio
 import logging
 from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.client.answers import AssignedTask, Command
+from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.clock import steady_s
-from flamenco_p2p.disk import flush
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.task_file_provider import TaskFileProvider, TaskFolders
-from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
+from flamenco_p2p.farm.task_file_provider import TaskFileProvider
 from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.frames_at_once import FrameCost
-from flamenco_p2p.worker.commands import CommandFailed, run_command
+from flamenco_p2p.worker.commands import CommandContext
 from flamenco_p2p.worker.memory_use import MemoryMonitor, memory_bytes
 from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.tasks.batch import Batch
 from flamenco_p2p.worker.tasks.comparison import Comparison, Finding
 from flamenco_p2p.worker.tasks.image_range import other_slices, range_commands
-from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
-from flamenco_p2p.worker.tasks.preview_uploads import FramePicture, PreviewUploader
+from flamenco_p2p.worker.tasks.preview_uploads import PreviewUploader
 from flamenco_p2p.worker.tasks.slot import Slot
+from flamenco_p2p.worker.tasks.task_commands import TaskCommands
 from flamenco_p2p.worker.tasks.task_files import (
     FilesUnavailable,
     TaskFiles,
     require_shared_folders,
     require_whole_program,
-    with_artists_paths,
 )
 from flamenco_p2p.worker.tasks.task_needs import explain_failure, required_blender
 from flamenco_p2p.worker.tasks.task_reports import TaskReassigned, TaskReports, completion_fields
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
-from flamenco_p2p.worker.temporary_folder import keep_file
 
 log = logging.getLogger(__name__)
-
-_WORTH_KEEPING_S: Final = 2.0
-"""A single frame that took less time is not remembered before its task is completed."""
 
 TURN_WITHIN_S: Final = 5.0
 """So long, a prepared task waits for the programs of the one before. Then others may take it."""
@@ -58,7 +49,7 @@ class _Returned(Exception):
 
 
 class TaskRun:
-    """One attempt at a task, and the `CommandContext` of its commands. `run` is called once.
+    """One attempt at a task: its commands, its batch or a comparison. `run` is called once.
 
     The commands may begin before the farm has assigned the task. But then all reports, also about
     saved files, wait for `confirm`.
@@ -66,8 +57,6 @@ class TaskRun:
     `cost`: what its last frame took of the machine, if that is known. `is_own`: the job belongs to
     the person at this machine.
     """
-
-    frame_finished = None  # a batch has a context of its own
 
     def __init__(
         self,
@@ -83,22 +72,11 @@ class TaskRun:
         oom_score_adjust: int | None = None,
         file_provider: TaskFileProvider | None = None,
     ) -> None:
-        self.programs = programs
-        self.resident_blender = slot.resident_blender
-        self.card = slot.card
-        self.oom_score_adjust = oom_score_adjust
-        self.required_blender = required_blender(task.blender)
-        self.device_need = task.device
         self.lacks_device = False
         self.cost: FrameCost | None = None
-        self.known_outputs: frozenset[str] = frozenset()
-        self.stale_outputs: frozenset[str] = frozenset()
-        self.from_scratch = task.from_scratch
-        self.on_start = slot.add
-        self.on_end = slot.remove
         self.memory = MemoryMonitor(slot.busy_pids)
         self._blender_pid = 0  # of the open Blender, once it has rendered for this task
-        self.stopwatch = TaskStopwatch(is_assigned=is_assigned)
+        self._stopwatch = TaskStopwatch(is_assigned=is_assigned)
         self.programs_have_ended = self._has_succeeded = False
         self.task_id = task.uuid
         self.is_own = task.is_own
@@ -107,42 +85,44 @@ class TaskRun:
         self._was_suspended = False
         self._returned: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         self._task = task
-        self._outbox = outbox
         self._previews = previews
         self._commands_ended = commands_ended
         self._programs_ended = programs_ended
         self._is_prepared = not is_assigned
         self._times_begun = 1
         self._assigned = asyncio.Event()
-        self._begun = asyncio.Event()
         self._has_turn = asyncio.Event()
         if is_assigned:
             self._assigned.set()
             self._has_turn.set()
-        self._is_one_frame = sum(one.total_step_count for one in task.commands) == 1
-        self._run_id = task.attempt or task.uuid
         self._task_files = TaskFiles.for_task(task, file_provider)
         self._file_provider = file_provider
         self._reports = TaskReports(task.uuid, task.attempt, outbox.send, outbox.send_or_drop)
-        self._remarks: list[str] = []
-        self._saved: dict[str, None] = {}  # in order, each once
-        self._background = asyncio.TaskGroup()
+        self._context = CommandContext(
+            programs=programs,
+            resident_blender=slot.resident_blender,
+            stopwatch=self._stopwatch,
+            required_blender=required_blender(task.blender),
+            device_need=task.device,
+            card=slot.card,
+            oom_score_adjust=oom_score_adjust,
+            on_start=slot.add,
+            on_end=slot.remove,
+            measured=self._add_cost,
+        )
+        self._commands = TaskCommands(self._context, task, self._reports, outbox, previews)
+        self._begun = self._commands.has_begun
         self._began_s = steady_s()
         self._finding = Finding("Nothing was compared.")
         self._batch: Batch | None = None
         self._is_range = any(image_part(one.parameters) for one in task.commands)
         if task.batch and self._task_files is not None and not self._is_range:
-            self._batch = Batch(task, self, self._reports, self._task_files)
+            self._batch = Batch(self._context, task, self._reports, self._task_files)
 
     @property
     def frames_done(self) -> int:
         """How many tasks this run has rendered, if it went well."""
         return len(self._batch) if self._batch else 1
-
-    @property
-    def folders(self) -> TaskFolders | None:
-        """This job's folders, if the farm copies its files."""
-        return None if self._task_files is None else self._task_files.folders
 
     @property
     def is_assigned(self) -> bool:
@@ -157,7 +137,7 @@ class TaskRun:
     @property
     def uses_card(self) -> bool:
         """Whether a graphics card may render the task."""
-        return devices.uses_card(self.programs, self.device_need)
+        return devices.uses_card(self._commands.programs, self._commands.device_need)
 
     @property
     def is_suspended(self) -> bool:
@@ -178,7 +158,7 @@ class TaskRun:
     def resume(self) -> None:
         """Let the task continue, if it is suspended."""
         if self._suspended_at_s is not None:
-            self.stopwatch.add_suspended(steady_s() - self._suspended_at_s)
+            self._stopwatch.add_suspended(steady_s() - self._suspended_at_s)
             self._suspended_at_s = None
             self._slot.resume()
 
@@ -199,7 +179,7 @@ class TaskRun:
 
     def confirm(self) -> None:
         """Note that the farm has assigned the task."""
-        self.stopwatch.confirm()
+        self._stopwatch.confirm()
         self._assigned.set()
         self._has_turn.set()
 
@@ -242,96 +222,39 @@ class TaskRun:
             await self._batch.report(self.memory.peak_bytes)
         elif why is None:
             await self._reports.completed(
-                completion_fields(self.memory.peak_bytes, self._remarks, self.stopwatch.result()),
-                outputs=[] if self._task_files else list(self._saved),
+                completion_fields(
+                    self.memory.peak_bytes, self._commands.remarks, self._stopwatch.result()
+                ),
+                outputs=[] if self._task_files else list(self._commands.outputs),
                 batch=other_slices(self._task) if self._is_range else (),
-                preparation=self.stopwatch.preparation,
+                preparation=self._stopwatch.preparation,
             )
         else:
-            why, needs = explain_failure(why, self._task, self, self.memory.peak_bytes)
+            why, needs = explain_failure(why, self._task, self._commands, self.memory.peak_bytes)
             self.lacks_device = needs is not None
             await self._reports.failed(why, needs)
 
     async def _begin(self) -> None:
         """Report the start. Raises `TaskReassigned`."""
         await self._assigned.wait()
-        self.known_outputs, self._times_begun = await self._outbox.begin_run(self._run_id)
-        # Some are new again: this run made them before a crash, but the farm does not know.
-        self.stale_outputs = frozenset(self._task.stale_outputs) - self.known_outputs
-        self._saved = dict.fromkeys([*sorted(self.known_outputs), *self._saved])
+        self._times_begun = await self._commands.recall_outputs()
         if not self._is_prepared:  # else the farm has just assigned it
             await self._reports.started()
         self._begun.set()
 
-    async def log(self, line: str) -> None:
-        """Add a line to the task's log."""
-        await self._reports.log(line)
-
-    async def remark(self, sentence: str) -> None:
-        """Tell people what is missing in the task's result."""
-        sentence = with_artists_paths(sentence, self.folders)
-        self._remarks.append(sentence)
-        await self.log(f"note: {sentence}")
-
-    async def step(self) -> None:
-        """Report a unit of progress."""
-        self._reports.step()
-
-    def frame_progress(self, progress: FrameProgress) -> None:
-        """Report how far the present frame is."""
-        self._reports.frame_progress(progress)
-
-    async def saved(self, path: str) -> None:
-        """Remember a file that a program has written."""
-        self._saved[path] = None
-        self._background.create_task(self._keep_saved(path))
-
-    async def preview(self, path: str, frame: str) -> None:
-        """Show a picture of a frame that other programs cannot read, and delete it then."""
-        with suppress(OSError):  # the frame itself is saved
-            picture = await asyncio.to_thread(keep_file, Path(path))
-            self._background.create_task(self._offer_picture(picture, frame))
-
-    async def show_range(self, path: str, shown: ShownRange) -> None:
-        """Add the picture of a range to that of its image, before the task ends."""
-        self._background.create_task(self._previews.show_range(self._task.uuid, Path(path), shown))
-
-    async def _offer_picture(self, picture: Path, frame: str) -> None:
-        """Offer the picture of a frame, which is read now: it may be gone after the task."""
-        invalid = await asyncio.to_thread(invalid_share, Path(frame))
-        await self._begun.wait()
-        self._previews.enqueue(FramePicture(self._task.uuid, picture, invalid))
-
-    async def _keep_saved(self, path: str) -> None:
-        """Show the file, and remember it in case this program crashes before the task's end."""
-        ends_soon = self._is_one_frame and self.duration_s < _WORTH_KEEPING_S
-        await self._begun.wait()
-        self._previews.enqueue(FramePicture(self._task.uuid, Path(path)))
-        if ends_soon:
-            return
-        try:  # a restarted worker trusts this file, so it must survive a power failure
-            await asyncio.to_thread(flush, path)
-        except OSError:
-            return  # the command checks the file itself
-        await self._outbox.add_finished_file(self._run_id, path)
-
-    def measured(self, cost: FrameCost | None) -> None:
+    def _add_cost(self, cost: FrameCost | None) -> None:
         """Remember what a frame took of the machine, in a Blender that stays open."""
-        self._blender_pid = self.resident_blender.pid
+        self._blender_pid = self._slot.resident_blender.pid
         if cost is not None:  # else it was the first, and this Blender is not measured yet
-            self.memory.add(self.resident_blender.used_bytes)
+            self.memory.add(self._slot.resident_blender.used_bytes)
             self.cost = None if self._was_suspended else cost
-
-    def skipped(self, path: str) -> None:
-        """Remember a frame of this task that existed already, perhaps from before a crash."""
-        self._saved[path] = None
 
     async def _run_commands(self) -> str | None:
         """Return why the task failed, or None. Raises a group of `TaskReassigned`."""
-        async with self._background as together:
+        async with self._commands.background as together:
             together.create_task(self._send_reports())
             watching = together.create_task(
-                self.memory.run(is_open=self.resident_blender.used_bytes > 0)
+                self.memory.run(is_open=self._slot.resident_blender.used_bytes > 0)
             )
             returning = together.create_task(self._end_if_returned())
             why = await self._run_in_order()
@@ -344,13 +267,14 @@ class TaskRun:
             why = why or await self._save_results()
             if why is not None:
                 await asyncio.to_thread(require_whole_program, why)
-                if (excuse := self.programs.more.excuse) and (sentence := await excuse(why)):
+                if (excuse := self._context.programs.more.excuse) and (
+                    sentence := await excuse(why)
+                ):
                     raise FilesUnavailable(sentence)
                 if self._task_files is not None:
                     await self._task_files.check_machine()
-            await require_shared_folders(
-                self._task, self._file_provider
-            )  # a drive may be gone, or be back
+            # A drive may be gone, or be back.
+            await require_shared_folders(self._task, self._file_provider)
             self._reports.close()
         return why
 
@@ -375,7 +299,7 @@ class TaskRun:
                 for picture in self._batch.pictures():
                     self._previews.enqueue(picture)
             elif self._task_files is not None and not self._task.compared_frames:
-                with self.stopwatch.measure("saving"):
+                with self._stopwatch.measure("saving"):
                     files = await self._task_files.save_outputs()
                     await self._begun.wait()
                     await self._reports.report_files(files)
@@ -399,28 +323,17 @@ class TaskRun:
             if await self._render_batch():
                 return None
             if self._task_files is not None:
-                with self.stopwatch.measure("copying"):
+                with self._stopwatch.measure("copying"):
                     commands = await self._task_files.prepare(commands, self._report_activity)
+                self._commands.folders = self._task_files.folders
         except Refused as error:
             return str(error)
         await self._wait_for_turn()
         if frames := self._task.compared_frames:
-            self._finding = await Comparison(self).run(commands, *frames)
+            comparison = Comparison(self._context, self._commands.folders)
+            self._finding = await comparison.run(commands, *frames)
             return None
-        for command in commands:
-            try:
-                await self._run_command(command)
-            except CommandFailed as error:
-                return str(error)
-            except Exception as error:  # an internal error in a command must not end the worker
-                log.exception("command %s of task %s", command.name, self._task.uuid)
-                return (
-                    f"the command {command.name} failed by an error in flamenco-p2p "
-                    f"({type(error).__name__}: {error}); this machine's log has the details"
-                )
-            if command.total_step_count == 0:
-                self._reports.step()
-        return None
+        return await self._commands.run(commands)
 
     async def _render_batch(self) -> bool:
         """Render the task with its batch, if it has one; return whether that has completed it."""
@@ -439,18 +352,3 @@ class TaskRun:
             raise _Returned("The task before takes long.") from None
         if self._is_prepared:
             self._began_s = steady_s()
-
-    async def _run_command(self, command: Command) -> None:
-        """Run a command; again with the processor if the graphics card fails and the job allows it.
-
-        Raises `CommandFailed`.
-        """
-        try:
-            await run_command(command.name, command.parameters, self)
-        except CommandFailed as error:
-            need = devices.fallback_after_failure(str(error), self.programs, self.device_need)
-            if need is None:
-                raise
-            await self.log(f"note: {error} The processor continues, as the job allows.")
-            self.device_need = need
-            await run_command(command.name, command.parameters, self)

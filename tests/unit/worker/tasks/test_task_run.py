@@ -66,12 +66,13 @@ async def run_of(
     what: AssignedTask,
     previews: list[str] | None = None,
     slot: Slot | None = None,
+    programs: Programs | None = None,
 ) -> AsyncIterator[TaskRun]:
     client = WorkerClient(farm.url)
     async with client, Outbox(folder / "outbox.sqlite", client.task_update) as outbox:
         yield TaskRun(
             what,
-            programs=Programs(),
+            programs=programs or Programs(),
             outbox=outbox,
             slot=slot or Slot(ProcessRegistry(folder)),
             previews=OfferedPreviews([] if previews is None else previews),
@@ -117,8 +118,7 @@ async def test_the_processor_continues_after_the_card_failed_if_the_job_allows_i
     assert task().device.cpu_allowed  # managers that do not know devices cannot wait for a card
     need = DeviceNeed(gpu=True, cpu_allowed=allowed)
     what = task(a_command(monkeypatch, "render", render), device=need)
-    async with run_of(farm, tmp_path, what) as run:
-        run.programs = Programs((blender,))
+    async with run_of(farm, tmp_path, what, programs=Programs((blender,))) as run:
         await run.run()
     assert devices_tried == ["HIP", "processor"][:tries]
     assert farm.statuses() == ["active", "completed" if tries == 2 else "failed"]
@@ -348,7 +348,7 @@ async def test_a_task_continues_while_the_farm_is_offline(
         assert await run.run()
         farm.is_offline = False
         async with asyncio.timeout(60):
-            await run._outbox.flush()
+            await run._commands._outbox.flush()
     assert farm.statuses() == ["active", "completed"]
     log = "".join(update.get("log", "") for update in farm.updates)
     assert log == 'echo: "a"\necho: "b"\n'
