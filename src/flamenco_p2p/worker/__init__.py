@@ -6,7 +6,7 @@ verified outputs use optional fields and headers.
 
 - `service` runs the worker as a part of its node.
 - `state_machine` makes all decisions; `protocol` has its events and instructions; `loop` carries
-  them out.
+  them out, with `farm_requests` and `task_runner`.
 - `task_run` runs one task: `task_commands` its `commands` one after the other, each program in a
   `process`.
 - `task_reports` collects what the farm should know about a task, and `outbox` delivers it.

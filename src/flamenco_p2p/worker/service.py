@@ -101,7 +101,7 @@ class WorkerService:
 
     def unreported_since_s(self) -> float:
         """Return since when the farm lacks reports of tasks; 0 as long as this is unknown."""
-        return 0.0 if self._worker is None else self._worker.unreported_since_s
+        return 0.0 if self._worker is None else self._worker.outbox.waiting_since_s
 
     async def start_blender_early(
         self, version: tuple[int, int], need: DeviceNeed, command: Mapping[str, object]
@@ -145,7 +145,7 @@ class WorkerService:
     @property
     def has_signed_on(self) -> bool:
         """Whether the farm has accepted the worker since its start."""
-        return self._worker is not None and self._worker.has_signed_on
+        return self._worker is not None and self._worker.requests.has_signed_on
 
     async def use_programs(self, more: MorePrograms) -> None:
         """Search for programs again, with these as well, and use them from the next task on."""

@@ -24,7 +24,11 @@ MAX_LOG_FILES: Final = 5
 MAX_FILE_BYTES: Final = 2_000_000
 
 _FILE_FORMAT: Final = "%(asctime)s.%(msecs)03d %(levelname)-7s %(name)s: %(message)s"
-_TASK_LOGGER: Final = "flamenco_p2p.worker.loop"  # logs the start of each task
+# They log the start of each task, and that the farm does not answer.
+_TASK_LOGGERS: Final = (
+    "flamenco_p2p.worker.tasks.task_runner",
+    "flamenco_p2p.worker.farm_requests",
+)
 
 
 @contextmanager
@@ -114,7 +118,7 @@ class _Terminal(logging.StreamHandler):  # type: ignore[type-arg]
         self.setFormatter(_Formatter("%(asctime)s %(message)s", "%H:%M:%S"))
 
     def filter(self, record: logging.LogRecord) -> bool:
-        least = logging.INFO if record.name == _TASK_LOGGER else logging.WARNING
+        least = logging.INFO if record.name in _TASK_LOGGERS else logging.WARNING
         return self._everything or record.levelno >= least
 
     def format(self, record: logging.LogRecord) -> str:

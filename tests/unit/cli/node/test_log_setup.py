@@ -13,7 +13,7 @@ from flamenco_p2p.cli.node.log_setup import MAX_FILE_BYTES, MAX_LOG_FILES, node_
 from tests.small_disk import small_disk
 
 OURS = logging.getLogger("flamenco_p2p.manager.housekeeping")
-TASKS = logging.getLogger("flamenco_p2p.worker.loop")
+TASKS = logging.getLogger("flamenco_p2p.worker.tasks.task_runner")
 
 
 def test_the_file_has_all_records_of_its_level_and_above(tmp_path: Path) -> None:

@@ -12,11 +12,11 @@ import psutil
 import pytest
 
 from flamenco_p2p.client.answers import AssignedTask
-from flamenco_p2p.worker import loop
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.process_registry import ProcessRegistry
 from flamenco_p2p.worker.programs import Programs
+from flamenco_p2p.worker.tasks import task_runner
 from flamenco_p2p.worker.tasks.tasks_beside import TasksBeside
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 from tests.unit.worker.test_loop import at_work
@@ -38,7 +38,7 @@ async def farm() -> AsyncIterator[FakeManager]:
 
 @pytest.fixture
 def worker(farm: FakeManager, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> WorkerLoop:
-    monkeypatch.setattr(loop, "FramesAtOnce", ThreeAtOnce)
+    monkeypatch.setattr(task_runner, "FramesAtOnce", ThreeAtOnce)
     return WorkerLoop(
         client_url=farm.url, folder=tmp_path, name="anna", software="1", programs=Programs()
     )
@@ -68,7 +68,7 @@ async def three_at_work(farm: FakeManager, worker: WorkerLoop, folder: Path) -> 
     farm.answers["task"].put_nowait((200, first))
     for _ in pipes:
         await farm.next_update(taskStatus="active")
-    await until(lambda: len(worker._children.pids()) == 3)
+    await until(lambda: len(worker._runner._children.pids()) == 3)
     return pipes
 
 
@@ -79,7 +79,7 @@ async def test_each_task_is_reported_and_the_next_one_is_asked_for_beside_the_ot
         first, second, third = await three_at_work(farm, worker, tmp_path)
         second.write_text("done")
         await farm.next_update(taskStatus="completed")
-        await until(lambda: worker._beside.running == ("task-3",))
+        await until(lambda: worker._runner.beside.running == ("task-3",))
         first.write_text("done")
         await farm.next_update(taskStatus="completed")
         while "running" not in farm.queries["task"]:
@@ -98,7 +98,7 @@ async def test_a_canceled_task_ends_while_the_others_go_on(
         farm.answers["may-i-run"].put_nowait((200, {"mayKeepRunning": False, "reason": "gone"}))
         for _ in pipes:
             await farm.next_call("may-i-run")
-        await until(lambda: len(worker._children.pids()) == 2)
+        await until(lambda: len(worker._runner._children.pids()) == 2)
 
 
 async def test_a_worker_that_stops_ends_all_its_tasks_before_it_signs_off(
@@ -106,7 +106,7 @@ async def test_a_worker_that_stops_ends_all_its_tasks_before_it_signs_off(
 ) -> None:
     async with at_work(worker):
         await three_at_work(farm, worker, tmp_path)
-        programs = [psutil.Process(pid) for pid in worker._children.pids()]
+        programs = [psutil.Process(pid) for pid in worker._runner._children.pids()]
         await worker.stop()
         assert not [one for one in programs if one.is_running()]
     assert farm.order[-1] == "sign-off"
