@@ -1,10 +1,15 @@
-"""Carry out the instructions of the worker's state machine, and feed it with events."""
+"""Carry out the instructions of the worker's state machine, and feed it with events.
+
+The debug log numbers the events. Each line has an event, the number of the one that led to it, and
+its instructions. So a chain of causes can be followed back, although requests and tasks overlap.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import logging
 from collections.abc import Sequence
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, Final
 
@@ -28,6 +33,9 @@ _ENDS_PREPARATION: Final = (
     protocol.StopRequested,
     protocol.FinishRequested,
 )
+
+_CAUSE: Final = ContextVar("cause", default=0)
+"""The number of the event whose instruction has started this asyncio task; 0: none has."""
 
 
 class WorkerLoop:
@@ -85,7 +93,7 @@ class WorkerLoop:
         self.early_blender = self._runner.slot.resident_blender.early
         self.requests = FarmRequests(self._farm, self._registration, self._runner)
         self._machine = WorkerStateMachine(once=once)
-        self._events: asyncio.Queue[Event] = asyncio.Queue()
+        self._events: asyncio.Queue[tuple[Event, int]] = asyncio.Queue()
         self._request_task: asyncio.Task[None] | None = None
         self._may_run_task: asyncio.Task[None] | None = None
         self._ended = asyncio.Event()
@@ -136,21 +144,25 @@ class WorkerLoop:
                 self._post(protocol.Started(known=is_registered))
                 return await self._handle_events()
         finally:
+            _CAUSE.set(0)  # the caller may run another worker
             self._ended.set()
 
     def _post(self, event: Event) -> None:
-        self._events.put_nowait(event)
+        self._events.put_nowait((event, _CAUSE.get()))
 
     async def _handle_events(self) -> State:
+        number = 0
         while True:
-            event = await self._events.get()
+            event, cause = await self._events.get()
+            _CAUSE.set(number := number + 1)
             if isinstance(event, _ENDS_PREPARATION):
                 self._runner.prepared.drop()
             if isinstance(event, protocol.StopRequested):
                 self._runner.beside.cancel()
                 self._runner.cancel(keeps_results=False)
-            for instruction in self._machine.handle(event):
-                log.debug("%s -> %s", type(event).__name__, instruction)
+            instructions = self._machine.handle(event)
+            log.debug("event %d (from %d) %s -> %s", number, cause, event, instructions)
+            for instruction in instructions:
                 if isinstance(instruction, protocol.Leave):
                     return instruction.why
                 self._execute(instruction)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import stat
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -277,3 +278,18 @@ async def test_undelivered_reports_are_sent_before_a_restarted_worker_asks_for_a
 async def _only_child(name: str) -> psutil.Process:
     (child,) = [one for one in psutil.Process().children() if one.name() == name]
     return child
+
+
+async def test_the_log_names_the_cause_of_each_event(
+    farm: FakeManager, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level("DEBUG", "flamenco_p2p.worker.loop")
+    farm.assign_task(ECHO)
+    async with at_work(worker(farm, tmp_path, once=True)) as ended:
+        await ended()
+    lines = re.findall(r"event (\d+) \(from (\d+)\) (\w+)", caplog.text)
+    names = {number: name for number, _, name in lines}
+    causes = {name: names.get(cause) for _, cause, name in lines}
+    assert causes["Started"] is None
+    assert causes["SignedOn"] == "Registered"
+    assert causes["CommandsEnded"] == causes["TaskEnded"] == "TaskAssigned"
