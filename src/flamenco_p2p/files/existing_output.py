@@ -45,7 +45,7 @@ def existing_output(
     names = [name for name in written if os.path.lexists(folder / validate_file_path(name))]
     if writes_there and not wanted.overwrites:
         for name in names if wanted.replace else ():
-            _move_aside(str(folder / name))
+            move_aside(str(folder / name), unfinished=False)
         return ExistingOutput(existing=names, others=names)
     delivered = records.deliveries_in(folder)
     unrecorded = [name for name in names if not _is_one_of(folder / name, delivered.get(name, ()))]
@@ -65,8 +65,10 @@ def _blob_of(path: Path) -> Blob:
     return Blob(sha256_of(str(path)), path.stat().st_size)
 
 
-def _move_aside(path: str) -> None:
+def move_aside(path: str, *, unfinished: bool) -> Path:
+    """Give a file the first free name for such files; return it."""
     number = 1
-    while os.path.lexists(free := backup_path(path, unfinished=False, number=number)):
+    while os.path.lexists(free := backup_path(path, unfinished=unfinished, number=number)):
         number += 1
     replace(path, free)
+    return Path(free)

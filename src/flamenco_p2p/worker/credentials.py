@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import secrets
 from pathlib import Path
 from typing import Final
 
@@ -21,11 +20,6 @@ class Credentials(msgspec.Struct, frozen=True):
 
     worker: str
     secret: str
-
-
-def new_secret() -> str:
-    """Return 32 random bytes in hexadecimal."""
-    return secrets.token_hex(32)
 
 
 def load_credentials(folder: Path) -> Credentials | None:

@@ -74,7 +74,6 @@ class GivingWay:
         self._farm = farm
         self._registry = registry
         self._keep_awake = keep_awake
-        self._holds_awake = False
         self._sensor = sensor
         self._person = person
         self._close_idle = close_idle
@@ -164,12 +163,7 @@ class GivingWay:
 
     def _update_keep_awake(self) -> None:
         """Keep the machine awake while it renders, but not for tasks that wait."""
-        is_needed = any(not run.is_suspended for run in self.runs)
-        if is_needed and not self._holds_awake:
-            self._keep_awake.hold()
-        elif self._holds_awake and not is_needed:
-            self._keep_awake.release()
-        self._holds_awake = is_needed
+        self._keep_awake.set_needed(is_needed=any(not run.is_suspended for run in self.runs))
 
     async def _stop(self, run: TaskRun) -> None:
         """Suspend a task, or return it if its memory or graphics card is needed."""

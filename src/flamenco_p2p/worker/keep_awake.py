@@ -17,6 +17,7 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p import clock
 from flamenco_p2p.rules.workers.sleep_inhibitors import ALLOW_AWAKE, MAY_FALL_ASLEEP
 
 log = logging.getLogger(__name__)
@@ -54,7 +55,7 @@ _CONTINUOUS, _SYSTEM_REQUIRED = 0x80000000, 0x1  # of Windows' SetThreadExecutio
 
 
 class KeepAwake:
-    """Counts what needs this machine; keeps it awake from the first `hold` to the last `release`.
+    """Keeps this machine awake while it is needed, and for `pause_s` afterwards.
 
     `commands`: the programs that may keep it awake, best first; None: those of this system.
     """
@@ -65,34 +66,19 @@ class KeepAwake:
         self._commands = commands
         self._has_warned = False
         self._pause_s = pause_s
-        self._holders = 0
-        self._changed = asyncio.Event()
+        self._needed, self._unneeded = asyncio.Event(), asyncio.Event()
 
-    def hold(self) -> None:
-        """Keep the machine awake until `release` is called as often as this."""
-        self._holders += 1
-        self._changed.set()
-
-    def release(self) -> None:
-        """Let the machine sleep again, unless something else holds it."""
-        self._holders -= 1
-        self._changed.set()
+    def set_needed(self, *, is_needed: bool) -> None:
+        """Keep the machine awake from now on, or let it sleep again."""
+        (self._needed if is_needed else self._unneeded).set()
+        (self._unneeded if is_needed else self._needed).clear()
 
     async def run(self) -> None:
         """Do so until cancelled."""
-        while True:
-            await self._wait_until(lambda: self._holders > 0)
+        while await self._needed.wait():
             async with self._awake():
-                while self._holders:
-                    await self._wait_until(lambda: self._holders == 0)
-                    with suppress(TimeoutError):
-                        async with asyncio.timeout(self._pause_s):
-                            await self._wait_until(lambda: self._holders > 0)
-
-    async def _wait_until(self, condition: Callable[[], bool]) -> None:
-        while not condition():
-            self._changed.clear()
-            await self._changed.wait()
+                while await clock.wait_for(self._needed, self._pause_s):
+                    await self._unneeded.wait()
 
     @asynccontextmanager
     async def _awake(self) -> AsyncIterator[None]:

@@ -24,7 +24,7 @@ from typing import Any, Final, Self, TypeVar
 import msgspec
 
 from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.clock import now_ms
+from flamenco_p2p.clock import now_ms, wait_for
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.store.local.outbox import OutboxStore, StoredUpdate, Update
 
@@ -77,9 +77,7 @@ class Outbox:
     async def __aenter__(self) -> Self:
         self._store = await OutboxStore.open(self._path)
         try:
-            if not (count := await self._store.count()):
-                self.waiting_since_s = math.inf
-            self._add_waiting(count)
+            self._add_waiting(await self._store.count())
         except BaseException:
             await self._store.close()
             raise
@@ -189,14 +187,8 @@ class Outbox:
             self.waiting_since_s = math.inf
         elif self.waiting_since_s == math.inf:
             self.waiting_since_s = now_ms() / 1000
-        for event, is_set in (
-            (self._has_waiting, self._waiting > 0),
-            (self._empty, self._waiting == 0),
-        ):
-            if is_set:
-                event.set()
-            else:
-                event.clear()
+        (self._has_waiting if self._waiting else self._empty).set()
+        (self._empty if self._waiting else self._has_waiting).clear()
 
     async def _delivery_loop(self) -> None:
         pause_s = _FIRST_PAUSE_S
@@ -247,10 +239,7 @@ class Outbox:
         self._add_waiting(-1)
 
     async def _wait_for_flush(self, seconds: float) -> bool:
-        with suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
-                await self._flush_requested.wait()
-        requested = self._flush_requested.is_set()
+        requested = await wait_for(self._flush_requested, seconds)
         self._flush_requested.clear()
         return requested
 

@@ -53,11 +53,10 @@ async def run(
     argv: Sequence[str],
     *,
     on_line: Callable[[str], Awaitable[None]],
-    on_start: Callable[[int], None],
-    on_end: Callable[[int], None],
+    on_start: Callable[[int], None] = lambda _: None,
+    on_end: Callable[[int], None] = lambda _: None,
     cwd: Path | None = None,
     env: Mapping[str, str] | None = None,
-    grace_s: float = GRACE_S,
     on_stdin: Callable[[asyncio.WriteTransport], None] | None = None,
     on_output: Callable[[bytes], None] | None = None,
 ) -> int:
@@ -71,31 +70,19 @@ async def run(
     async with temporary_folder() as variables:
         env = {**(os.environ if env is None else env), **variables}
         child = await _start(argv, cwd, env, has_stdin=on_stdin is not None)
-        child.on_output = on_output
-        return await _run_to_end(child, on_line, on_start, on_end, grace_s, on_stdin)
-
-
-async def _run_to_end(
-    child: _Child,
-    on_line: Callable[[str], Awaitable[None]],
-    on_start: Callable[[int], None],
-    on_end: Callable[[int], None],
-    grace_s: float,
-    on_stdin: Callable[[asyncio.WriteTransport], None] | None,
-) -> int:
-    on_start(child.pid)
-    if on_stdin is not None:
-        on_stdin(child.stdin())
-    try:
-        await _forward_output(child, on_line, grace_s)
-    finally:
+        on_start(child.pid)
+        if on_stdin is not None:
+            on_stdin(cast(asyncio.WriteTransport, child.transport.get_pipe_transport(0)))
         try:
-            await _end(child, grace_s)
+            await _forward_output(child, on_line, on_output)
         finally:
-            child.transport.close()
-        if child.exited.done():
-            _suspended.discard(child.pid)
-            on_end(child.pid)
+            try:
+                await _end(child)
+            finally:
+                child.transport.close()
+            if child.exited.done():
+                _suspended.discard(child.pid)
+                on_end(child.pid)
     status = child.transport.get_returncode()
     return -1 if status is None else status
 
@@ -118,7 +105,7 @@ async def kill_orphans(children: Iterable[tuple[int, float]]) -> list[int]:
         identity = await asyncio.to_thread(process_identity, pid)
         if identity is None or abs(identity[1] - started_s) > _START_TIME_TOLERANCE_S:
             continue
-        await _end_group(pid, GRACE_S)
+        await _end_group(pid)
         ended.append(pid)
     return ended
 
@@ -143,11 +130,6 @@ def is_suspended(pid: int) -> bool:
     return pid in _suspended
 
 
-def give_way(pid: int) -> None:
-    """Let a program of `run` use only what no other program wants, from now on."""
-    _give_way(pid)
-
-
 class _Child(asyncio.SubprocessProtocol):
     """A running program. Its output comes in chunks; None marks the end of the process."""
 
@@ -156,7 +138,6 @@ class _Child(asyncio.SubprocessProtocol):
 
     def __init__(self) -> None:
         self.group_ended = False
-        self.on_output: Callable[[bytes], None] | None = None
         self.exited: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._chunks: asyncio.Queue[bytes | None] = asyncio.Queue()
         self._is_gathering = False
@@ -203,10 +184,6 @@ class _Child(asyncio.SubprocessProtocol):
         if chunk:
             self._read_on()
         return chunk
-
-    def stdin(self) -> asyncio.WriteTransport:
-        """Return the program's stdin, if it was started with one."""
-        return cast(asyncio.WriteTransport, self.transport.get_pipe_transport(0))
 
     def _pipe(self) -> asyncio.ReadTransport:
         return cast(asyncio.ReadTransport, self.transport.get_pipe_transport(1))
@@ -277,7 +254,9 @@ def _start_error_text(name: str, error: OSError | ValueError) -> str:
 
 
 async def _forward_output(
-    child: _Child, on_line: Callable[[str], Awaitable[None]], grace_s: float
+    child: _Child,
+    on_line: Callable[[str], Awaitable[None]],
+    on_output: Callable[[bytes], None] | None,
 ) -> None:
     """Pass on all lines until the process has ended and its output is closed."""
     splitter = LineSplitter()
@@ -290,11 +269,11 @@ async def _forward_output(
             break
         if chunk is None:
             # Programs that it left running could keep the pipe open for ever.
-            await _end(child, grace_s)
+            await _end(child)
         elif not chunk:
             end_of_output = True
-        elif child.on_output is not None:
-            child.on_output(chunk)
+        elif on_output is not None:
+            on_output(chunk)
         else:
             for line in splitter.feed(chunk):
                 await on_line(line)
@@ -302,11 +281,11 @@ async def _forward_output(
         await on_line(line)
 
 
-async def _end(child: _Child, grace_s: float) -> None:
+async def _end(child: _Child) -> None:
     """End the program and its process group, once."""
     if child.group_ended:
         return
-    await _end_group(child.pid, grace_s)
+    await _end_group(child.pid)
     with suppress(TimeoutError):
         async with asyncio.timeout(_KILL_WAIT_S):
             await asyncio.shield(child.exited)
@@ -324,20 +303,20 @@ if sys.platform == "win32":
     def _lower_priority(pid: int) -> None:
         """Do nothing: `_own_group` sets the priority at the start."""
 
-    def _give_way(pid: int) -> None:
-        for process in _process_tree(pid):
-            with suppress(psutil.Error):
-                process.nice(psutil.IDLE_PRIORITY_CLASS)
+    def give_way(pid: int) -> None:
+        """Let a program of `run` use only what no other program wants, from now on."""
+        _for_each(_process_tree(pid), lambda process: process.nice(psutil.IDLE_PRIORITY_CLASS))
 
     def _suspend_group(pid: int) -> None:
-        for process in _process_tree(pid):
-            with suppress(psutil.Error):
-                process.suspend()
+        _for_each(_process_tree(pid), psutil.Process.suspend)
 
     def _resume_group(pid: int) -> None:
-        for process in _process_tree(pid):
+        _for_each(_process_tree(pid), psutil.Process.resume)
+
+    def _for_each(processes: list[psutil.Process], act: Callable[[psutil.Process], object]) -> None:
+        for process in processes:
             with suppress(psutil.Error):
-                process.resume()
+                act(process)
 
     def _process_tree(pid: int) -> list[psutil.Process]:
         try:
@@ -346,18 +325,14 @@ if sys.platform == "win32":
         except psutil.Error:
             return []
 
-    async def _end_group(pid: int, grace_s: float) -> None:
+    async def _end_group(pid: int) -> None:
         """End the process and its descendants; kill them if they do not end by themselves."""
-        await asyncio.to_thread(_end_tree, pid, grace_s)
+        await asyncio.to_thread(_end_tree, pid)
 
-    def _end_tree(pid: int, grace_s: float) -> None:
+    def _end_tree(pid: int) -> None:
         tree = _process_tree(pid)
-        for process in tree:
-            with suppress(psutil.Error):
-                process.terminate()
-        for process in psutil.wait_procs(tree, timeout=grace_s)[1]:
-            with suppress(psutil.Error):
-                process.kill()
+        _for_each(tree, psutil.Process.terminate)
+        _for_each(psutil.wait_procs(tree, timeout=GRACE_S)[1], psutil.Process.kill)
 
 else:
 
@@ -371,7 +346,8 @@ else:
             os.setpriority(os.PRIO_PGRP, pid, nice)
         _ = asyncio.get_running_loop().run_in_executor(None, _lower_session_priority, pid)
 
-    def _give_way(pid: int) -> None:
+    def give_way(pid: int) -> None:
+        """Let a program of `run` use only what no other program wants, from now on."""
         _lower_priority(pid, LOWEST_NICE_INCREMENT)
 
     def _lower_session_priority(pid: int) -> None:
@@ -391,10 +367,10 @@ else:
     def _resume_group(pid: int) -> None:
         _signal_group(pid, signal.SIGCONT)
 
-    async def _end_group(pid: int, grace_s: float) -> None:
+    async def _end_group(pid: int) -> None:
         """End every process of the group; kill those that do not end by themselves."""
         try:
-            polls = round(grace_s / _POLL_S)
+            polls = round(GRACE_S / _POLL_S)
             alive = _signal_group(pid, signal.SIGTERM)
             while alive and polls > 0:
                 await asyncio.sleep(_POLL_S)

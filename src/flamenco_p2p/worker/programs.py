@@ -129,28 +129,23 @@ class Programs(Struct, frozen=True):
         """
         if not self.blenders:
             return NoBlender(" ".join(self._no_blender_messages()))
-        if required is None or required.version is None:
-            return min(
-                self.blenders,
-                key=lambda one: (
-                    bool(one.lacking_for(device)), one.lacks_card(device),
-                    _rank(one), _newest_first(one),
-                ),
-            )  # fmt: skip
-        series = required.version
+
+        def preference(one: BlenderProgram) -> tuple[object, ...]:
+            distance = () if series is None else one.version[:2]
+            newest = [-number for number in one.version]
+            rank = _KIND_PREFERENCE.index(one.kind)
+            return bool(one.lacking_for(device)), one.lacks_card(device), distance, rank, newest
+
+        series = None if required is None else required.version
+        if required is None or series is None:
+            return min(self.blenders, key=preference)
         suitable = [
             one
             for one in self.blenders
             if one.version[:2] == series or (required.newer_allowed and one.version[:2] > series)
         ]
         if suitable:
-            return min(
-                suitable,
-                key=lambda one: (
-                    bool(one.lacking_for(device)), one.lacks_card(device),
-                    one.version[:2], _rank(one), _newest_first(one),
-                ),
-            )  # fmt: skip
+            return min(suitable, key=preference)
         available = ", ".join(sorted({format_version(one.version) for one in self.blenders}))
         newer = " or newer" if required.newer_allowed else ""
         need = format_version(series)
@@ -244,14 +239,6 @@ async def why_not_working(kind: Literal["blender", "ffmpeg"], path: str) -> str:
     if _parse_version(lines) or any(line.startswith("ffmpeg version ") for line in lines):
         return ""
     return lines[-1].replace(f"{path}: ", "") if lines else "nothing"
-
-
-def _rank(blender: BlenderProgram) -> int:
-    return _KIND_PREFERENCE.index(blender.kind)
-
-
-def _newest_first(blender: BlenderProgram) -> tuple[int, ...]:
-    return tuple(-number for number in blender.version)
 
 
 def format_version(version: tuple[int, ...]) -> str:
@@ -383,12 +370,9 @@ async def _program_output(argv: Sequence[str]) -> list[str]:
         if line.strip():
             lines.append(line)
 
-    def ignore(_pid: int) -> None:
-        pass
-
     try:
         async with asyncio.timeout(_ANSWER_LIMIT_S), idle_timeout(_IDLE_LIMIT_S) as watch:
-            await process.run(argv, on_line=on_line, on_start=watch, on_end=ignore)
+            await process.run(argv, on_line=on_line, on_start=watch)
     except TimeoutError:
         lines.append("nothing, as it does not end")
     except process.CannotStart as error:

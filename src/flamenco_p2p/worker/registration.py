@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import secrets
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -16,12 +17,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.wire.blender_versions import InstalledBlender
-from flamenco_p2p.worker.credentials import (
-    Credentials,
-    load_credentials,
-    new_secret,
-    save_credentials,
-)
+from flamenco_p2p.worker.credentials import Credentials, load_credentials, save_credentials
 from flamenco_p2p.worker.programs import Programs, format_version
 
 log = logging.getLogger(__name__)
@@ -52,9 +48,8 @@ class Registration:
         self._node = None if node_id is None else format_id(node_id)
         self._can_restart = can_restart
         self._can_fetch = can_fetch
-        self._pending: tuple[str, str] | None = (
-            None  # secret and idempotency key of a registration without an answer yet
-        )
+        # The secret and the idempotency key of a registration without an answer yet.
+        self._pending: tuple[str, str] | None = None
 
     async def load(self) -> bool:
         """Use the saved credentials; return whether there are any."""
@@ -66,7 +61,10 @@ class Registration:
     async def register(self) -> None:
         """Register the worker, and save its credentials."""
         # Repeat the same request until an answer arrives, so that there is never a second worker.
-        self._pending = self._pending or (new_secret(), format_id(clock.fresh_request_id()))
+        self._pending = self._pending or (
+            secrets.token_hex(32),
+            format_id(clock.fresh_request_id()),
+        )
         secret, key = self._pending
         answer = await self._farm.register(
             name=self._name,

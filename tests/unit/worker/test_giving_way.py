@@ -97,12 +97,12 @@ async def test_somebody_elses_task_is_suspended_and_goes_on_when_the_person_leav
         program = await wait_until_it_runs(loop)
         await comes(loop, person)
         assert await is_stopped(program)
-        assert loop._runner._keep_awake._holders == 0  # the machine may sleep
+        assert not loop._runner._keep_awake._needed.is_set()  # the machine may sleep
         report = await next_report(farm, takes="own")
         assert report["reason"] == "in use"
         assert report["person"] == "anna@desktop"
         await comes(loop, person, NOBODY)
-        assert loop._runner._keep_awake._holders == 1
+        assert loop._runner._keep_awake._needed.is_set()
         assert program.status() != psutil.STATUS_STOPPED
         assert (await next_report(farm, takes="everything"))["held"] == []
         assert farm.statuses() == ["active"]

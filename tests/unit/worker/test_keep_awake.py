@@ -28,13 +28,12 @@ async def test_a_program_keeps_the_machine_awake_until_the_last_task_ends(tmp_pa
         running = group.create_task(keep_awake.run())
         for _ in range(2):
             assert not mark.exists()
-            keep_awake.hold()
-            keep_awake.hold()
+            keep_awake.set_needed(is_needed=True)
             await until(mark, exists=True)
-            keep_awake.release()
+            keep_awake.set_needed(is_needed=True)
             await asyncio.sleep(0.1)
             assert mark.exists()
-            keep_awake.release()
+            keep_awake.set_needed(is_needed=False)
             await until(mark, exists=False)
         running.cancel()
 
@@ -45,9 +44,9 @@ async def test_a_task_that_follows_soon_keeps_the_same_program(tmp_path: Path) -
     async with asyncio.TaskGroup() as group:
         running = group.create_task(keep_awake.run())
         for _ in range(3):
-            keep_awake.hold()
+            keep_awake.set_needed(is_needed=True)
             await until(starts, exists=True)
-            keep_awake.release()
+            keep_awake.set_needed(is_needed=False)
             await asyncio.sleep(0.01)
         running.cancel()
     assert len(starts.read_text()) == 1
@@ -59,9 +58,9 @@ async def test_nothing_fails_where_nothing_keeps_the_machine_awake(command: Sequ
     async with asyncio.TaskGroup() as group:
         running = group.create_task(keep_awake.run())
         for _ in range(2):
-            keep_awake.hold()
+            keep_awake.set_needed(is_needed=True)
             await asyncio.sleep(0.05)
-            keep_awake.release()
+            keep_awake.set_needed(is_needed=False)
             await asyncio.sleep(0.05)
         assert not running.done()
         running.cancel()
@@ -73,9 +72,9 @@ async def test_a_program_that_is_refused_is_followed_by_the_next_one(tmp_path: P
     keep_awake = KeepAwake([("false",), second], pause_s=0)
     async with asyncio.TaskGroup() as group:
         running = group.create_task(keep_awake.run())
-        keep_awake.hold()
+        keep_awake.set_needed(is_needed=True)
         await until(mark, exists=True)
-        keep_awake.release()
+        keep_awake.set_needed(is_needed=False)
         await until(mark, exists=False)
         running.cancel()
 
@@ -87,7 +86,7 @@ async def test_a_machine_that_may_only_stop_loginds_timer_says_what_to_set(
     keep_awake = KeepAwake([("sh", "-c", "cat", "--what=idle")])
     async with asyncio.TaskGroup() as group, asyncio.timeout(LIMIT_S):
         running = group.create_task(keep_awake.run())
-        keep_awake.hold()
+        keep_awake.set_needed(is_needed=True)
         while "/etc/polkit-1/rules.d" not in caplog.text:  # noqa: ASYNC110 -- a log has no event
             await asyncio.sleep(0.01)
         running.cancel()
@@ -101,9 +100,9 @@ async def test_a_program_whose_child_never_ends_is_ended_with_it(tmp_path: Path)
     keep_awake = KeepAwake([("sh", "-c", script)], pause_s=0)
     async with asyncio.TaskGroup() as group:
         running = group.create_task(keep_awake.run())
-        keep_awake.hold()
+        keep_awake.set_needed(is_needed=True)
         await until(numbers, exists=True)
-        keep_awake.release()
+        keep_awake.set_needed(is_needed=False)
         async with asyncio.timeout(LIMIT_S):
             while any(map(is_running, map(int, numbers.read_text().split()))):  # noqa: ASYNC110 -- other processes
                 await asyncio.sleep(0.01)

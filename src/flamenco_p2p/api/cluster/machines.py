@@ -146,7 +146,7 @@ async def _run_own_program(app: web.Application, *arguments: str) -> list[str]:
     argv = (*program, "--data-dir", str(folder), *arguments)
     async with app[COMMAND_LOCK], asyncio.timeout(COMMAND_TIMEOUT_S):
         # Such a short process needs no record.
-        await process.run(argv, on_line=append_line, on_start=lambda _: None, on_end=lambda _: None)
+        await process.run(argv, on_line=append_line)
     return output
 
 

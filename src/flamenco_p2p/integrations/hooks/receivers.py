@@ -152,7 +152,6 @@ async def run_command(
         async with asyncio.timeout(timeout_s):
             status = await process.run(
                 command.argv, on_output=keep, on_line=lambda _: asyncio.sleep(0),
-                on_start=lambda _: None, on_end=lambda _: None,
                 cwd=Path(command.folder), env={**os.environ, **variables}, on_stdin=write,
             )  # fmt: skip
     except process.CannotStart as error:

@@ -42,8 +42,9 @@ class BlenderIssue(Struct, frozen=True):
 
 
 class _IssuePattern(Struct, frozen=True):
-    pattern: re.Pattern[str]
-    message: Callable[[re.Match[str]], str]
+    pattern: str
+    message: str | Callable[[re.Match[str]], str]
+    """`{0}` in a text is the first group of `pattern`."""
     effect: Effect = Effect.FAILS_TASK
     names_feature: bool = False
     """Whether the first group of `pattern` is a feature that this Blender lacks."""
@@ -58,21 +59,12 @@ def _cannot_save(match: re.Match[str]) -> str:
     )
 
 
-def _issue_pattern(
-    pattern: str, sentence: str, effect: Effect = Effect.FAILS_TASK
-) -> _IssuePattern:
-    """Return a pattern for an issue. `{0}` in `sentence` is the first group of `pattern`."""
-    return _IssuePattern(
-        re.compile(pattern), lambda match: sentence.format(*match.groups()), effect
-    )
-
-
 def _missing_file_pattern(pattern: str, kind: str) -> _IssuePattern:
     """Return a pattern for a missing file, without which Blender renders nevertheless.
 
     The artist may know about it: before submitting a file with missing files, the program asks.
     """
-    return _issue_pattern(pattern, f"{kind} is missing: {{0}}. {MAYBE_INCOMPLETE}", Effect.WARNING)
+    return _IssuePattern(pattern, f"{kind} is missing: {{0}}. {MAYBE_INCOMPLETE}", Effect.WARNING)
 
 
 MAYBE_INCOMPLETE: Final = "Something may be missing in the frames."
@@ -130,142 +122,135 @@ _DAMAGED_OR_NEWER: Final = (
 )
 
 
+_PATTERNS: Final = (
+    _IssuePattern(
+        r"(?i:can't|cannot) find scene:? ['\"](.*?)['\"] in",
+        'The file has no scene "{0}". Choose one of its scenes and submit the job again.',
+        Effect.ENDS_RUN,
+    ),
+    _IssuePattern(r"Error: Format from .* not known(?:.*: (\w+)$)?", _no_format, Effect.ENDS_RUN),
+    _IssuePattern(
+        r"Error: (?:not a number|incorrect comma use|incorrect range|negative range) '(.*)'",
+        "Blender does not understand a frame number: {0}",
+        Effect.ENDS_RUN,
+    ),
+    _IssuePattern(
+        r"negative range ignored '(.*)'", "A frame range runs backwards: {0}", Effect.ENDS_RUN
+    ),
+    _IssuePattern(
+        r"Error: exceeds range '\S+ / \S+ (.*)'",
+        "Blender cannot render frame {0}: the last possible frame is 1048574.",
+        Effect.ENDS_RUN,
+    ),
+    _IssuePattern(
+        r"Error: (?:frame number|\w+ number) must follow '(.*)'",
+        "A frame number is missing after {0}",
+        Effect.ENDS_RUN,
+    ),
+    _IssuePattern(
+        r"Error: no blend loaded\. cannot use '(.*)'",
+        "There is no blend file to render: it must come before {0} in the job's arguments.",
+        Effect.ENDS_RUN,
+    ),
+    _IssuePattern(r"Error: engine not found ['\"](.*)['\"]", _no_engine),
+    _IssuePattern(  # it would render with EEVEE instead
+        r"Engine '(\w+)' not available for scene",
+        _no_engine,
+        Effect.WARNING,
+        names_feature=True,
+    ),
+    _IssuePattern(
+        r"Build without OpenImageDenoise", _lacks(DENOISER), Effect.ENDS_RUN, feature=DENOISER
+    ),
+    _IssuePattern(  # the Python package is built without the solver's functions
+        r"^AttributeError: 'LevelsetGrid' object has no attribute",
+        f"{_LACKS} the simulation of liquids and smoke.",
+        Effect.ENDS_RUN,
+    ),
+    _IssuePattern(r"Couldn't find valid video codec", f"{_LACKS} the video codec of the scene."),
+    _IssuePattern(r"Error: Cannot render, no camera", "The scene has no camera."),
+    _IssuePattern(
+        r"(?i)(?:saved|written|created) (?:by|in|with|from) (?:a )?newer",
+        "The file was saved by a newer Blender than this one.",
+        Effect.EXPLANATION,
+    ),
+    _IssuePattern(
+        r"Error: Failed to read blend file ['\"](.*?)['\"], not a blend file",
+        _DAMAGED_OR_NEWER,
+        Effect.EXPLANATION,
+    ),
+    _IssuePattern(
+        r"Error: File format is not supported in file ['\"](.*)['\"]",
+        _DAMAGED_OR_NEWER,
+        Effect.EXPLANATION,
+    ),
+    _IssuePattern(
+        r"Error: (?:Cannot|Failed to) read (?:blend )?file ['\"](.*?)['\"]",
+        "Blender cannot read {0}: it is not there, or this machine may not open it.",
+        Effect.EXPLANATION,
+    ),
+    _IssuePattern(r"Error: Render error (?:\((.*?)\) )?cannot save: '(.*)'", _cannot_save),
+    _IssuePattern(
+        r"(?i)shader graph: failed to read file ['\"]?(.+?)['\"]?\.?$",
+        f"Blender could not read {{0}}. {MAYBE_INCOMPLETE}",
+        Effect.WARNING,
+    ),
+    _missing_file_pattern(r"Image file '?(.+?)'? does not exist", "A texture"),
+    _missing_file_pattern(r"^A sequence lacks the picture (.+)", "A picture of a sequence"),
+    _missing_file_pattern(r"(?:ERROR|WARNING) Could not read (?:\w+ )?file from (.+)", "A file"),
+    _IssuePattern(
+        r"System is out of GPU (?:and shared host )?memory|"
+        r"[Oo]ut of memory in (?:CUDA|HIP|cu|hip)",
+        CARD_TOO_SMALL,
+    ),
+    _IssuePattern(
+        r"(?:^|[:,|] |ERROR )(?i:out of memory)(?: (?:in|on|while) .+)?[.!]?$|"
+        r"[Mm]alloc returns null|Calloc returns null",
+        "Blender ran out of memory: this machine has too little.",
+    ),
+    _IssuePattern(
+        r"(?i)found no cycles device of the specified type|is not a valid cycles device",
+        "This Blender cannot render with the device that the job's arguments name.",
+    ),
+    _IssuePattern(
+        r'^TypeError: .* enum "(OPTIX|CUDA|HIP|METAL|ONEAPI)" not found in',
+        "The job type asks for {0}, which this Blender does not have.",
+        Effect.WARNING,
+    ),
+    _IssuePattern(r"^Error: No graphics card for Cycles", NO_CARD, Effect.ENDS_RUN),
+    _IssuePattern(
+        r"^No graphics card for Cycles: the processor renders",
+        "The processor rendered this, as there was no suitable graphics card.",
+        Effect.WARNING,
+    ),
+    _IssuePattern(
+        r"Failed to build OptiX acceleration structure|Failed to allocate .* for [BT]LAS|"
+        r" in (?:CUDA|HIP|Metal) queue \w+|oneAPI kernel \".*\" got runtime exception|"
+        r"Failed to create OptiX denoiser",
+        CARD_FAILED,
+    ),
+    _IssuePattern(
+        r"No OpenGL vendor detected|Unable to open a display", NO_DRAWING, Effect.EXPLANATION
+    ),
+    _missing_file_pattern(
+        r"Warning: (?:Unable to open|Unrecognized file format) '(.*)'", "A linked file"
+    ),
+)
+
+
 @cache
-def _issue_patterns() -> tuple[_IssuePattern, ...]:
-    """Return all patterns. Compiling them takes longer than most imports."""
-    return (
-        _issue_pattern(
-            r"(?i:can't|cannot) find scene:? ['\"](.*?)['\"] in",
-            'The file has no scene "{0}". Choose one of its scenes and submit the job again.',
-            Effect.ENDS_RUN,
-        ),
-        _IssuePattern(
-            re.compile(r"Error: Format from .* not known(?:.*: (\w+)$)?"),
-            _no_format,
-            Effect.ENDS_RUN,
-        ),
-        _issue_pattern(
-            r"Error: (?:not a number|incorrect comma use|incorrect range|negative range) '(.*)'",
-            "Blender does not understand a frame number: {0}",
-            Effect.ENDS_RUN,
-        ),
-        _issue_pattern(
-            r"negative range ignored '(.*)'", "A frame range runs backwards: {0}", Effect.ENDS_RUN
-        ),
-        _issue_pattern(
-            r"Error: exceeds range '\S+ / \S+ (.*)'",
-            "Blender cannot render frame {0}: the last possible frame is 1048574.",
-            Effect.ENDS_RUN,
-        ),
-        _issue_pattern(
-            r"Error: (?:frame number|\w+ number) must follow '(.*)'",
-            "A frame number is missing after {0}",
-            Effect.ENDS_RUN,
-        ),
-        _issue_pattern(
-            r"Error: no blend loaded\. cannot use '(.*)'",
-            "There is no blend file to render: it must come before {0} in the job's arguments.",
-            Effect.ENDS_RUN,
-        ),
-        _IssuePattern(re.compile(r"Error: engine not found ['\"](.*)['\"]"), _no_engine),
-        _IssuePattern(  # it would render with EEVEE instead
-            re.compile(r"Engine '(\w+)' not available for scene"),
-            _no_engine,
-            Effect.WARNING,
-            names_feature=True,
-        ),
-        _IssuePattern(
-            re.compile(r"Build without OpenImageDenoise"),
-            lambda _: _lacks(DENOISER),
-            Effect.ENDS_RUN,
-            feature=DENOISER,
-        ),
-        _issue_pattern(  # the Python package is built without the solver's functions
-            r"^AttributeError: 'LevelsetGrid' object has no attribute",
-            f"{_LACKS} the simulation of liquids and smoke.",
-            Effect.ENDS_RUN,
-        ),
-        _issue_pattern(
-            r"Couldn't find valid video codec", f"{_LACKS} the video codec of the scene."
-        ),
-        _issue_pattern(r"Error: Cannot render, no camera", "The scene has no camera."),
-        _issue_pattern(
-            r"(?i)(?:saved|written|created) (?:by|in|with|from) (?:a )?newer",
-            "The file was saved by a newer Blender than this one.",
-            Effect.EXPLANATION,
-        ),
-        _issue_pattern(
-            r"Error: Failed to read blend file ['\"](.*?)['\"], not a blend file",
-            _DAMAGED_OR_NEWER,
-            Effect.EXPLANATION,
-        ),
-        _issue_pattern(
-            r"Error: File format is not supported in file ['\"](.*)['\"]",
-            _DAMAGED_OR_NEWER,
-            Effect.EXPLANATION,
-        ),
-        _issue_pattern(
-            r"Error: (?:Cannot|Failed to) read (?:blend )?file ['\"](.*?)['\"]",
-            "Blender cannot read {0}: it is not there, or this machine may not open it.",
-            Effect.EXPLANATION,
-        ),
-        _IssuePattern(
-            re.compile(r"Error: Render error (?:\((.*?)\) )?cannot save: '(.*)'"), _cannot_save
-        ),
-        _issue_pattern(
-            r"(?i)shader graph: failed to read file ['\"]?(.+?)['\"]?\.?$",
-            f"Blender could not read {{0}}. {MAYBE_INCOMPLETE}",
-            Effect.WARNING,
-        ),
-        _missing_file_pattern(r"Image file '?(.+?)'? does not exist", "A texture"),
-        _missing_file_pattern(r"^A sequence lacks the picture (.+)", "A picture of a sequence"),
-        _missing_file_pattern(
-            r"(?:ERROR|WARNING) Could not read (?:\w+ )?file from (.+)", "A file"
-        ),
-        _issue_pattern(
-            r"System is out of GPU (?:and shared host )?memory|"
-            r"[Oo]ut of memory in (?:CUDA|HIP|cu|hip)",
-            CARD_TOO_SMALL,
-        ),
-        _issue_pattern(
-            r"(?:^|[:,|] |ERROR )(?i:out of memory)(?: (?:in|on|while) .+)?[.!]?$|"
-            r"[Mm]alloc returns null|Calloc returns null",
-            "Blender ran out of memory: this machine has too little.",
-        ),
-        _issue_pattern(
-            r"(?i)found no cycles device of the specified type|is not a valid cycles device",
-            "This Blender cannot render with the device that the job's arguments name.",
-        ),
-        _issue_pattern(
-            r'^TypeError: .* enum "(OPTIX|CUDA|HIP|METAL|ONEAPI)" not found in',
-            "The job type asks for {0}, which this Blender does not have.",
-            Effect.WARNING,
-        ),
-        _issue_pattern(r"^Error: No graphics card for Cycles", NO_CARD, Effect.ENDS_RUN),
-        _IssuePattern(
-            re.compile(r"^No graphics card for Cycles: the processor renders"),
-            lambda _: "The processor rendered this, as there was no suitable graphics card.",
-            Effect.WARNING,
-        ),
-        _issue_pattern(
-            r"Failed to build OptiX acceleration structure|Failed to allocate .* for [BT]LAS|"
-            r" in (?:CUDA|HIP|Metal) queue \w+|oneAPI kernel \".*\" got runtime exception|"
-            r"Failed to create OptiX denoiser",
-            CARD_FAILED,
-        ),
-        _issue_pattern(
-            r"No OpenGL vendor detected|Unable to open a display", NO_DRAWING, Effect.EXPLANATION
-        ),
-        _missing_file_pattern(
-            r"Warning: (?:Unable to open|Unrecognized file format) '(.*)'", "A linked file"
-        ),
-    )
+def _compiled_patterns() -> list[tuple[re.Pattern[str], _IssuePattern]]:
+    """Compiling them takes longer than most imports."""
+    return [(re.compile(issue.pattern), issue) for issue in _PATTERNS]
 
 
 def find_issue(line: str) -> BlenderIssue | None:
     """Return the problem that a line of output reports, if any."""
-    for issue in _issue_patterns():
-        if match := issue.pattern.search(line):
-            feature = match[1] if issue.names_feature else issue.feature
-            return BlenderIssue(issue.message(match), issue.effect, feature=feature)
+    for pattern, issue in _compiled_patterns():
+        if match := pattern.search(line):
+            message = issue.message
+            text = message.format(*match.groups()) if isinstance(message, str) else message(match)
+            return BlenderIssue(
+                text, issue.effect, match[1] if issue.names_feature else issue.feature
+            )
     return None

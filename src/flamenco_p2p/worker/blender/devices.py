@@ -199,15 +199,12 @@ async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevic
         elif line.strip():
             lines.append(line.strip())
 
-    def ignore(_pid: int) -> None:
-        pass
-
     status: int | None = None
     try:
         async with asyncio.timeout(_ANSWER_LIMIT_S), idle_timeout(_IDLE_LIMIT_S) as watch:
             status = await process.run(
                 (*blender.argv, "-b", "--factory-startup", "--python-expr", call),
-                on_line=on_line, on_start=watch, on_end=ignore,
+                on_line=on_line, on_start=watch,
             )  # fmt: skip
     except TimeoutError:
         pass
@@ -222,12 +219,7 @@ def _evaluate(answers: Sequence[_Line], lines: Sequence[str], status: int | None
     # A Blender that ended normally without an answer may be able to draw.
     silence = Drawing.IMPOSSIBLE if status != 0 else Drawing.UNKNOWN
     eevee = next((one.eevee for one in answers if one.eevee), silence)
-    if status is None:
-        failure = "did not answer"
-    elif status != 0:
-        failure = "crashed"
-    else:
-        failure = "gave no answer"
+    failure = {None: "did not answer", 0: "gave no answer"}.get(status, "crashed")
     missing = next((one.missing_features for one in answers if one.missing_features), ())
     problem = eevee_problem = ""
     if cards is None:

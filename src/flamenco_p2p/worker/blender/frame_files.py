@@ -14,7 +14,7 @@ from glob import escape, glob
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.disk import replace
+from flamenco_p2p.files.existing_output import move_aside
 from flamenco_p2p.files.image_check import ImageState, check_image
 from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
 from flamenco_p2p.rules.frames.blender_arguments import render_commands
@@ -99,11 +99,11 @@ def move_stale_frames_aside(
     old = {*stale, *(existing if from_scratch else ())}
     for path in sorted(old):
         if Path(path).is_file():
-            new_path = _move_aside(path, unfinished=False)
+            new_path = move_aside(path, unfinished=False)
             lines.append(f"moved a frame from before this task was requeued to {new_path}")
     for path in existing:
         if path not in old and check_image(Path(path)) is not ImageState.WHOLE:
-            new_path = _move_aside(path, unfinished=True)
+            new_path = move_aside(path, unfinished=True)
             lines.append(f"moved an unfinished frame of an earlier attempt to {new_path}")
     return lines
 
@@ -117,7 +117,7 @@ def move_doubtful_frames_aside(paths: Iterable[str]) -> list[str]:
     for path in dict.fromkeys(paths):
         try:
             if Path(path).is_file():
-                new_path = _move_aside(path, unfinished=True)
+                new_path = move_aside(path, unfinished=True)
                 lines.append(f"moved a frame that may be wrong to {new_path}")
         except OSError as error:  # the task has failed already, for a reason that people must see
             lines.append(f"{path} may be wrong, and cannot be renamed: {error}")
@@ -147,6 +147,15 @@ def check_saved_frames(saved: Iterable[str]) -> str | None:
     return " ".join(problems) or None
 
 
+def file_identity(path: str) -> tuple[int, ...]:
+    """Return numbers that differ when the file was saved again; none if it cannot be read."""
+    try:
+        status = Path(path).stat()
+    except OSError:
+        return ()
+    return status.st_ino, status.st_size, status.st_mtime_ns
+
+
 def _patterns(options: Mapping[str, str], blendfile: str, frames: Iterable[int]) -> Iterator[str]:
     image_format = options.get("format")
     output = options.get("output")
@@ -161,12 +170,3 @@ def _patterns(options: Mapping[str, str], blendfile: str, frames: Iterable[int])
     for stem in expected_image_paths(output, frames).values():
         for extension in _EXTENSIONS.get(image_format or "", (".*",)):
             yield f"{escape(stem)}{extension}"
-
-
-def _move_aside(path: str, *, unfinished: bool) -> Path:
-    """Give a file the first free name for such files; return it."""
-    number = 1
-    while (free := Path(backup_path(path, unfinished=unfinished, number=number))).exists():
-        number += 1
-    replace(path, free)
-    return free

@@ -47,7 +47,7 @@ async def render_test_frame(programs: Programs) -> TestFrame:
         )  # fmt: skip
         try:
             async with asyncio.timeout(RENDER_LIMIT_S):
-                await process.run(argv, on_line=on_line, on_start=_ignore, on_end=_ignore)
+                await process.run(argv, on_line=on_line)
         except TimeoutError:
             raise InternalError(
                 f"Blender needed more than {RENDER_LIMIT_S:.0f} s.",
@@ -63,7 +63,3 @@ async def render_test_frame(programs: Programs) -> TestFrame:
     return TestFrame(
         format_version(blender.version), clock.steady_s() - began_s, pictures.thumbnail
     )
-
-
-def _ignore(_: int) -> None:
-    """Do nothing: this process ends soon, so no crash has to end it."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 from collections.abc import Mapping, Sequence
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
@@ -19,10 +20,7 @@ from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.worker.blender import artist_profile, devices, frame_files
 from flamenco_p2p.worker.blender.frame_requests import split_frame_request
-from flamenco_p2p.worker.commands.blender_choice import (
-    best_blender,
-    run_best_blender,
-)
+from flamenco_p2p.worker.commands.blender_choice import best_blender, run_best_blender
 from flamenco_p2p.worker.commands.blender_run import BlenderRun, OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
 from flamenco_p2p.worker.commands.parameters import Parameters
@@ -45,15 +43,12 @@ async def blender_render(values: Mapping[str, Any], context: CommandContext) -> 
     exe, blendfile = parameters.text("exe"), parameters.text_or_empty("blendfile")
     formats = DeviceNeed(features=_formats(parameters.text_list("args")))
     need = join_device_needs(context.device_need, formats)
-
-    async def run(program: Sequence[str]) -> None:
-        await _render(program, parameters, image_part(values), context)
-
+    run = partial(_render, parameters, image_part(values), context)
     await run_best_blender(exe, blendfile, need, context, run)
 
 
 async def _render(
-    program: Sequence[str], parameters: Parameters, image: ImagePart | None, context: CommandContext
+    parameters: Parameters, image: ImagePart | None, context: CommandContext, program: Sequence[str]
 ) -> None:
     """Run a Blender. Raises `CommandFailed`."""
     before = parameters.text_list("argsBefore")
@@ -267,16 +262,14 @@ def script_call_arguments(script: Path, function: str, *values: str) -> tuple[st
 
 
 async def _move_stale_frames_aside(patterns: Sequence[str], context: CommandContext) -> None:
-    def clear() -> list[str]:
-        return frame_files.move_stale_frames_aside(
+    try:
+        lines = await asyncio.to_thread(
+            frame_files.move_stale_frames_aside,
             patterns,
             known=context.known_outputs,
             stale=context.stale_outputs,
             from_scratch=context.from_scratch,
         )
-
-    try:
-        lines = await asyncio.to_thread(clear)
     except OSError as error:
         raise CommandFailed(
             f"An unfinished frame of an earlier attempt cannot be renamed: {error}"

@@ -18,6 +18,7 @@ from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.blender_issues import BlenderIssue, Effect, lacks_something
 from flamenco_p2p.worker.blender.frame_files import (
     check_saved_frames,
+    file_identity,
     mark_as_farms,
     matching_files,
     move_doubtful_frames_aside,
@@ -108,7 +109,7 @@ class BlenderRun:
         context, resident = self._context, self._context.resident_blender
         identity: tuple[int, ...] = ()
         if request["files_may_change"]:
-            identity = await asyncio.to_thread(_file_identity, request["file"])
+            identity = await asyncio.to_thread(file_identity, request["file"])
         setup = Setup(
             tuple(await start_arguments(server, context)),
             identity,
@@ -302,15 +303,6 @@ async def _absolute(path: str) -> str:
     if PurePath(path).is_absolute():
         return str(PurePath(path))
     return str(await asyncio.to_thread(Path(path).absolute))
-
-
-def _file_identity(path: str) -> tuple[int, ...]:
-    """Return numbers that differ when the file was saved again; none if it cannot be read."""
-    try:
-        status = Path(path).stat()
-    except OSError:
-        return ()  # Blender will report the error
-    return status.st_ino, status.st_size, status.st_mtime_ns
 
 
 def _failure_text(status: int, output: BlenderOutput) -> str:

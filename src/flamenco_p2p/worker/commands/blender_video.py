@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 from collections.abc import Sequence
+from functools import partial
 from itertools import groupby
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -90,17 +91,14 @@ async def run_in_blender(
     request_file = temp / "request.json"
     await asyncio.to_thread(request_file.write_bytes, msgspec.json.encode(request))
     need = DeviceNeed(features=(VIDEOS,) if request.video else ())
-
-    async def run(program: Sequence[str]) -> str:
-        return await _run_request(program, source, request_file, context)
-
+    run = partial(_run_request, source, request_file, context)
     return await run_best_blender(
         source.program, source.blendfile, need, context, run, renders=False
     )
 
 
 async def _run_request(
-    program: Sequence[str], source: RenderSource, request_file: Path, context: CommandContext
+    source: RenderSource, request_file: Path, context: CommandContext, program: Sequence[str]
 ) -> str:
     """Let a Blender make the requested files; return the path of the video."""
     argv = [

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-import tempfile
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -12,13 +11,15 @@ from typing import Any, Final
 
 import msgspec
 
+from flamenco_p2p import disk
+from flamenco_p2p.files.temporary_folder import temporary_folder
 from flamenco_p2p.rules.frames.video_inputs import (
     FRAMES_PARAMETER,
     IS_PREVIEW_PARAMETER,
     PATHS_PARAMETER,
     RENDERED_BY_PARAMETER,
 )
-from flamenco_p2p.worker.blender.frame_files import mark_as_farms
+from flamenco_p2p.worker.blender.frame_files import file_identity, mark_as_farms
 from flamenco_p2p.worker.commands.blender_video import (
     SCENE_SETTINGS,
     RenderSource,
@@ -69,10 +70,7 @@ class _Video:
         self._output = parameters.text("outputFile")
         self._before, self._args = parameters.text_list("argsBefore"), parameters.text_list("args")
         self._own_args = parameters.arguments("exeArgs")
-        paths, frames = (
-            parameters.text_list(PATHS_PARAMETER),
-            parameters.text_list(FRAMES_PARAMETER),
-        )
+        paths, frames = map(parameters.text_list, (PATHS_PARAMETER, FRAMES_PARAMETER))
         self._rendered = list(zip(paths, frames, strict=False))
         self._skipped = (
             parameters.optional_text("skippedPath"),
@@ -185,7 +183,7 @@ class _Video:
         return frames.found
 
     async def _run(self, argv: Sequence[str]) -> None:
-        before = await asyncio.to_thread(_file_signature, self._output)
+        before = await asyncio.to_thread(file_identity, self._output)
         last_words = ""
 
         async def parse_output(line: str) -> None:
@@ -205,15 +203,12 @@ async def _temporary_folder(context: CommandContext) -> AsyncIterator[Path]:
 
     Raises `CommandFailed` if this is not possible.
     """
-    place = None if context.folders is None else str(Path(context.folders.outputs).parent)
-    if place is not None and "%" in place:
+    place = None if context.folders is None else Path(context.folders.outputs).parent
+    if place is not None and "%" in str(place):
         place = None  # FFmpeg would not find the files
     try:
-        folder = await asyncio.to_thread(tempfile.mkdtemp, prefix="flamenco-video-", dir=place)
-        try:
-            yield Path(folder)
-        finally:
-            await asyncio.to_thread(shutil.rmtree, folder, ignore_errors=True)
+        async with temporary_folder(place) as folder:
+            yield folder
     except OSError as error:
         raise CommandFailed(
             f"This machine cannot write temporary files for the video: {error}. Make room there."
@@ -225,18 +220,9 @@ def _needs_blender(frames: Sequence[Frame]) -> bool:
     return any(Path(frame.path).suffix.lower() in _NEEDS_BLENDER for frame in frames)
 
 
-def _file_signature(path: str) -> tuple[int, int] | None:
-    """Return a file's time and size, which show whether it has changed; None if there is none."""
-    try:
-        found = Path(path).stat()
-    except OSError:
-        return None
-    return found.st_mtime_ns, found.st_size
-
-
-def _delete_partial_video(path: str, before: tuple[int, int] | None) -> None:
+def _delete_partial_video(path: str, before: tuple[int, ...]) -> None:
     """Delete the unfinished video of a failed FFmpeg, which nobody can play."""
-    if (now := _file_signature(path)) is not None and now != before and Path(path).is_file():
+    if file_identity(path) != before and Path(path).is_file():
         Path(path).unlink(missing_ok=True)
 
 
@@ -246,16 +232,9 @@ def _write_list(path: Path, frames: Sequence[Frame], folder: Path) -> None:
     for place, frame in enumerate(frames, start=1):
         file = Path(frame.path).absolute()
         if "%" in str(file):  # `%03d` in a name would stand for numbers
-            file = _link_or_copy(file, folder / f"{place:08}{file.suffix}")
+            original, file = file, folder / f"{place:08}{file.suffix}"
+            if not disk.link(original, file):
+                shutil.copyfile(original, file)
         quoted = file.as_posix().replace("'", r"'\''")
         lines.append(f"file '{quoted}'\n")
     path.write_text("".join(lines), encoding="utf-8", errors="surrogateescape")
-
-
-def _link_or_copy(file: Path, other: Path) -> Path:
-    """Give a file another name; return that."""
-    try:
-        other.hardlink_to(file)
-    except OSError:  # on another disk, or on one without links
-        shutil.copyfile(file, other)
-    return other

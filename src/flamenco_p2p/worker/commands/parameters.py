@@ -104,18 +104,14 @@ def format_value(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, int | float):
-        return plain_number(value)
+        # 24.0 is `24`, 1e-05 is `0.00001`.
+        return str(int(value)) if value == int(value) else format(Decimal(repr(value)), "f")
     if isinstance(value, Mapping):
         items = (f"{key}:{format_value(value[key])}" for key in sorted(value))
         return f"map[{' '.join(items)}]"
     if isinstance(value, list | tuple):
         return f"[{' '.join(map(format_value, value))}]"
     return str(value)
-
-
-def plain_number(value: float) -> str:
-    """Return the shortest decimal form of a number: 24.0 is `24`, 1e-05 is `0.00001`."""
-    return str(int(value)) if value == int(value) else format(Decimal(repr(value)), "f")
 
 
 def quote(text: str) -> str:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import fnmatch
 import os
 import re
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from glob import glob
 from pathlib import Path
@@ -93,8 +94,8 @@ def _matching(pattern: str) -> list[Path]:
 
 
 def _images_beside(pattern: str) -> list[Path]:
-    images = [path for path in _matching(str(Path(pattern).with_name("*"))) if path.suffix]
-    return [path for path in images if path.suffix.lower() in _PICTURES]
+    files = _matching(str(Path(pattern).with_name("*")))
+    return [path for path in files if path.suffix.lower() in _PICTURES]
 
 
 def _expand_braces(pattern: str) -> list[str]:
@@ -139,11 +140,10 @@ def _preference(path: Path) -> tuple[int, str]:
 def _first_view_suffix(by_stem: Iterable[str], stems: dict[int, str]) -> str:
     """Return what follows the frame number in the names of the first view, such as `_L`."""
     frame_stems = set(stems.values())
-    counts: dict[str, int] = {}
+    counts: Counter[str] = Counter()
     for stem in by_stem:
         cuts = (cut for cut in range(1, len(stem)) if not stem[cut].isdigit())
-        for tail in (stem[cut:] for cut in cuts if stem[:cut] in frame_stems):
-            counts[tail] = counts.get(tail, 0) + 1
+        counts.update(stem[cut:] for cut in cuts if stem[:cut] in frame_stems)
     return min(counts, key=lambda tail: (-counts[tail], tail), default="")
 
 

@@ -9,7 +9,7 @@ import logging
 import os
 import sys
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -39,6 +39,17 @@ _PROGRAM: Final = str(Path(__file__).parents[2])
 
 class FilesUnavailable(Exception):
     """The files are not available now. The text says why."""
+
+
+@contextmanager
+def _as_unavailable() -> Iterator[None]:
+    """Turn the errors of this machine into `FilesUnavailable`; `Refused` is the task's fault."""
+    try:
+        yield
+    except Refused:
+        raise
+    except (FarmError, OSError) as error:
+        raise FilesUnavailable(str(error)) from error
 
 
 class TaskFiles:
@@ -75,12 +86,8 @@ class TaskFiles:
         Raises `Refused` if no machine could do this, and `FilesUnavailable` if it is not the task's
         fault.
         """
-        try:
+        with _as_unavailable():
             folders = await self._file_provider.open(self._request, report_progress)
-        except Refused:
-            raise
-        except (FarmError, OSError) as error:
-            raise FilesUnavailable(str(error)) from error
         self.folders = folders
         return [_with_real_paths(command, folders) for command in commands]
 
@@ -90,19 +97,13 @@ class TaskFiles:
         Raises `Refused` if something is wrong with them, and `FilesUnavailable` if this machine
         cannot save them, for example because its disk is full.
         """
-        try:
+        with _as_unavailable():
             return await self._file_provider.save_outputs(self._request, only)
-        except Refused:
-            raise
-        except (FarmError, OSError) as error:
-            raise FilesUnavailable(str(error)) from error
 
     async def check_machine(self) -> None:
         """Raise `FilesUnavailable` if this machine may be the reason why a task has failed."""
-        try:
+        with _as_unavailable():
             await self._file_provider.require_free_disk()
-        except (FarmError, OSError) as error:
-            raise FilesUnavailable(str(error)) from error
 
     async def release(self) -> None:
         """Release the task's folders."""
@@ -125,12 +126,11 @@ def require_whole_program(why: str) -> None:
 
 async def require_shared_folders(task: AssignedTask, provider: TaskFileProvider | None) -> None:
     """Raise `FilesUnavailable` if other machines would not see what a task saves."""
-    if provider is None or task.checkout is not None:
-        return
-    try:
-        await provider.require_shared(_texts_in(task.commands))
-    except FarmError as error:
-        raise FilesUnavailable(str(error)) from error
+    if provider is not None and task.checkout is None:
+        try:
+            await provider.require_shared(_texts_in(task.commands))
+        except FarmError as error:
+            raise FilesUnavailable(str(error)) from error
 
 
 def _texts_in(commands: Sequence[Command]) -> Iterator[str]:

@@ -12,14 +12,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from contextlib import suppress
 from itertools import groupby
 from operator import itemgetter
 from typing import Any, Final
 
 import msgspec
 
-from flamenco_p2p.clock import steady_s
+from flamenco_p2p.clock import steady_s, wait_for
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import OutputFile
@@ -38,9 +37,7 @@ _FRAME_DELAY_S: Final = 3.0  # frames that render faster have no progress
 
 # In characters.
 _SEND_AT_SIZE: Final = 10 * 1024  # with more than this, send at once
-_LARGEST_CHUNK: Final = (
-    32 * 1024
-)  # a character may take six bytes in JSON, and the farm accepts no large bodies
+_LARGEST_CHUNK: Final = 32 * 1024  # each may take six bytes in JSON, and bodies are limited
 _MAX_WAITING: Final = 1024 * 1024
 _LONG_LOG: Final = 4 * 1024 * 1024  # this much is sent in full
 _LONG_LOG_END: Final = 256 * 1024
@@ -218,18 +215,14 @@ class TaskReports:
         due = [self._lines_due] if self._lines else []
         if self._steps > self._steps_sent:
             due.append(self._steps_due)
-        with suppress(TimeoutError):
-            async with asyncio.timeout(min(due) - now if due else None):
-                await self._changed.wait()
+        await wait_for(self._changed, min(due) - now if due else None)
         self._changed.clear()
 
     async def _report_frame(self, frame: FrameProgress) -> None:
         self._frame, self._frame_due = None, steady_s() + _FRAME_DELAY_S
         left = "" if frame.left_s is None else f", {describe_duration(1000 * frame.left_s)} left"
         body = {"activity": f"{frame.done:.0%} of a frame{left}", "frame": frame}
-        if self._attempt is not None:
-            body["attempt"] = self._attempt
-        await self._send_or_drop(Update(self._task, _json(body), final=False))
+        await self._send_or_drop(self._update(body, final=False))
 
     def _full(self) -> bool:
         return self._size > _SEND_AT_SIZE and (self._closed or not self._is_long)
@@ -276,12 +269,15 @@ class TaskReports:
         await self._report(body, final=True)
 
     async def _report(self, body: dict[str, Any], *, final: bool = False) -> DeliveryResult:
-        if self._attempt is not None:
-            body["attempt"] = self._attempt
-        result = await self._send(Update(self._task, _json(body), final=final))
+        result = await self._send(self._update(body, final=final))
         if result is DeliveryResult.REASSIGNED:
             raise TaskReassigned
         return result
+
+    def _update(self, body: dict[str, Any], *, final: bool) -> Update:
+        if self._attempt is not None:
+            body["attempt"] = self._attempt
+        return Update(self._task, _json(body), final=final)
 
 
 def completion_fields(
