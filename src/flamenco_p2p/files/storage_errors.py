@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import ParamSpec, TypeVar
 
 from flamenco_p2p.farm.errors import FarmError, InternalError
 from flamenco_p2p.system_errors import is_disk_full
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class StorageFull(FarmError):
@@ -37,18 +32,6 @@ def as_storage_errors(folder: Path) -> Iterator[None]:
             f"Cannot use the storage folder “{folder}”: {error.strerror or error}.",
             remedy="Check this folder and its disk.",
         ) from error
-
-
-async def run_in_storage(
-    folder: Path, action: Callable[P, T], *args: P.args, **kwargs: P.kwargs
-) -> T:
-    """Run an action in a thread. Raises `StorageFull`, `StorageError`."""
-
-    def act() -> T:
-        with as_storage_errors(folder):
-            return action(*args, **kwargs)
-
-    return await asyncio.to_thread(act)
 
 
 def storage_full(folder: Path) -> StorageFull:

@@ -14,7 +14,6 @@ from flamenco_p2p.farm.task_file_provider import TaskFilesRequest
 from flamenco_p2p.files.blobs.awaited_results import awaited_files
 from flamenco_p2p.files.blobs.manifests import manifest_files, put_manifest
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.storage_errors import run_in_storage
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, place_results, require_files
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
@@ -34,7 +33,7 @@ async def add_awaited_results(
     fetch: Callable[[Iterable[Blob]], Awaitable[None]],
 ) -> TaskInputs:
     """Fetch what a task needs besides its job's own files, which are here. Raises `FarmError`."""
-    listed = await run_in_storage(blobs.root, awaited_files, blobs, request.manifest)
+    listed = await blobs.in_thread(awaited_files, blobs, request.manifest)
     if not listed:
         return TaskInputs(request.manifest, is_shared=True)
     links = await files.links(request.task.job)
@@ -67,4 +66,4 @@ async def add_awaited_results(
         return put_manifest(blobs, (ManifestFile(path, *blob) for path, blob in places.items()))
 
     await fetch(added.values())
-    return TaskInputs(await run_in_storage(blobs.root, combine), is_shared)
+    return TaskInputs(await blobs.in_thread(combine), is_shared)

@@ -24,7 +24,6 @@ from flamenco_p2p.files.blobs.garbage_collection import UsedBlobs, find_used_blo
 from flamenco_p2p.files.blobs.partial_blobs import delete_old_partials
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
-from flamenco_p2p.files.storage_errors import run_in_storage
 from flamenco_p2p.rules.file_sizes import size_text
 from flamenco_p2p.rules.files.disk_quota import DiskQuota, disk_quota
 from flamenco_p2p.transfers.location_reports import LocationReporter
@@ -71,13 +70,6 @@ class _CachedBlob(NamedTuple):
     blob: Blob
 
 
-class _FailedCleanup(NamedTuple):
-    """When a cleanup failed, and how much space it could have made at most."""
-
-    at_s: float
-    most_bytes: int
-
-
 class DiskCache:
     """Limits the blobs and work folders of this node to `percent` of the disk.
 
@@ -104,7 +96,8 @@ class DiskCache:
         self._cleanup_lock = asyncio.Lock()
         self._before_bytes = 0  # stored before this program started
         self._counted_s = float("-inf")
-        self._failed_cleanup = _FailedCleanup(float("-inf"), 0)
+        # When a cleanup has failed, and how much space it could have made at most.
+        self._failed_cleanup = float("-inf"), 0
         self._retention_lock = asyncio.Lock()
         self._retained_jobs: Collection[JobRetention] = ()
         self._next_retention_check_s = float("-inf")
@@ -116,9 +109,9 @@ class DiskCache:
         """Return how much of the disk is used and free. Raises `StorageError`."""
         if clock.steady_s() - self._counted_s > COUNT_S:
             kept_bytes = self._blobs.staging.committed_bytes
-            self._before_bytes = await run_in_storage(self._blobs.root, self._count) - kept_bytes
+            self._before_bytes = await self._blobs.in_thread(self._count) - kept_bytes
             self._counted_s = clock.steady_s()
-        total_bytes, free_bytes = await run_in_storage(self._blobs.root, self._disk)
+        total_bytes, free_bytes = await self._blobs.in_thread(self._disk)
         return disk_quota(
             total_bytes=total_bytes, free_bytes=free_bytes - self._blobs.staging.reserved_bytes,
             used_bytes=self._before_bytes + self._blobs.staging.committed_bytes,
@@ -131,7 +124,7 @@ class DiskCache:
         return disk.total, disk.free
 
     def _count(self) -> int:
-        return sum(blob.size for blob in iterate_blobs(self._blobs, lambda: False))
+        return sum(blob.size for blob in iterate_blobs(self._blobs))
 
     async def retained_jobs(self) -> Collection[JobRetention]:
         """Return what is kept for each job. The answer is cached if finding it takes long."""
@@ -154,8 +147,7 @@ class DiskCache:
         """
         if not size:
             return
-        most_bytes = (await self.share()).available_bytes
-        if most_bytes < size:
+        if (most_bytes := await self.spare_bytes()) < size:
             most_bytes = await self.free_space(size)
         now = await self.share()
         spare_bytes = now.usable_free_bytes if may_exceed_share else now.available_bytes
@@ -181,7 +173,7 @@ class DiskCache:
         while True:
             try:
                 await asyncio.to_thread(self._delete_leftovers, LEFTOVER_AGE_S)
-                if (await self.share()).available_bytes < 0:
+                if await self.spare_bytes() < 0:
                     await self.free_space(0)
                 now = await self.share()
                 self.problem = str(DiskFull(now.free_bytes)) if now.is_disk_full else ""
@@ -220,7 +212,7 @@ class DiskCache:
             if (spare_bytes := await self.spare_bytes()) < size:
                 # other nodes gave up the same files
                 most_bytes = spare_bytes if is_enough else most_bytes
-                self._failed_cleanup = _FailedCleanup(clock.steady_s(), most_bytes)
+                self._failed_cleanup = clock.steady_s(), most_bytes
             return most_bytes
 
     async def _delete_until_free(
@@ -240,7 +232,7 @@ class DiskCache:
 
     def _used_blobs(self) -> UsedBlobs:
         with suppress(FileNotFoundError):
-            return find_used_blobs(self._jobs, lambda: False)
+            return find_used_blobs(self._jobs)
         return UsedBlobs(set(), set())
 
     def _deletable(self, retained: RetainedBlobs, used: UsedBlobs) -> list[_CachedBlob]:
@@ -248,7 +240,7 @@ class DiskCache:
         before_s = min(clock.now_ms() / 1000 - KNOWN_AFTER_S, self.retention.keep_since_s())
         blobs = [
             _CachedBlob(used_s, blob)
-            for blob in iterate_blobs(self._blobs, lambda: False)
+            for blob in iterate_blobs(self._blobs)
             if (used_s := self._blobs.last_used_s(blob)) is not None
             and used_s < before_s
             and not used.has(blob)
@@ -260,7 +252,7 @@ class DiskCache:
         self, deletable: Sequence[_CachedBlob], retained: RetainedBlobs, size: int
     ) -> None:
         """Delete blobs until `size` more bytes fit."""
-        missing_bytes = size - (await self.share()).available_bytes
+        missing_bytes = size - await self.spare_bytes()
 
         def delete() -> tuple[int, int]:
             count = freed = 0

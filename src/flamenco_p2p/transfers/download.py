@@ -94,17 +94,13 @@ class Downloader:
                 await self._batches.fetch(small, on_progress)
                 missing = await asyncio.to_thread(self._missing, missing)
             queue = deque(missing)
+            context = DownloadContext(on_progress, idle_timeout_s, queue)
             async with asyncio.TaskGroup() as group:
                 for _ in range(min(AT_ONCE, len(missing))):
-                    group.create_task(
-                        self._process_queue(
-                            queue, DownloadContext(on_progress, idle_timeout_s, queue)
-                        )
-                    )
+                    group.create_task(self._process_queue(queue, context))
 
     def _missing(self, wanted: Iterable[Blob]) -> list[Blob]:
-        missing = {blob for blob in wanted if not self._blobs.touch_intact(blob)}
-        return sorted(missing, key=self._download_order)
+        return sorted(self._blobs.missing(wanted), key=self._download_order)
 
     def _download_order(self, blob: Blob) -> bytes:
         """Return the sort key of a blob; it differs on each node."""

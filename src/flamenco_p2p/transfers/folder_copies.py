@@ -15,7 +15,6 @@ from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.program_folders import FoundFolder, lay_out
-from flamenco_p2p.files.storage_errors import run_in_storage
 from flamenco_p2p.rules.file_sizes import size_text
 from flamenco_p2p.transfers.disk_cache import DiskCache, DiskShareFull
 from flamenco_p2p.transfers.download import Downloader
@@ -73,10 +72,9 @@ class FolderCopies:
 
         `on_progress` gets the share that is here. `as_links`: see `lay_out`.
         """
-        root = self._blobs.root
         with self._disk_cache.keep_incoming():
             await self._downloader.fetch([listed], idle_timeout_s=IDLE_TIMEOUT_S)
-            content = await run_in_storage(root, self._blobs.read, listed, 0, listed.size)
+            content = await self._blobs.in_thread(self._blobs.read, listed, 0, listed.size)
             listing = decode_listing(content)
             blobs = {one.blob for one in listing.files if one.blob.size}
             total = sum(blob.size for blob in blobs)
@@ -91,7 +89,7 @@ class FolderCopies:
 
             await self._make_room(left)
             await self._downloader.fetch(blobs, count, idle_timeout_s=IDLE_TIMEOUT_S)
-            await run_in_storage(root, lay_out, self._blobs, listing, folder, as_links=as_links)
+            await self._blobs.in_thread(lay_out, self._blobs, listing, folder, as_links=as_links)
         return listing
 
     async def _put(self, content: bytes) -> Blob:

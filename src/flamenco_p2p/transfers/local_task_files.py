@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Final, ParamSpec, TypeVar
+from typing import Final
 
 from flamenco_p2p.farm.errors import Refused, single_error
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, FileLocation, OutputFile, ReplicaState
@@ -22,7 +22,7 @@ from flamenco_p2p.files.blobs.manifests import check_manifest, manifest_files
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import InputMissing, Workspaces
 from flamenco_p2p.files.image_check import ImageState, check_image
-from flamenco_p2p.files.storage_errors import StorageError, run_in_storage
+from flamenco_p2p.files.storage_errors import StorageError
 from flamenco_p2p.rules.file_sizes import size_text
 from flamenco_p2p.rules.files.checkout_paths import validate_file_path
 from flamenco_p2p.store.reads.files import FileReads
@@ -30,9 +30,6 @@ from flamenco_p2p.transfers.awaited_results import TaskInputs, add_awaited_resul
 from flamenco_p2p.transfers.disk_cache import DiskCache
 from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.shared_storage import SharedStorage
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 FIRST_REPORT_S: Final = 2.0
 REPORT_EVERY_S: Final = 20.0
@@ -105,7 +102,7 @@ class LocalTaskFiles:
 
     async def programs_begin(self) -> tuple[str, ...]:
         """See `TaskFileProvider`."""
-        return await self._in_storage(lambda: self._workspaces.command_prefix)
+        return await self._blobs.in_thread(lambda: self._workspaces.command_prefix)
 
     async def require_free_disk(self) -> None:
         """See `TaskFileProvider`."""
@@ -119,10 +116,11 @@ class LocalTaskFiles:
         inputs = await add_awaited_results(
             request, self._files, self._blobs, lambda blobs: self._fetch(blobs, report_progress)
         )
-        earlier_results = self._earlier_results[
-            request.attempt
-        ] = await self._fetch_earlier_results(request.task, report_progress)
-        folders = await self._in_storage(self._lay_out, request.attempt, inputs, earlier_results)
+        earlier_results = await self._fetch_earlier_results(request.task, report_progress)
+        self._earlier_results[request.attempt] = earlier_results
+        folders = await self._blobs.in_thread(
+            self._lay_out, request.attempt, inputs, earlier_results
+        )
         if self._node not in await self._files.locations(request.task.job):
             self._report(FileLocation(request.task.job, JOB_INPUTS, 0, ReplicaState.HELD))
         return folders
@@ -138,15 +136,12 @@ class LocalTaskFiles:
             programs_begin=self._workspaces.command_prefix,
         )
 
-    async def _in_storage(self, action: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        return await run_in_storage(self._blobs.root, action, *args, **kwargs)
-
     async def _fetch_inputs(self, manifest: Blob, report_progress: ReportProgress) -> None:
-        if await self._in_storage(self._has_inputs, manifest):  # as for all but the first task
+        if await self._blobs.in_thread(self._has_inputs, manifest):  # as for all but the first task
             return
         await self._downloader.fetch([manifest])
         path = self._blobs.path(manifest)
-        await self._in_storage(check_manifest, path)
+        await self._blobs.in_thread(check_manifest, path)
         await self._fetch((file.blob for file in manifest_files(path)), report_progress)
 
     def _has_inputs(self, manifest: Blob) -> bool:
@@ -154,18 +149,14 @@ class LocalTaskFiles:
             return False
         path = self._blobs.path(manifest)
         check_manifest(path)
-        return not self._missing(file.blob for file in manifest_files(path))
-
-    def _missing(self, blobs: Iterable[Blob]) -> list[Blob]:
-        """Return which blobs are missing or damaged; mark the others as used just now."""
-        return [blob for blob in set(blobs) if not self._blobs.touch_intact(blob)]
+        return not self._blobs.missing(file.blob for file in manifest_files(path))
 
     async def _fetch(self, blobs: Iterable[Blob], report_progress: ReportProgress) -> None:
         """Download blobs if there is space.
 
         Raises `DiskShareFull` and the errors of `Downloader.fetch`.
         """
-        missing = await self._in_storage(self._missing, blobs)
+        missing = await self._blobs.in_thread(self._blobs.missing, blobs)
         if not missing:
             return
         size = sum(blob.size for blob in missing)
@@ -193,7 +184,7 @@ class LocalTaskFiles:
         """Store the results of a task durably, or `only` some paths; return them."""
         keeping = self._unreported.setdefault(request.attempt, ExitStack())
         keeping.enter_context(self._disk_cache.keep_incoming())
-        return tuple(await self._in_storage(self._save_all, request.attempt, only))
+        return tuple(await self._blobs.in_thread(self._save_all, request.attempt, only))
 
     def _save_all(self, attempt: str, only: Collection[str] | None) -> list[OutputFile]:
         made = self._workspaces.new_outputs(attempt, self._earlier_results[attempt])
@@ -221,7 +212,7 @@ class LocalTaskFiles:
         """Delete the folders of an attempt."""
         self._earlier_results.pop(request.attempt, None)
         self._unreported.pop(request.attempt, ExitStack()).close()
-        await self._in_storage(self._leave, request.attempt)
+        await self._blobs.in_thread(self._leave, request.attempt)
 
     def _leave(self, attempt: str) -> None:
         self._workspaces.leave(attempt)

@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, suppress
 from itertools import islice
 from random import random
-from typing import Final, NamedTuple, ParamSpec, TypeVar
+from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.blob_line import Take
@@ -23,7 +23,7 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.storage_errors import as_storage_errors, run_in_storage
+from flamenco_p2p.files.storage_errors import as_storage_errors
 from flamenco_p2p.transfers.file_locations import FileLocations, NoSource, Peer
 from flamenco_p2p.wire.files.peer_blobs import (
     MAX_ASKED,
@@ -36,9 +36,6 @@ from flamenco_p2p.wire.files.peer_blobs import (
 PARTS_AT_ONCE: Final = 4
 WINDOW: Final = 64  # parts; at most a gigabyte, much of it still in the system's cache
 RETRY_S: Final = 0.25
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 ReadPart = Callable[[Peer, Blob, int, int, Take], Awaitable[None]]
 Slots = AbstractAsyncContextManager[None]
@@ -77,29 +74,21 @@ class MultiSourceDownloads:
             download = _BlobDownload(self, partial, context)
             while not await download.fetch_missing_parts():
                 pass
-            await self.in_thread(partial.commit_as, self.blobs.path(blob))
+            await self.blobs.in_thread(partial.commit_as, self.blobs.path(blob))
         finally:
             del self.incoming[blob]
-            await self.in_thread(partial.close)
+            await self.blobs.in_thread(partial.close)
 
     async def _begin(self, blob: Blob) -> PartialBlob:
         """Create the partial file. If cancelled meanwhile, release its reserved space."""
-
-        def begin() -> PartialBlob:
-            with as_storage_errors(self.blobs.root):
-                return PartialBlob(self.blobs.staging, blob)
-
-        creation = asyncio.get_running_loop().run_in_executor(None, begin)
+        begin = as_storage_errors(self.blobs.root)(PartialBlob)
+        creation = asyncio.get_running_loop().run_in_executor(None, begin, self.blobs.staging, blob)
         try:
             return await asyncio.shield(creation)
         except asyncio.CancelledError:
             with suppress(FarmError):
-                await self.in_thread((await creation).close)
+                await self.blobs.in_thread((await creation).close)
             raise
-
-    async def in_thread(self, action: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run a disk operation in a thread. Raises `StorageFull`, `StorageError`."""
-        return await run_in_storage(self.blobs.root, action, *args, **kwargs)
 
 
 class _BlobDownload:
@@ -129,7 +118,7 @@ class _BlobDownload:
             group.create_task(self._advance_hash())
             for _ in range(min(PARTS_AT_ONCE, len(self._tie_breakers))):
                 group.create_task(self._work())
-        if await self._downloads.in_thread(self._partial.matches_digest):
+        if await self._downloads.blobs.in_thread(self._partial.matches_digest):
             for source in set(self._wrong_senders.values()):
                 self._locations.report_wrong_data(source, self._blob, passed_on=True)
             return True
@@ -146,10 +135,10 @@ class _BlobDownload:
             self._suspects = dict(self._senders)
             self._trusted_sender = self._locations.choose_source(self._blob)
         self._senders, self._wrong_senders = {}, {}
-        await self._downloads.in_thread(self._partial.reset)
+        await self._downloads.blobs.in_thread(self._partial.reset)
 
     async def _advance_hash(self) -> None:
-        while not await self._downloads.in_thread(self._partial.advance_hash):
+        while not await self._downloads.blobs.in_thread(self._partial.advance_hash):
             await self._arrived.wait()
             self._arrived.clear()
 
@@ -160,10 +149,8 @@ class _BlobDownload:
         while True:
             blobs = [self._blob, *islice(self._context.next, MAX_ASKED - 1)]
             await self._locations.refresh(blobs, after_failure=failed)
-            missing = [
-                part for part, present in enumerate(self._partial.present_parts()) if not present
-            ]
-            missing = [part for part in missing if part not in self._under_way]
+            parts = enumerate(self._partial.present_parts())
+            missing = [at for at, is_here in parts if not is_here and at not in self._under_way]
             if not missing:
                 return
             part, source = self._choose(missing)

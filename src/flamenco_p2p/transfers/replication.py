@@ -11,18 +11,21 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Sequence, Set
-from itertools import islice
+from functools import partial
+from itertools import filterfalse, islice
 from typing import Final
+
+from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, Checkout, FileLocation, ReplicaState
-from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
+from flamenco_p2p.farm.ids import JobId, NodeId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.replica_placement import replica_rank
-from flamenco_p2p.store.reads.files import FileReads, JobWithFiles, UndeliveredResults
+from flamenco_p2p.store.reads.files import FileReads, UndeliveredResults
 from flamenco_p2p.transfers.disk_cache import DiskCache
 from flamenco_p2p.transfers.download import Downloader
 
@@ -102,7 +105,7 @@ class Replicator:
         self._node = node
         self._up = up
         self._blobs = blobs
-        self._verified: set[tuple[TaskKey, int]] = set()  # checked recently
+        self._verified: set[FileLocation] = set()  # checked recently
         self._last_reset_s = clock.steady_s()
         self._inputs = _ReplicaQueue(node, up, temporary, outside)
         self._results = _ReplicaQueue(node, up, temporary, outside)
@@ -128,42 +131,42 @@ class Replicator:
             location = FileLocation(job.job, JOB_INPUTS, 0, ReplicaState.HELD)
             holders = () if job.ended else await self._files.locations(job.job)
             if not job.ended:
-                await self._check_inputs(job, holders)
+                await self._verify(location, holders, partial(self._has_inputs, job.checkout))
             if self._inputs.is_my_turn(location, holders, None):
                 await self._copy_inputs(job.job, job.checkout)
         self._inputs.end_round()
         await self._prefetch_inputs()
 
-    async def _check_inputs(self, job: JobWithFiles, holders: Collection[NodeId]) -> None:
-        """Report to the farm if a job's input files are missing here, or only here.
+    async def _verify(
+        self,
+        held: FileLocation,
+        holders: Collection[NodeId],
+        is_here: Callable[[], Awaitable[bool]],
+    ) -> None:
+        """Report to the farm if files are missing here, or only here.
 
         The latter happens when the artist has submitted the same files again, and in a copy of the
         data folder of a machine that is gone.
         """
-        is_reported, key = self._node in holders, (TaskKey(job.job, JOB_INPUTS), 0)
-        is_needed = is_reported or self._up().isdisjoint(holders)
-        if not is_needed or key in self._verified:
+        is_reported = self._node in holders
+        if not (is_reported or self._up().isdisjoint(holders)) or held in self._verified:
             return
-        self._verified.add(key)
-        if await asyncio.to_thread(self._has_all, job.checkout.manifest) != is_reported:
-            log.warning("a job's files %s", "are missing here" if is_reported else "are only here")
-            self._report(
-                FileLocation(
-                    job.job, JOB_INPUTS, 0, ReplicaState.GONE if is_reported else ReplicaState.HELD
-                )
-            )
+        self._verified.add(held)
+        if await is_here() != is_reported:
+            what = "a job's files" if held.task == JOB_INPUTS else "a task's results"
+            log.warning("%s are %s here", what, "missing" if is_reported else "only")
+            self._report(structs.replace(held, how=ReplicaState.GONE) if is_reported else held)
 
-    def _has_all(self, manifest: Blob) -> bool:
-        return all(
-            self._blobs.has(blob) for blob in self._disk_cache.retention.manifest_blobs(manifest)
-        )
+    async def _has_inputs(self, checkout: Checkout) -> bool:
+        blobs = self._disk_cache.retention.manifest_blobs(checkout.manifest)
+        return await asyncio.to_thread(all, map(self._blobs.has, blobs))
 
     async def _prefetch_inputs(self) -> None:
         """Download the input files of the next job, if they fit without deleting anything."""
         for job in list(islice(self._upcoming(), JOBS_AHEAD)):
             checkout = job.spec.checkout
             if checkout is not None and self._node not in await self._files.locations(job.id):
-                if (await self._disk_cache.share()).available_bytes >= checkout.size_bytes:
+                if await self._disk_cache.spare_bytes() >= checkout.size_bytes:
                     await self._copy_inputs(job.id, checkout)
                 return
 
@@ -185,7 +188,7 @@ class Replicator:
                     results.task.job, results.task.no, results.epoch, ReplicaState.HELD
                 )
                 artist_node = results.checkout.submitting_node
-                await self._check_results(results)
+                await self._verify(location, results.holders, partial(self._has_results, results))
                 if artist_node == self._node:
                     continue  # `delivery` downloads them
                 if self._results.is_my_turn(location, results.holders, artist_node) and (
@@ -194,34 +197,15 @@ class Replicator:
                     self._report(location)
         self._results.end_round()
 
-    async def _check_results(self, results: UndeliveredResults) -> None:
-        """Report to the farm if results are missing here, or only here."""
-        is_reported, key = self._node in results.holders, (results.task, results.epoch)
-        is_needed = is_reported or self._up().isdisjoint(results.holders)
-        if not is_needed or key in self._verified:
-            return
-        self._verified.add(key)
-        if await self._has_results(results) != is_reported:
-            log.warning("a task's results are %s here", "missing" if is_reported else "only")
-            how = ReplicaState.GONE if is_reported else ReplicaState.HELD
-            self._report(FileLocation(results.task.job, results.task.no, results.epoch, how))
-
     async def _has_results(self, results: UndeliveredResults) -> bool:
         async for blobs in self._blobs_of(results):
-            if await asyncio.to_thread(self._missing, blobs):
+            if not await asyncio.to_thread(all, map(self._blobs.has, blobs)):
                 return False
         return True
 
     async def _blobs_of(self, results: UndeliveredResults) -> AsyncIterator[list[Blob]]:
         async for page in self._files.output_pages(results.task):
             yield [file.blob for file in page]
-
-    def _missing(self, blobs: Iterable[Blob]) -> list[Blob]:
-        return [blob for blob in set(blobs) if not self._blobs.has(blob)]
-
-    def _touch_missing(self, blobs: Iterable[Blob]) -> list[Blob]:
-        """Return the missing blobs, and mark the others as used just now, so that they are kept."""
-        return [blob for blob in set(blobs) if not self._blobs.touch(blob)]
 
     async def _copy_results(self, results: UndeliveredResults) -> bool:
         with self._disk_cache.keep_incoming():
@@ -233,7 +217,8 @@ class Replicator:
     async def _copy(self, blobs: Sequence[Blob]) -> bool:
         """Download blobs; return whether it succeeded. If not, the next node takes its turn."""
         try:
-            missing = await asyncio.to_thread(self._touch_missing, blobs)
+            # The others are marked as used just now, so that they are kept.
+            missing = await asyncio.to_thread(list, filterfalse(self._blobs.touch, set(blobs)))
             await self._disk_cache.make_room(sum(blob.size for blob in missing))
             await self._downloader.fetch(blobs, idle_timeout_s=IDLE_TIMEOUT_S)
         except FarmError as error:

@@ -94,9 +94,8 @@ class ResultRecovery:
             missing = [] if job.ended else await asyncio.to_thread(self._missing, delivered)
             vanished = await asyncio.to_thread(self._vanished, folder, delivered)
             if missing or vanished:
-                await asyncio.to_thread(
-                    self._delivery.folder_for, job.job, job.checkout
-                )  # mounted?
+                # Raises if its drive is not mounted.
+                await asyncio.to_thread(self._delivery.folder_for, job.job, job.checkout)
                 with self._disk_cache.keep_incoming():
                     await self._take_from_folder(folder, missing)
                     for task in await self._take_from_nodes(job, delivered, vanished):

@@ -9,7 +9,7 @@ used since is kept. `disk_cache` does the deleting.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
@@ -17,13 +17,13 @@ from msgspec import Struct, field
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.files import JOB_INPUTS, Blob
+from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
 from flamenco_p2p.files.blobs.awaited_results import awaited_files
 from flamenco_p2p.files.blobs.manifests import manifest_files
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.replica_placement import REPLICAS
-from flamenco_p2p.store.reads.files import FileReads, JobWithFiles
+from flamenco_p2p.store.reads.files import FileReads, JobResult, JobWithFiles
 from flamenco_p2p.wire.files.checkout_manifest import BadManifest
 
 UPLOAD_GRACE_S: Final = 3600.0  # how long uploads outlast a farm without a manager
@@ -31,12 +31,12 @@ CLOCK_TOLERANCE_S: Final = 60.0  # between disks and clocks
 
 
 class JobRetention(Struct):
-    """What this node keeps for a job. `releasable_jobs`: other nodes have the files, too."""
+    """What this node keeps for a job. `is_releasable`: other nodes have the files, too."""
 
     job: JobId
     inputs_bytes: int = 0
     results_bytes: int = 0
-    releasable_jobs: bool = False
+    is_releasable: bool = False
 
 
 class RetainedBlobs(Struct):
@@ -164,21 +164,17 @@ class RetentionFinder:
         named = RetainedBlobs()
         for job in await self._files.jobs_with_files():
             await asyncio.to_thread(named.pin, self.manifest_blobs(job.checkout.manifest))
-            after = (0, "")
-            while page := await self._files.results(job.job, after):
+            async for page in self._result_pages(job.job):
                 named.pin(each.file.blob for each in page)
-                after = (page[-1].task.no, page[-1].file.path)
         return named
 
     async def _add_inputs(self, job: JobWithFiles, retained: RetainedBlobs) -> None:
         is_submitted_here = job.checkout.submitting_node == self._node
-        if not is_submitted_here and self._node not in await self._files.locations(
-            job.job, JOB_INPUTS
-        ):
+        if not is_submitted_here and self._node not in await self._files.locations(job.job):
             return
         blobs, retention = self.manifest_blobs(job.checkout.manifest), retained.for_job(job.job)
         if not is_submitted_here and await self.has_enough_replicas(job.job):
-            retention.releasable_jobs = True
+            retention.is_releasable = True
             retention.inputs_bytes = await asyncio.to_thread(
                 retained.mark_releasable, job.job, blobs
             )
@@ -187,12 +183,15 @@ class RetentionFinder:
         if not is_submitted_here:
             return
         for maker in {job.job, *await asyncio.to_thread(self._awaited_jobs, job.checkout.manifest)}:
-            after = (0, "")
-            while page := await self._files.results(maker, after):
-                retention.results_bytes += retained.pin(
-                    each.file.blob for each in page if not each.away
-                )
-                after = (page[-1].task.no, page[-1].file.path)
+            async for page in self._result_pages(maker):
+                delivered = (each.file.blob for each in page if not each.away)
+                retention.results_bytes += retained.pin(delivered)
+
+    async def _result_pages(self, job: JobId) -> AsyncIterator[list[JobResult]]:
+        after = (0, "")
+        while page := await self._files.results(job, after):
+            yield page
+            after = (page[-1].task.no, page[-1].file.path)
 
     def _awaited_jobs(self, manifest: Blob) -> list[JobId]:
         with suppress(FileNotFoundError, Refused):

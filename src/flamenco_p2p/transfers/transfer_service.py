@@ -77,8 +77,8 @@ class TransferService:
             return {node, *(member.id for member in members())}
 
         self._transfer_threads = ThreadPoolExecutor(download.AT_ONCE + uploads.AT_ONCE, "lines")
-        self._peers = PeerBlobs(node, self._transfer_threads)
-        self.downloader = Downloader(node, blobs, self._peers, members)
+        self.peers = PeerBlobs(node, self._transfer_threads)
+        self.downloader = Downloader(node, blobs, self.peers, members)
         self.uploads = Uploads(blobs, self.downloader.multi_source, self._transfer_threads)
         self.location_reporter = LocationReporter(node, settings.url)
         workspaces = Workspaces(settings.folder, blobs, settings.platform)
@@ -87,11 +87,11 @@ class TransferService:
             blobs, workspaces, retention, self.location_reporter,
             percent=settings.percent, jobs=settings.jobs,
         )  # fmt: skip
-        self.head_start = HeadStart(blobs, self.downloader, self.disk_cache, self._peers, members)
+        self.head_start = HeadStart(blobs, self.downloader, self.disk_cache, self.peers, members)
         self.folders = FolderCopies(blobs, self.downloader, self.disk_cache)
         report = self.location_reporter.report
         self.shared_storage = SharedStorage(
-            node, settings.shared_folders, members, self._peers, settings.folder.parent
+            node, settings.shared_folders, members, self.peers, settings.folder.parent
         )
         self.task_files = LocalTaskFiles(
             node, files, self.downloader, blobs, workspaces, self.disk_cache, report,
@@ -120,11 +120,6 @@ class TransferService:
             files, blobs, workspaces, self.disk_cache.retention, output_folders, settings.jobs
         )
 
-    @property
-    def peers(self) -> PeerBlobs:
-        """The session with the other members."""
-        return self._peers
-
     def listen(self, bus: EventBus) -> None:
         """Subscribe to the farm's events."""
         bus.subscribe(self.delivery.on_event)
@@ -151,7 +146,7 @@ class TransferService:
         return " ".join(filter(None, (failure, *notices)))
 
     async def __aenter__(self) -> Self:
-        await self._peers.__aenter__()
+        await self.peers.__aenter__()
         return self
 
     async def __aexit__(
@@ -160,5 +155,5 @@ class TransferService:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        await self._peers.__aexit__(kind, error, trace)
+        await self.peers.__aexit__(kind, error, trace)
         await asyncio.to_thread(self._transfer_threads.shutdown)

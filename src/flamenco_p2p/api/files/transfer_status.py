@@ -92,7 +92,7 @@ async def fetch_node_files(request: web.Request) -> NodeFiles:
                 name=job.spec.name,
                 inputs_bytes=entry.inputs_bytes,
                 results_bytes=entry.results_bytes,
-                spare=entry.releasable_jobs,
+                spare=entry.is_releasable,
             )
             for entry in retained
             if (job := jobs[entry.job]) is not None

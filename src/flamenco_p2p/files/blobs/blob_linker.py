@@ -45,7 +45,7 @@ def needs_write_access(path: str) -> bool:
 class BlobLinker:
     """Puts blobs where programs read them.
 
-    `room` reserves disk space for copies; all paths are below `folder`.
+    `staging` reserves disk space for copies; all paths are below `folder`.
     """
 
     def __init__(self, staging: StagingArea, folder: str) -> None:

@@ -30,6 +30,7 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.blobs.blob_linker import needs_write_access
+from flamenco_p2p.files.blobs.integrity_mark import sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.checkout_paths import (
     is_safe_checkout_path,
@@ -182,8 +183,7 @@ class Checkouts:
     def record(self, place: str) -> CheckoutRecord | None:
         """Return the record of the checkout at a path; None if there is none."""
         try:
-            with open(self._record_path(place), "rb") as file:
-                record = msgspec.json.decode(file.read(), type=CheckoutRecord)
+            record = _read_record(self._record_path(place))
         except (FileNotFoundError, msgspec.DecodeError):
             return None
         return record if record.place == place else None
@@ -254,9 +254,11 @@ class Checkouts:
             for entry in entries:
                 with suppress(OSError, msgspec.DecodeError):
                     if entry.stat().st_mtime < instant_s:
-                        with open(entry.path, "rb") as file:
-                            record = msgspec.json.decode(file.read(), type=CheckoutRecord)
-                        yield record
+                        yield _read_record(entry.path)
+
+
+def _read_record(path: str) -> CheckoutRecord:
+    return msgspec.json.decode(Path(path).read_bytes(), type=CheckoutRecord)
 
 
 def _suffix(request: str, attempt: int) -> str:
@@ -297,19 +299,12 @@ def _link_or_copy(blob: str, path: str, *, force_copy: bool) -> bool:
     `force_copy`: make a copy in any case.
     """
     if os.path.lexists(path):
-        if os.path.islink(path) or not _same_content(blob, path):
+        if os.path.islink(path) or sha256_of(blob) != sha256_of(path):
             raise _path_conflict(path)
         return False
     if force_copy or not link(blob, path):
         copy(blob, path)
     return True
-
-
-def _same_content(one: str, other: str) -> bool:
-    with open(one, "rb") as a, open(other, "rb") as b:
-        return hashlib.file_digest(a, "sha256").digest() == (
-            hashlib.file_digest(b, "sha256").digest()
-        )
 
 
 def _path_conflict(path: str) -> CheckoutConflict:

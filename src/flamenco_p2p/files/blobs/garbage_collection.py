@@ -42,7 +42,7 @@ class UsedBlobs(NamedTuple):
         return blob in self.linked or blob.size in self.sizes
 
 
-def find_used_blobs(jobs: str, stop: Callable[[], bool]) -> UsedBlobs:
+def find_used_blobs(jobs: str, stop: Callable[[], bool] = lambda: False) -> UsedBlobs:
     """Return what the checkouts below a folder use. Raises `OSError` if it cannot be read."""
     used = UsedBlobs(set(), set())
     for entry in _walk(jobs, stop):
@@ -79,7 +79,7 @@ def collect_garbage(
     return DeletedBlobs(count, size_bytes)
 
 
-def iterate_blobs(blobs: BlobStore, stop: Callable[[], bool]) -> Iterator[Blob]:
+def iterate_blobs(blobs: BlobStore, stop: Callable[[], bool] = lambda: False) -> Iterator[Blob]:
     """Yield all stored blobs."""
     with suppress(FileNotFoundError):
         for entry in _walk(blobs.stored_folder, stop):

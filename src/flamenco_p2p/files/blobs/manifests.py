@@ -9,7 +9,6 @@ Everything here blocks.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import BinaryIO
 
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.store import BlobStore
@@ -56,14 +55,9 @@ def manifest_files(path: str) -> Iterator[ManifestFile]:
     """
     with open(path, "rb") as file:
         head = decode_header(file.readline(MAX_LINE_BYTES))
-        for each in decode_files(_lines(file), head):
+        for each in decode_files(iter(lambda: file.readline(MAX_LINE_BYTES), b""), head):
             try:
                 validate_file_path(each.path)
             except InvalidPath as error:
                 raise BadManifest(error.problem.rstrip(".")) from error
             yield each
-
-
-def _lines(file: BinaryIO) -> Iterator[bytes]:
-    while line := file.readline(MAX_LINE_BYTES):
-        yield line

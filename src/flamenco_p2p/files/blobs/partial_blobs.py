@@ -38,7 +38,7 @@ def delete_old_partials(root: Path, before_s: float) -> None:
 
 
 class PartialBlob:
-    """An incomplete blob, with disk space reserved in `files`. Always call `close`."""
+    """An incomplete blob, with disk space reserved in `staging`. Always call `close`."""
 
     def __init__(self, staging: StagingArea, blob: Blob) -> None:
         self.blob = blob
@@ -60,15 +60,11 @@ class PartialBlob:
     def _read_part_map(self) -> bytes:
         no_parts = bytes(count_parts(self.blob.size))
         try:
-            with open(self._part_map_path, "rb") as file:
-                part_map = file.read()
-            return (
-                part_map
-                if os.path.exists(self.path) and len(part_map) == len(no_parts)
-                else no_parts
-            )
+            part_map = Path(self._part_map_path).read_bytes()
         except FileNotFoundError:
             return no_parts
+        is_usable = os.path.exists(self.path) and len(part_map) == len(no_parts)
+        return part_map if is_usable else no_parts
 
     def _write_part_map(self) -> None:
         with open(self._part_map_path, "wb") as file:

@@ -23,7 +23,7 @@ from concurrent.futures import Executor
 from contextlib import ExitStack, aclosing, closing, contextmanager, suppress
 from pathlib import Path
 from threading import Lock
-from typing import BinaryIO, Final, TypeVar
+from typing import BinaryIO, Final, ParamSpec, TypeVar
 
 from flamenco_p2p.disk import begin_flush, clone
 from flamenco_p2p.farm.errors import Refused
@@ -44,6 +44,7 @@ from flamenco_p2p.system_errors import is_disk_full
 
 log = logging.getLogger(__name__)
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 PIECE_BYTES: Final = 1024 * 1024
@@ -69,6 +70,14 @@ class BlobStore:
         self.incoming: Counter[Blob] = Counter()
         self._threads = threads
 
+    async def in_thread(self, action: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run work on this disk in a thread. Raises `StorageFull`, `StorageError`."""
+        return await asyncio.to_thread(as_storage_errors(self.root)(action), *args, **kwargs)
+
+    def _in_own_thread(self, action: Callable[..., T], *args: object) -> asyncio.Future[T]:
+        act = as_storage_errors(self.root)(action)
+        return asyncio.get_running_loop().run_in_executor(self._threads, act, *args)
+
     # --- reading
 
     def path(self, blob: Blob) -> str:
@@ -85,7 +94,7 @@ class BlobStore:
         Uses the store's own threads, so that the answer is quick while other work keeps the disk
         busy: other nodes regard a node that answers late as broken.
         """
-        return await self._in_thread(lambda: [self.has(blob) for blob in blobs])
+        return await self._in_own_thread(lambda: [self.has(blob) for blob in blobs])
 
     def _stat(self, blob: Blob) -> os.stat_result | None:
         try:
@@ -108,13 +117,13 @@ class BlobStore:
         A blob without an integrity mark is read to its end, and deleted if its content is wrong.
         """
         status = self._stat(blob)
-        if (
-            status is not None
-            and not has_integrity_mark(status)
-            and not self._recheck(blob, status)
-        ):
+        if status is None:
             return False
-        return self.touch(blob)
+        return (has_integrity_mark(status) or self._recheck(blob, status)) and self.touch(blob)
+
+    def missing(self, blobs: Iterable[Blob]) -> list[Blob]:
+        """Return the blobs that are missing or damaged, each once; mark the others as used."""
+        return [blob for blob in set(blobs) if not self.touch_intact(blob)]
 
     def _recheck(self, blob: Blob, before: os.stat_result) -> bool:
         path = self.path(blob)
@@ -223,7 +232,7 @@ class BlobStore:
                     wrong.append(blob)
             return wrong
 
-        return await self._in_thread(store)
+        return await self._in_own_thread(store)
 
     async def put(self, blob: Blob, body: AsyncIterator[bytes]) -> bool:
         """Store an upload; return False if the blob exists already, or does so by the end.
@@ -234,39 +243,28 @@ class BlobStore:
         other.
         """
         async with aclosing(_pieces(body, blob.size)) as pieces:
-            if await self._in_thread(lambda: self.touch(blob)):
+            if await self._in_own_thread(self.touch, blob):
                 async for _ in pieces:
                     pass
                 return False
             upload = _Upload(self, blob)
             self.incoming[blob] += 1
             try:
-                await self._in_thread(upload.begin)
+                await self._in_own_thread(upload.begin)
                 await self._write(upload, pieces)
-                return await self._in_thread(upload.finish)
+                return await self._in_own_thread(upload.finish)
             finally:
                 self.incoming -= Counter({blob: 1})
                 self._threads.submit(upload.end)  # never waits, as this task may be cancelled
 
     async def _write(self, upload: _Upload, pieces: AsyncIterator[bytes | bytearray]) -> None:
-        loop = asyncio.get_running_loop()
         writing: asyncio.Future[None] | None = None
         async for piece in pieces:
             if writing is not None:
                 await writing  # receive one piece while writing another
-            writing = loop.run_in_executor(
-                self._threads, self._with_storage_errors, upload.write, piece
-            )
+            writing = self._in_own_thread(upload.write, piece)
         if writing is not None:
             await writing
-
-    async def _in_thread(self, action: Callable[[], T]) -> T:
-        loop = asyncio.get_running_loop()
-        return await loop.run_in_executor(self._threads, self._with_storage_errors, action)
-
-    def _with_storage_errors(self, action: Callable[..., T], *arguments: object) -> T:
-        with as_storage_errors(self.root):
-            return action(*arguments)
 
     # --- deleting
 

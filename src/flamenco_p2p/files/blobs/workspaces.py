@@ -158,11 +158,7 @@ class Workspaces:
         with self._lock:
             self._attempts.add(attempt)
             os.makedirs(folder, exist_ok=True)
-        local_name = PlatformFileNames(self._platform)
-        files = (
-            (local_name(path), earlier_results[path])
-            for path in sorted(earlier_results, key=sort_key)
-        )
+        files = self._local_names(earlier_results).items()
         new = (file for file in files if not os.path.lexists(f"{folder}/{file[0]}"))
         self._linker.place_files(self._prepare_places(folder, new))
         return folder
@@ -171,17 +167,17 @@ class Workspaces:
         self, attempt: str, earlier_results: Mapping[str, Blob]
     ) -> list[tuple[str, str]]:
         """Return the files that an attempt has made: paths below its folder, and absolute paths."""
-        local_name = PlatformFileNames(self._platform)
-        known = {
-            local_name(path): earlier_results[path]
-            for path in sorted(earlier_results, key=sort_key)
-        }
+        known = self._local_names(earlier_results)
         outputs = []
         for path, full_path in _files_below(f"{self._outputs}/{attempt}"):
             blob = known.get(path)
             if blob is None or not self._linker.is_unchanged(full_path, blob):
                 outputs.append((path, full_path))
         return sorted(outputs)
+
+    def _local_names(self, results: Mapping[str, Blob]) -> dict[str, Blob]:
+        local_name = PlatformFileNames(self._platform)
+        return {local_name(path): results[path] for path in sorted(results, key=sort_key)}
 
     def delete_outputs(self, attempt: str) -> None:
         """Delete the folder of an ended attempt."""
