@@ -2,9 +2,13 @@
 SELECT attempt_id, epoch, worker_id, started_ms, ended_ms, outcome, message, completion
   FROM attempts WHERE job_id = ? AND task_no = ? ORDER BY started_ms, attempt_id
 -- name: remarks
-SELECT completion, message FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
- WHERE job_id = ? AND outcome = 'completed' AND (completion = '' OR instr(completion, '"remarks"'))
- ORDER BY task_no
+-- An imported task has no attempt; its activity is the message of the one that completed it.
+SELECT coalesce(completion, ''), coalesce(message, activity)
+  FROM tasks LEFT JOIN attempts
+    ON attempts.job_id = tasks.job_id AND attempts.task_no = tasks.task_no
+   AND attempts.epoch = tasks.epoch AND outcome = 'completed'
+ WHERE tasks.job_id = ? AND (coalesce(completion, '') = '' OR instr(completion, '"remarks"'))
+ ORDER BY tasks.task_no
 -- name: failed_attempts
 -- Starts from the few tasks that failed, since a job may have a hundred thousand attempts.
 SELECT failures.task_no, attempts.attempt_id, attempts.worker_id, attempts.ended_ms, attempts.message
