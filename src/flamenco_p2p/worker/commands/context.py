@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.task_file_provider import TaskFolders
 from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
 from flamenco_p2p.worker.blender.frames_at_once import FrameCost
-from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs
+from flamenco_p2p.worker.tasks.slot import Slot
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
 
@@ -19,40 +18,47 @@ class CommandFailed(Exception):
     """The command has failed. The text becomes the task's activity and goes into its log."""
 
 
-@dataclass(kw_only=True, eq=False)
 class CommandContext:
     """The running task, for its commands. Paths are absolute.
 
-    This class ignores all that commands report; each subclass takes what it needs.
+    This class ignores all that commands report. A subclass begins as a copy of such a context, and
+    takes what it needs.
     """
 
-    programs: Programs
-    resident_blender: ResidentBlender
-    stopwatch: TaskStopwatch
-    required_blender: BlenderRequirement | None
-    """The Blender that the job needs; None: unknown."""
-    device_need: DeviceNeed
-    """The devices with which the job may be rendered."""
-    card: int | None
-    """The number of the only graphics card that the task may use, from 0; None: all."""
-    oom_score_adjust: int | None
-    """The score of the task's programs for Linux' out-of-memory killer; None: the usual one."""
-    on_start: Callable[[int], None]
-    """Remembers a running program, so that it can be ended after a crash of this one."""
-    on_end: Callable[[int], None]
-    """Forgets a program that has ended."""
-    measured: Callable[[FrameCost | None], None]
-    """Remembers what a frame took of the machine; None: that is not known."""
     folders: TaskFolders | None = None
     """The job's own folders if the farm copies its files. It may use no other folders."""
     known_outputs: frozenset[str] = frozenset()
     """Files that an earlier attempt of this task has saved and checked."""
     stale_outputs: frozenset[str] = frozenset()
     """Files of this task from before it was requeued."""
-    from_scratch: bool = False
+    from_scratch = False
     """Whether all existing frames of this task are outdated."""
     frame_finished: Callable[[Sequence[str]], None] | None = None
     """In a batch: takes the files of each frame, below the output folder; else None."""
+
+    def __init__(
+        self,
+        programs: Programs,
+        slot: Slot,
+        stopwatch: TaskStopwatch,
+        *,
+        required_blender: BlenderRequirement | None,
+        device_need: DeviceNeed,
+        oom_score_adjust: int | None,
+        measured: Callable[[FrameCost | None], None],
+    ) -> None:
+        """`required_blender`: None: unknown. `oom_score_adjust`: see `oom_score`.
+
+        `measured` remembers what a frame took of the machine; None: that is not known.
+        """
+        self.programs = programs
+        self.resident_blender, self.card = slot.resident_blender, slot.card
+        self.on_start, self.on_end = slot.add, slot.remove  # for each program, with its process id
+        self.stopwatch = stopwatch
+        self.required_blender = required_blender
+        self.device_need = device_need
+        self.oom_score_adjust = oom_score_adjust
+        self.measured = measured
 
     async def log(self, line: str) -> None:
         """Add a line, without line end, to the task's log."""

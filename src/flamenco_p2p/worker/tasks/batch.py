@@ -59,7 +59,7 @@ class Batch(CommandContext):
         self, context: CommandContext, task: AssignedTask, reports: TaskReports, files: TaskFiles
     ) -> None:
         """All arguments are those of the first task."""
-        super().__init__(**vars(context))
+        vars(self).update(vars(context))
         self.frame_finished = self._finish_frame
         self.task_files = files.for_batch()
         self._task = task

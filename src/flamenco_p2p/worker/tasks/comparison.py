@@ -38,7 +38,7 @@ class Comparison(CommandContext):
 
     def __init__(self, context: CommandContext, folders: TaskFolders | None) -> None:
         """`context`: of the task whose commands are used. `folders`: with its files laid out."""
-        super().__init__(**vars(context))
+        vars(self).update(vars(context))
         self.folders, self.stopwatch = folders, TaskStopwatch()
         self.measured = lambda _: None  # the job's frames cost something else
         self._frames_s: list[float] = []

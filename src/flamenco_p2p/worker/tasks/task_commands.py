@@ -47,7 +47,7 @@ class TaskCommands(CommandContext):
         outbox: Outbox,
         previews: PreviewUploader,
     ) -> None:
-        super().__init__(**vars(context))
+        vars(self).update(vars(context))
         self.from_scratch = task.from_scratch
         self.has_begun = asyncio.Event()
         self.background = asyncio.TaskGroup()

@@ -99,15 +99,12 @@ class TaskRun:
         self._file_provider = file_provider
         self._reports = TaskReports(task.uuid, task.attempt, outbox.send, outbox.send_or_drop)
         self._context = CommandContext(
-            programs=programs,
-            resident_blender=slot.resident_blender,
-            stopwatch=self._stopwatch,
+            programs,
+            slot,
+            self._stopwatch,
             required_blender=required_blender(task.blender),
             device_need=task.device,
-            card=slot.card,
             oom_score_adjust=oom_score_adjust,
-            on_start=slot.add,
-            on_end=slot.remove,
             measured=self._add_cost,
         )
         self._commands = TaskCommands(self._context, task, self._reports, outbox, previews)
@@ -267,9 +264,8 @@ class TaskRun:
             why = why or await self._save_results()
             if why is not None:
                 await asyncio.to_thread(require_whole_program, why)
-                if (excuse := self._context.programs.more.excuse) and (
-                    sentence := await excuse(why)
-                ):
+                excuse = self._context.programs.more.excuse
+                if excuse and (sentence := await excuse(why)):
                     raise FilesUnavailable(sentence)
                 if self._task_files is not None:
                     await self._task_files.check_machine()

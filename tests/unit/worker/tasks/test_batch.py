@@ -19,9 +19,8 @@ from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
 async def test_a_batch_with_many_remarks_ends_while_its_report_fits_into_a_request() -> None:
     context = CommandContext(
-        programs=Programs(), resident_blender=Mock(), stopwatch=TaskStopwatch(),
-        required_blender=None, device_need=NO_DEVICE_NEED, card=None, oom_score_adjust=None,
-        on_start=Mock(), on_end=Mock(), measured=Mock(),
+        Programs(), Mock(), TaskStopwatch(), required_blender=None, device_need=NO_DEVICE_NEED,
+        oom_score_adjust=None, measured=Mock(),
     )  # fmt: skip
     others = [
         BatchTask(task=no, attempt="a", epoch=1, frame=no) for no in range(2, MOST_FRAMES + 1)
