@@ -11,24 +11,23 @@ so that no program can fill the disks of the farm.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from itertools import groupby
 from operator import itemgetter
 from typing import Any, Final
 
 import msgspec
 
-from flamenco_p2p.clock import steady_s
+from flamenco_p2p.clock import steady_s, wait_for
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import OutputFile
-from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.task_file_provider import StorageUnfit
 from flamenco_p2p.rules.durations import describe_duration
 from flamenco_p2p.store.local.outbox import Update
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
+from flamenco_p2p.wire.jobs.completion_message import completion_message
 from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.outbox import DeliveryResult
 
@@ -38,9 +37,7 @@ _FRAME_DELAY_S: Final = 3.0  # frames that render faster have no progress
 
 # In characters.
 _SEND_AT_SIZE: Final = 10 * 1024  # with more than this, send at once
-_LARGEST_CHUNK: Final = (
-    32 * 1024
-)  # a character may take six bytes in JSON, and the farm accepts no large bodies
+_LARGEST_CHUNK: Final = 32 * 1024  # each may take six bytes in JSON, and bodies are limited
 _MAX_WAITING: Final = 1024 * 1024
 _LONG_LOG: Final = 4 * 1024 * 1024  # this much is sent in full
 _LONG_LOG_END: Final = 256 * 1024
@@ -92,28 +89,13 @@ class TaskReports:
         if await self._report(body) is DeliveryResult.REFUSED:
             raise TaskReassigned
 
-    async def completed(
-        self,
-        message: str,
-        outputs: Sequence[str],
-        times: TaskTimes | None = None,
-        batch: Sequence[object] = (),
-        preparation: Preparation | None = None,
-    ) -> None:
-        """Report that the task is completed. `outputs`: absolute paths. Raises `TaskReassigned`.
+    async def completed(self, result: Mapping[str, object], **more: object) -> None:
+        """Report that the task is completed. Raises `TaskReassigned`.
 
-        `times`: how its time was used, if that is known. `batch`: the results of its other tasks.
+        `result`: see `completion_fields`. `more`: other fields of the report, unless empty.
         """
-        body: dict[str, Any] = {"activity": message, "taskStatus": "completed"}
-        if batch:
-            body["batch"] = batch
-        if outputs:
-            body["outputs"] = outputs
-        if times is not None:
-            body["times"] = times
-        if preparation is not None:
-            body["preparation"] = preparation
-        await self._report_end(body)
+        body = {name: value for name, value in more.items() if value}
+        await self._report_end({**result, **body, "taskStatus": "completed"})
 
     async def compared(self, sentence: str, gain: float | None) -> None:
         """Report the end of a comparison. Raises `TaskReassigned`.
@@ -233,18 +215,14 @@ class TaskReports:
         due = [self._lines_due] if self._lines else []
         if self._steps > self._steps_sent:
             due.append(self._steps_due)
-        with suppress(TimeoutError):
-            async with asyncio.timeout(min(due) - now if due else None):
-                await self._changed.wait()
+        await wait_for(self._changed, min(due) - now if due else None)
         self._changed.clear()
 
     async def _report_frame(self, frame: FrameProgress) -> None:
         self._frame, self._frame_due = None, steady_s() + _FRAME_DELAY_S
         left = "" if frame.left_s is None else f", {describe_duration(1000 * frame.left_s)} left"
         body = {"activity": f"{frame.done:.0%} of a frame{left}", "frame": frame}
-        if self._attempt is not None:
-            body["attempt"] = self._attempt
-        await self._send_or_drop(Update(self._task, _json(body), final=False))
+        await self._send_or_drop(self._update(body, final=False))
 
     def _full(self) -> bool:
         return self._size > _SEND_AT_SIZE and (self._closed or not self._is_long)
@@ -291,12 +269,24 @@ class TaskReports:
         await self._report(body, final=True)
 
     async def _report(self, body: dict[str, Any], *, final: bool = False) -> DeliveryResult:
-        if self._attempt is not None:
-            body["attempt"] = self._attempt
-        result = await self._send(Update(self._task, _json(body), final=final))
+        result = await self._send(self._update(body, final=final))
         if result is DeliveryResult.REASSIGNED:
             raise TaskReassigned
         return result
+
+    def _update(self, body: dict[str, Any], *, final: bool) -> Update:
+        if self._attempt is not None:
+            body["attempt"] = self._attempt
+        return Update(self._task, _json(body), final=final)
+
+
+def completion_fields(
+    peak_bytes: int, remarks: Sequence[str], times: TaskTimes | None
+) -> dict[str, object]:
+    """Return the facts of a completed task as fields of a report. `times`: None if unknown."""
+    message = completion_message(peak_bytes, remarks)
+    fields: dict[str, object] = {"activity": message, "memory_bytes": peak_bytes}
+    return fields | ({"remarks": remarks} if remarks else {}) | ({"times": times} if times else {})
 
 
 def _json(body: dict[str, Any]) -> bytes:

@@ -66,12 +66,13 @@ async def run_of(
     what: AssignedTask,
     previews: list[str] | None = None,
     slot: Slot | None = None,
+    programs: Programs | None = None,
 ) -> AsyncIterator[TaskRun]:
     client = WorkerClient(farm.url)
     async with client, Outbox(folder / "outbox.sqlite", client.task_update) as outbox:
         yield TaskRun(
             what,
-            programs=Programs(),
+            programs=programs or Programs(),
             outbox=outbox,
             slot=slot or Slot(ProcessRegistry(folder)),
             previews=OfferedPreviews([] if previews is None else previews),
@@ -117,8 +118,7 @@ async def test_the_processor_continues_after_the_card_failed_if_the_job_allows_i
     assert task().device.cpu_allowed  # managers that do not know devices cannot wait for a card
     need = DeviceNeed(gpu=True, cpu_allowed=allowed)
     what = task(a_command(monkeypatch, "render", render), device=need)
-    async with run_of(farm, tmp_path, what) as run:
-        run.programs = Programs((blender,))
+    async with run_of(farm, tmp_path, what, programs=Programs((blender,))) as run:
         await run.run()
     assert devices_tried == ["HIP", "processor"][:tries]
     assert farm.statuses() == ["active", "completed" if tries == 2 else "failed"]
@@ -186,6 +186,24 @@ async def test_times_are_reported_unless_a_program_may_have_rendered_unnoticed(
             assert await run.run()
     ends = [update for update in farm.updates if update.get("taskStatus") == "completed"]
     assert [end.get("times") for end in ends] == [{"rendering": 2.5, "saving": 0.5}, None]
+
+
+async def test_memory_and_remarks_are_reported_as_fields_and_in_the_message(
+    farm: FakeManager, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def render(_values: object, context: CommandContext) -> None:
+        await context.remark("It is dark.")
+        await context.remark("It is silent.")
+
+    async with run_of(farm, tmp_path, task(a_command(monkeypatch, "render", render))) as run:
+        run.memory.add(1_234_567_890)
+        assert await run.run()
+    end = farm.updates[-1]
+    assert (end["memory_bytes"], end["remarks"]) == (
+        1_234_567_890,
+        ["It is dark.", "It is silent."],
+    )
+    assert end["activity"] == "Completed with up to 1.23 GB of memory. It is dark. It is silent."
 
 
 async def test_every_log_line_is_reported_once_and_in_order(
@@ -330,7 +348,7 @@ async def test_a_task_continues_while_the_farm_is_offline(
         assert await run.run()
         farm.is_offline = False
         async with asyncio.timeout(60):
-            await run._outbox.flush()
+            await run._commands._outbox.flush()
     assert farm.statuses() == ["active", "completed"]
     log = "".join(update.get("log", "") for update in farm.updates)
     assert log == 'echo: "a"\necho: "b"\n'
