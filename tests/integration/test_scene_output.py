@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import os
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from tests.forked_blender import forking_in_path
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm
 from tests.projects.blenders import HERE as PROJECTS
@@ -16,6 +18,7 @@ pytestmark = pytest.mark.blender
 
 SCENE = """
 import bpy, sys
+bpy.ops.wm.read_factory_settings()
 scene = bpy.context.scene
 scene.render.engine = "CYCLES"
 scene.cycles.samples, scene.cycles.use_denoising = 1, False
@@ -28,15 +31,22 @@ bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _blender_starts_at_once() -> Iterator[None]:
+    with forking_in_path():
+        yield
+
+
 def scene(folder: Path, path: str, *, overwrite: bool = True, more: str = "") -> Path:
     folder.mkdir()
     file, code = folder / "shot.blend", SCENE.format(path=path, overwrite=overwrite, more=more)
-    run_blender("--factory-startup", "--python-expr", code, "--", str(file))
+    run_blender("--python-expr", code, "--", str(file))
     return file
 
 
 def run_blender(*arguments: str) -> None:
-    subprocess.run(["blender", "-b", *arguments], check=True, capture_output=True, timeout=LIMIT_S)
+    argv = ["blender", "-b", "-y", *arguments]
+    subprocess.run(argv, check=True, capture_output=True, timeout=LIMIT_S)
 
 
 def frames(folder: Path) -> set[str]:
@@ -88,15 +98,16 @@ def test_frames_of_earlier_jobs_are_replaced_without_copies(
 ) -> None:
     file = scene(farm.folder / "film", "//shot_")
     submit = ["submit", str(file), "--output", "scene", "--wait", "--way", way]
+    run = farm.run if has_node else farm.run_apart  # without one, each command remembers on disk
     if not has_node:
         monkeypatch.setenv("XDG_CACHE_HOME", str(farm.folder / "cache"))
         url = (farm.data_dir / "address").read_text(encoding="ascii").strip()
         submit += ["--manager", url, "--data-dir", str(farm.folder / "none")]
     own = file.parent / "shot_0009.png"
     own.write_bytes(b"painted")
-    notes = [farm.run_apart(*submit).stderr for _ in range(2)]
+    notes = [run(*submit).stderr for _ in range(2)]
     before = own.read_bytes()
-    notes.append(farm.run_apart(*submit, "--override", "size=50%").stderr)
+    notes.append(run(*submit, "--override", "size=50%").stderr)
     assert own.read_bytes() != before
     assert frames(file.parent) == {
         "shot_0008.png", "shot_0009.png", "shot_0009.png.old", "shot_0010.png",
@@ -105,7 +116,7 @@ def test_frames_of_earlier_jobs_are_replaced_without_copies(
     assert "1 frame is replaced; the old files get names" in notes[0]
     assert all("3 frames are replaced.\n" in note for note in notes[1:])
     own.write_bytes(b"painted again")
-    assert "3 frames are replaced; 1 of the old files" in farm.run_apart(*submit).stderr
+    assert "3 frames are replaced; 1 of the old files" in run(*submit).stderr
     assert len(frames(file.parent)) == 5
 
 

@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,7 @@ from flamenco_p2p.submit.job_settings import (
     running_blender,
 )
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.forked_blender import forking
 from tests.jobtypes.in_this_process import settings_of, shipped
 
 LINKED = {"showLinkButton": True, "description": "from the scene"}
@@ -80,9 +82,27 @@ RENDER: dict[str, Any] = {
 ORRERY = bundled_folder("examples") / "orrery.blend"
 BLENDER = (shutil.which("blender") or "blender",)
 EMBEDDED = (sys.executable, str(EMBEDDED_SCRIPT))
-both_blenders = pytest.mark.parametrize(
-    "blender", [BLENDER, EMBEDDED], ids=["installed", "embedded"]
-)
+READING = ("-b", "--factory-startup", "--disable-autoexec")
+
+
+@pytest.fixture(scope="module")
+def installed() -> Iterator[tuple[str, ...]]:
+    with forking(BLENDER, READING) as argv:
+        yield argv
+
+
+@pytest.fixture(scope="module")
+def embedded() -> Iterator[tuple[str, ...]]:
+    with forking(EMBEDDED) as argv:
+        yield argv
+
+
+@pytest.fixture(params=["installed", "embedded"])
+def blender(
+    request: pytest.FixtureRequest, installed: tuple[str, ...], embedded: tuple[str, ...]
+) -> tuple[str, ...]:
+    """Return the command of each Blender, as one that starts at once."""
+    return installed if request.param == "installed" else embedded
 
 
 class TestSettingsAsText:
@@ -159,7 +179,9 @@ async def ask(blendfile: Path, *, blender: tuple[str, ...] = BLENDER, **given: A
 
 @pytest.mark.blender
 @pytest.mark.parametrize("has_errors", [False, True])
-async def test_an_own_blender_reads_the_scene_if_that_of_the_node_fails(has_errors: bool) -> None:
+async def test_an_own_blender_reads_the_scene_if_that_of_the_node_fails(
+    installed: tuple[str, ...], has_errors: bool
+) -> None:
     async def ask_node(_: dict[str, Any]) -> bytes:
         scene = SceneSummary("Scene", 1, 2, 24, "CYCLES", (1, 1), "PNG", True, True, False, (), ())
         answer = {
@@ -168,7 +190,7 @@ async def test_an_own_blender_reads_the_scene_if_that_of_the_node_fails(has_erro
         }  # fmt: skip
         return msgspec.json.encode(answer) if has_errors else b""
 
-    async with opened_scene(BLENDER, ORRERY, ask_node) as scene:
+    async with opened_scene(installed, ORRERY, ask_node) as scene:
         answer = await scene.evaluate(
             job_type=RENDER, given={"render_output_root": "/out"}, job_name="shot"
         )
@@ -176,7 +198,6 @@ async def test_an_own_blender_reads_the_scene_if_that_of_the_node_fails(has_erro
 
 
 @pytest.mark.blender
-@both_blenders
 async def test_missing_settings_come_from_the_scene(
     tmp_path: Path, blender: tuple[str, ...]
 ) -> None:
@@ -217,7 +238,7 @@ async def test_missing_settings_come_from_the_scene(
 
 
 @pytest.fixture(scope="module")
-def troubled(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def troubled(installed: tuple[str, ...], tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Create a file without camera, with a script, and with missing textures."""
     folder = tmp_path_factory.mktemp("troubled")
     (folder / "here.1001.png").touch()
@@ -238,13 +259,12 @@ bpy.ops.wm.save_mainfile()
 """
     script = folder / "make.py"
     script.write_text(make)
-    argv = [*BLENDER, "-b", "--factory-startup", "--python-exit-code", "1", "--python", str(script)]
+    argv = [*installed, *READING, "--python-exit-code", "1", "--python", str(script)]
     subprocess.run(argv, check=True, capture_output=True, timeout=60)
     return folder
 
 
 @pytest.mark.blender
-@both_blenders
 async def test_problems_of_a_scene_are_found_without_running_scripts(
     troubled: Path, blender: tuple[str, ...]
 ) -> None:
@@ -256,16 +276,15 @@ async def test_problems_of_a_scene_are_found_without_running_scripts(
 
 
 @pytest.mark.blender
-async def test_the_error_for_a_bad_expression_names_the_setting() -> None:
+async def test_the_error_for_a_bad_expression_names_the_setting(installed: tuple[str, ...]) -> None:
     job_type = {"name": "bad", "settings": [{"key": "n", "type": "int32", "eval": "C.scene.nix"}]}
     with pytest.raises(Refused, match=r'"n": AttributeError: .*nix'):
         await evaluate_settings(
-            blender_argv=BLENDER, blendfile=ORRERY, job_type=job_type, given={}, job_name="x"
+            blender_argv=installed, blendfile=ORRERY, job_type=job_type, given={}, job_name="x"
         )
 
 
 @pytest.mark.blender
-@both_blenders
 async def test_the_error_for_an_unreadable_file_names_its_blender(
     tmp_path: Path, blender: tuple[str, ...]
 ) -> None:
@@ -276,7 +295,7 @@ async def test_the_error_for_an_unreadable_file_names_its_blender(
 
 
 @pytest.fixture
-def two_scenes(tmp_path: Path) -> Path:
+def two_scenes(installed: tuple[str, ...], tmp_path: Path) -> Path:
     """Create a file with two different scenes."""
     file = tmp_path / "two scenes.blend"
     code = (
@@ -285,13 +304,12 @@ def two_scenes(tmp_path: Path) -> Path:
         "other.render.image_settings.file_format = 'JPEG'; "
         "bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])"
     )
-    say = [*BLENDER, "-b", "--factory-startup", "--python-expr", code, "--", str(file)]
+    say = [*installed, *READING, "--python-expr", code, "--", str(file)]
     subprocess.run(say, check=True, capture_output=True)
     return file
 
 
 @pytest.mark.blender
-@both_blenders
 async def test_settings_come_from_the_chosen_scene(
     two_scenes: Path, blender: tuple[str, ...]
 ) -> None:
@@ -316,7 +334,7 @@ def old_video(two_scenes: Path) -> Path:
 
 @pytest.mark.blender
 @pytest.mark.parametrize(
-    ("blender", "found"), [(BLENDER, "FFMPEG"), (EMBEDDED, "PNG")], ids=["installed", "embedded"]
+    ("blender", "found"), [("installed", "FFMPEG"), ("embedded", "PNG")], indirect=["blender"]
 )
 def test_a_format_that_blender_no_longer_offers_has_a_replacement(
     old_video: Path, blender: tuple[str, ...], found: str
@@ -334,7 +352,6 @@ def test_a_format_that_blender_no_longer_offers_has_a_replacement(
 
 
 @pytest.mark.blender
-@both_blenders
 async def test_the_error_for_an_unknown_scene_lists_the_known_ones(
     two_scenes: Path, blender: tuple[str, ...]
 ) -> None:
@@ -384,7 +401,10 @@ class TestABlenderThatMisbehaves:
         assert "--idle-limit" in refusal.value.remedy
 
     async def test_a_busy_blender_may_take_any_time(self) -> None:
-        work = "import time; end = time.monotonic() + 3.5\nwhile time.monotonic() < end: pass"
+        work = (
+            "import time; end = time.monotonic() + 3.5\n"
+            "while time.monotonic() < end: sum(range(1_000_000)); time.sleep(0.05)"
+        )
         wrapper = f"import subprocess, sys; subprocess.run([sys.executable, '-c', {work!r}]); 1 / 0"
         seconds: list[float] = []
         with pytest.raises(Refused, match=r"gave no answer .*ZeroDivisionError"):

@@ -5,11 +5,15 @@ from __future__ import annotations
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from msgspec import structs
 
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram
+from tests.forked_blender import forking
+from tests.projects.blenders import BOTH
 
 _MAKE_SCENE = """
 import bpy, sys
@@ -36,6 +40,34 @@ def installed_blender() -> BlenderProgram:
 def embedded_blender() -> BlenderProgram:
     """Return the Blender of the `bpy` wheel, with our command line."""
     return BlenderProgram((5, 0, 1), "embedded", (sys.executable, str(EMBEDDED_SCRIPT)), "bpy")
+
+
+@pytest.fixture(scope="session")
+def forked_installed(installed_blender: BlenderProgram) -> Iterator[BlenderProgram]:
+    """Return the installed Blender as one that starts at once; see `tests.forked_blender`."""
+    with forking(installed_blender.argv) as argv:
+        yield structs.replace(installed_blender, argv=argv)
+
+
+@pytest.fixture(scope="session")
+def forked_embedded(embedded_blender: BlenderProgram) -> Iterator[BlenderProgram]:
+    """Return the embedded Blender as one that starts at once."""
+    with forking(embedded_blender.argv) as argv:
+        yield structs.replace(embedded_blender, argv=argv)
+
+
+@pytest.fixture(scope="module", params=BOTH)
+def forked(request: pytest.FixtureRequest) -> BlenderProgram:
+    """Return each of the two Blenders that start at once."""
+    return request.getfixturevalue(f"forked_{request.param}")
+
+
+@pytest.fixture
+def program(request: pytest.FixtureRequest, forked: BlenderProgram) -> BlenderProgram:
+    """Return each Blender: forked, unless the test is marked with `not_forked`."""
+    if getattr(request, "param", "forked") == "forked":
+        return forked
+    return request.getfixturevalue(f"{forked.kind}_blender")
 
 
 @pytest.fixture(scope="session")

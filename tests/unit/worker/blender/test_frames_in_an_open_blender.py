@@ -29,6 +29,7 @@ from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line, script_call_arguments
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram, Programs
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
+from tests.forked_blender import not_forked
 from tests.unit.worker.blender import tricky_scenes
 from tests.unit.worker.recording_context import RecordingContext
 
@@ -43,32 +44,21 @@ HAIRY = ("furry", "furry_and_kept")
 INDEPENDENT = [one for one in tricky_scenes.NAMES if one not in (*NEEDS_EARLIER, *HAIRY)]
 ARGS = ("--scene", "Scene", "--render-format", "PNG")
 
-
-@pytest.fixture(scope="module", params=["installed_blender", "embedded_blender"])
-def program(request: pytest.FixtureRequest) -> BlenderProgram:
-    return request.getfixturevalue(request.param)
+# The scene with the most parts also shows that nothing depends on Blender being forked.
+independent_scenes = pytest.mark.parametrize(
+    ("name", "program"),
+    [(name, "new" if name == "animated" else "forked") for name in INDEPENDENT],
+    indirect=["program"],
+)
 
 
 @pytest.fixture(scope="module")
-def scenes(program: BlenderProgram, tmp_path_factory: pytest.TempPathFactory) -> Path:
+def scenes(forked: BlenderProgram, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return the folder with the scenes, saved by the Blender that renders them."""
     folder = tmp_path_factory.mktemp("tricky")
     script = tricky_scenes.__file__
-    run(program, "--python-exit-code", "3", "--python", script, "--", folder, *tricky_scenes.NAMES)
+    run(forked, "--python-exit-code", "3", "--python", script, "--", folder, *tricky_scenes.NAMES)
     return folder
-
-
-@pytest.fixture(scope="module")
-def frame_7_alone(program: BlenderProgram, scenes: Path) -> Callable[[str], bytes]:
-    """Return a function that returns the pixels of a scene's frame 7, made by a new Blender."""
-
-    @cache
-    def render_alone(name: str) -> bytes:
-        file = scenes / name / "scene.blend"
-        run(program, file, *ARGS, "-f", 7)
-        return pixels(file.with_name("alone-0007.png"))
-
-    return render_alone
 
 
 @pytest.fixture
@@ -81,6 +71,13 @@ async def context(program: BlenderProgram) -> AsyncIterator[RecordingContext]:
 def run(program: BlenderProgram, *args: object) -> None:
     argv = [*program.argv, "-b", "-y", "--factory-startup", *map(str, args)]
     subprocess.run(argv, check=True, capture_output=True, timeout=120)
+
+
+@cache
+def frame_7_alone(program: BlenderProgram, file: Path) -> bytes:
+    """Return the pixels of a scene's frame 7, made by a new Blender."""
+    run(program, file, *ARGS, "-f", 7)
+    return pixels(file.with_name("alone-0007.png"))
 
 
 def render(file: Path, output: Path, frame: int | str) -> dict[str, Any]:
@@ -119,13 +116,9 @@ def pixels(path: Path) -> bytes:
         return image.convert("RGBA").tobytes()
 
 
-@pytest.mark.parametrize("name", INDEPENDENT)
+@independent_scenes
 async def test_an_open_blender_renders_what_a_new_one_does(
-    context: RecordingContext,
-    scenes: Path,
-    frame_7_alone: Callable[[str], bytes],
-    tmp_path: Path,
-    name: str,
+    program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path, name: str
 ) -> None:
     file = scenes / name / "scene.blend"
     for frame in (1, 2, 7 if name == "fragile_handler" else "6..7"):  # the last ones in one call
@@ -134,7 +127,7 @@ async def test_an_open_blender_renders_what_a_new_one_does(
     assert not any("The file is opened again" in line for line in context.lines)
     needs_earlier = any("Evaluating" in line for line in context.lines)
     assert needs_earlier == (name == "fragile_handler")
-    assert pixels(tmp_path / "open" / "0007.png") == frame_7_alone(name)
+    assert pixels(tmp_path / "open" / "0007.png") == frame_7_alone(program, file)
 
 
 @pytest.mark.parametrize("name", NEEDS_EARLIER)
@@ -164,16 +157,16 @@ async def test_hair_grows_as_in_the_whole_animation(
 
 
 async def test_smoke_that_was_not_baked_moves_as_in_an_animation(
-    installed_blender: BlenderProgram, tmp_path: Path
+    forked_installed: BlenderProgram, tmp_path: Path
 ) -> None:
     """The embedded Blender simulates no smoke."""
     script = tricky_scenes.__file__
     for place in ("alone", "copy"):  # Blender saves the smoke beside the scene
-        run(installed_blender, "--python", script, "--", tmp_path / place, "burning")
+        run(forked_installed, "--python", script, "--", tmp_path / place, "burning")
     file = tmp_path / "alone" / "burning" / "scene.blend"
-    run(installed_blender, file, *ARGS, "--render-output", f"{tmp_path}/all-####", "-e", 9, "-a")
+    run(forked_installed, file, *ARGS, "--render-output", f"{tmp_path}/all-####", "-e", 9, "-a")
     file = tmp_path / "copy" / "burning" / "scene.blend"
-    context = RecordingContext(programs=Programs((installed_blender,)))
+    context = RecordingContext(programs=Programs((forked_installed,)))
     context.folders = TaskFolders(checkout=str(file.parent), outputs=str(tmp_path))
     try:
         for frame in (1, 2, 9, 5):
@@ -217,6 +210,7 @@ async def test_a_frame_whose_script_fails_is_the_one_of_the_whole_animation(
     assert pixels(tmp_path / "0008.png") == pixels(tmp_path / "all-0008.png")
 
 
+@not_forked
 async def test_times_tell_starting_blender_from_opening_the_file_again(
     context: RecordingContext, scenes: Path, tmp_path: Path
 ) -> None:
@@ -270,6 +264,7 @@ async def test_frames_that_only_blender_can_read_get_a_preview(
             assert here == pytest.approx(there, abs=3)
 
 
+@not_forked
 async def test_frames_after_a_preview_still_have_both_eyes_in_one_file(
     context: RecordingContext, scenes: Path, tmp_path: Path
 ) -> None:
@@ -306,13 +301,13 @@ async def test_a_long_frame_tells_how_far_it_is(
 
 
 async def test_a_texture_that_one_frame_misses_is_reported_for_this_frame_only(
-    embedded_blender: BlenderProgram, tmp_path: Path
+    forked_embedded: BlenderProgram, tmp_path: Path
 ) -> None:
     script = tricky_scenes.__file__
-    run(embedded_blender, "--python", script, "--", tmp_path, "animated")
+    run(forked_embedded, "--python", script, "--", tmp_path, "animated")
     folder = tmp_path / "animated"
     (folder / "sequence0003.png").rename(folder / "lost.png")
-    context = RecordingContext(programs=Programs((embedded_blender,)))
+    context = RecordingContext(programs=Programs((forked_embedded,)))
     remarks = []
     for frame in (1, 3, 7):
         context.remarks.clear()
@@ -334,6 +329,7 @@ async def test_the_file_is_opened_again_after_it_was_saved(
     assert len(context.started) == 2
 
 
+@not_forked
 async def test_a_blender_that_dies_costs_one_frame(
     context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -350,6 +346,7 @@ async def test_a_blender_that_dies_costs_one_frame(
     assert pixels(tmp_path / "0002.png")
 
 
+@not_forked
 async def test_cancelling_ends_the_frame_and_blender_within_a_second(
     context: RecordingContext, scenes: Path, tmp_path: Path
 ) -> None:
@@ -378,6 +375,7 @@ time.sleep(600)
 """
 
 
+@not_forked
 def test_blender_ends_with_the_program_that_started_it(
     program: BlenderProgram, scenes: Path, tmp_path: Path
 ) -> None:
@@ -407,6 +405,7 @@ def test_blender_ends_with_the_program_that_started_it(
     pytest.fail("Blender still runs after a second")
 
 
+@not_forked
 async def test_a_stuck_blender_is_replaced(
     context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -420,6 +419,7 @@ async def test_a_stuck_blender_is_replaced(
     assert context.ended[0] == context.started[0]
 
 
+@not_forked
 async def test_the_machine_is_measured_even_if_each_frame_follows_at_once(
     context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -450,14 +450,9 @@ async def test_an_idle_blender_is_closed(
         await context.first_end.wait()
 
 
-@pytest.mark.parametrize("name", INDEPENDENT)
+@independent_scenes
 async def test_a_blender_that_started_before_its_file_was_known_renders_what_a_new_one_does(
-    program: BlenderProgram,
-    context: RecordingContext,
-    scenes: Path,
-    frame_7_alone: Callable[[str], bytes],
-    tmp_path: Path,
-    name: str,
+    program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path, name: str
 ) -> None:
     file = scenes / name / "scene.blend"
     await start_early(program, context)
@@ -467,7 +462,7 @@ async def test_a_blender_that_started_before_its_file_was_known_renders_what_a_n
     assert context.output().count("Read blend") <= 1
     await run_command("blender-render", render(file, tmp_path / "early", 1), context)
     assert len(context.started) == 1
-    assert pixels(tmp_path / "early" / "0007.png") == frame_7_alone(name)
+    assert pixels(tmp_path / "early" / "0007.png") == frame_7_alone(program, file)
 
 
 async def test_a_blender_that_started_early_in_vain_is_closed(
@@ -494,6 +489,7 @@ async def test_a_job_with_other_arguments_gets_a_blender_of_its_own(
     assert len(context.started) == 2
 
 
+@not_forked
 async def test_a_new_blender_takes_over_when_the_early_one_dies(
     program: BlenderProgram,
     context: RecordingContext,

@@ -6,13 +6,13 @@ import asyncio
 from pathlib import Path
 
 import msgspec
-import pytest
 from PIL import Image, ImageChops
 
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
+from tests.forked_blender import OPTIONS
 from tests.jobtypes.in_this_process import compile_here, settings_of, shipped
-from tests.projects.blenders import BOTH, run_script
+from tests.projects.blenders import run_script
 from tests.unit.worker.recording_context import RecordingContext
 
 CORE = Path(__file__).parents[4] / "blender_addon" / "core"
@@ -20,12 +20,10 @@ JOB_TYPE = shipped("single_image_render.js")
 ROUNDING = 1  # of a colour, as tiles are saved in between
 
 
-@pytest.mark.parametrize("blender", BOTH)
 def test_an_image_rendered_in_tiles_is_the_same_image(
-    blender: str, request: pytest.FixtureRequest, tmp_path: Path
+    program: BlenderProgram, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
-    run_script(blender, "make_images", tmp_path, CORE, settings_of(JOB_TYPE))
+    run_script(program.kind, "make_images", tmp_path, CORE, settings_of(JOB_TYPE))
     images = msgspec.json.decode((tmp_path / "images.json").read_bytes())
     tasks, args = {}, []
     for name, settings in images.items():
@@ -39,7 +37,7 @@ def test_an_image_rendered_in_tiles_is_the_same_image(
     assert tasks == {"whole": 5, "half size": 2, "region": 5, "cropped": 5, "in stereo": 1}
     for name in images:
         args += ["--scene", name, "-o", f"{tmp_path}/alone/{name}/#", "-F", "PNG", "-f", "1"]
-    values = {"exe": "blender", "exeArgs": "-b -y", "args": args}
+    values = {"exe": "blender", "exeArgs": " ".join(OPTIONS), "args": args}
     values["blendfile"] = str(tmp_path / "images.blend")
     asyncio.run(
         run_command("blender-render", values, RecordingContext(programs=Programs((program,))))

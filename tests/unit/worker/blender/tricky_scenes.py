@@ -393,6 +393,11 @@ def smooth(folder):
     scene, cube = start()
     scene.render.engine = "BLENDER_EEVEE"
     scene.eevee.taa_render_samples = 2
+    # Without a graphics card, shadows and reflections of the world take seconds for each frame.
+    scene.eevee.gi_cubemap_resolution = "128"
+    bpy.data.lights["Light"].use_shadow = False
+    if hasattr(scene.eevee, "use_shadows"):
+        scene.eevee.use_shadows = False
     bpy.data.objects.remove(cube)
     bpy.ops.mesh.primitive_monkey_add(size=4)
     bpy.ops.object.shade_smooth()

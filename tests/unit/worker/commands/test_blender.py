@@ -14,13 +14,13 @@ from PIL import Image
 
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
+from tests.forked_blender import not_forked
 from tests.unit.worker.recording_context import RecordingContext
 
 
-@pytest.fixture(params=["installed_blender", "embedded_blender"])
-def machine(request: pytest.FixtureRequest) -> RecordingContext:
+@pytest.fixture
+def machine(program: BlenderProgram) -> RecordingContext:
     """Return a worker with one Blender; a test with this fixture runs once for each kind."""
-    program: BlenderProgram = request.getfixturevalue(request.param)
     return RecordingContext(programs=Programs((program,)))
 
 
@@ -235,6 +235,7 @@ async def test_unfinished_frames_that_cannot_be_renamed_fail_the_task(tmp_path: 
 
 
 @pytest.mark.blender
+@not_forked
 async def test_frames_are_rendered_counted_and_reported(
     machine: RecordingContext, small_scene: Path, tmp_path: Path
 ) -> None:
@@ -318,6 +319,7 @@ async def test_the_error_names_a_file_that_is_not_a_blend_file(
 
 
 @pytest.mark.blender
+@not_forked
 async def test_cancelling_a_render_ends_blender(
     machine: RecordingContext, small_scene: Path, tmp_path: Path
 ) -> None:

@@ -14,6 +14,7 @@ from flamenco_p2p.farm.devices import DeviceNeed, RenderDevices
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_choice import run_best_blender
 from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
+from tests.forked_blender import OPTIONS
 from tests.unit.worker.recording_context import RecordingContext
 
 DENOISED = """
@@ -27,12 +28,14 @@ bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 
 
 @pytest.fixture(scope="module")
-def denoised_scene(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def denoised_scene(
+    forked_installed: BlenderProgram, tmp_path_factory: pytest.TempPathFactory
+) -> Path:
     """Return Blender's default scene, as the installed Blender saves it for Cycles."""
     folder = tmp_path_factory.mktemp("denoised")
     script, file = folder / "make.py", folder / "scene.blend"
     script.write_text(DENOISED)
-    argv = ["blender", "-b", "--factory-startup", "--python", str(script), "--", str(file)]
+    argv = [*forked_installed.argv, *OPTIONS, "--python", str(script), "--", str(file)]
     subprocess.run(argv, check=True, capture_output=True, timeout=60)
     return file
 
@@ -40,16 +43,17 @@ def denoised_scene(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def render(file: Path, output: Path, **more: Any) -> dict[str, Any]:
     """Return parameters for frame 1."""
     args = ["--render-output", f"{output}/####", "--render-format", "PNG", "--render-frame", "1"]
-    return {"exe": "blender", "exeArgs": "-b", "blendfile": str(file), "args": args} | more
+    values = {"exe": "blender", "exeArgs": " ".join(OPTIONS), "blendfile": str(file), "args": args}
+    return values | more
 
 
 async def test_another_blender_renders_what_the_best_one_was_built_without(
     denoised_scene: Path,
-    installed_blender: BlenderProgram,
-    embedded_blender: BlenderProgram,
+    forked_installed: BlenderProgram,
+    forked_embedded: BlenderProgram,
     tmp_path: Path,
 ) -> None:
-    programs = Programs((installed_blender, embedded_blender))
+    programs = Programs((forked_installed, forked_embedded))
     context = RecordingContext(programs=programs)
     await run_command("blender-render", render(denoised_scene, tmp_path), context)
     with Image.open(tmp_path / "0001.png") as picture:
@@ -64,9 +68,9 @@ async def test_another_blender_renders_what_the_best_one_was_built_without(
 
 
 async def test_a_task_without_another_blender_fails_with_the_cause(
-    denoised_scene: Path, installed_blender: BlenderProgram, tmp_path: Path
+    denoised_scene: Path, forked_installed: BlenderProgram, tmp_path: Path
 ) -> None:
-    context = RecordingContext(programs=Programs((installed_blender,)))
+    context = RecordingContext(programs=Programs((forked_installed,)))
     with pytest.raises(CommandFailed, match=r"^This Blender lacks OpenImageDenoise\."):
         await run_command("blender-render", render(denoised_scene, tmp_path), context)
     assert len(context.started) == 1

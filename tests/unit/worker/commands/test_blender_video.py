@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -12,11 +13,13 @@ import pytest
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender_video import sound_runs
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from tests.projects.blenders import BOTH, make
+from tests.forked_blender import OPTIONS
+from tests.projects.blenders import make
 from tests.projects.older import save_with_xvid
 from tests.unit.worker.commands.test_ffmpeg import ARGS, colours, installed, picture, streams_of
 from tests.unit.worker.recording_context import RecordingContext
 
+BLENDER = ("blender", " ".join(OPTIONS))
 STUDIO_COLOURS = """
 ocio_profile_version: 1
 roles: {scene_linear: lin, texture_paint: lin, color_picking: tv, data: raw,
@@ -33,6 +36,19 @@ colorspaces:
 """
 
 
+@pytest.fixture(scope="module")
+def made_film(forked: BlenderProgram, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("film")
+    make(forked.kind, folder, "make_film")
+    return folder
+
+
+@pytest.fixture
+def _film(made_film: Path, tmp_path: Path) -> None:
+    """Put the files of `make_film` into the test's folder."""
+    shutil.copytree(made_film, tmp_path, dirs_exist_ok=True)
+
+
 def loud_from(video: Path) -> float:
     """Return after how many seconds the sound begins."""
     argv = ["ffmpeg", "-i", str(video), "-af", "silencedetect=n=-40dB:d=0.05", "-f", "null", "-"]
@@ -44,17 +60,14 @@ def values(folder: Path, kind: str, frames: str, **more: Any) -> dict[str, Any]:
     return {
         "exe": "ffmpeg", "fps": 10, "inputGlob": f"{folder}/*.{kind}", "args": ARGS,
         "outputFile": f"{folder}/preview.mp4", "renderedPaths": [f"{folder}/######"],
-        "renderedFrames": [frames], "renderedBy": ["blender", "-b", f"{folder.parent}/film.blend"],
-        **more,
+        "renderedFrames": [frames], "renderedBy": [*BLENDER, f"{folder.parent}/film.blend"], **more,
     }  # fmt: skip
 
 
-@pytest.mark.parametrize("blender", BOTH)
+@pytest.mark.usefixtures("_film")
 async def test_videos_look_and_sound_like_the_scene(
-    blender: str, request: pytest.FixtureRequest, tmp_path: Path
+    program: BlenderProgram, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
-    make(blender, tmp_path, "make_film")
     context = RecordingContext(programs=Programs((program,), installed()))
 
     # A video with the scene's settings has Blender's file name.
@@ -83,17 +96,15 @@ async def test_videos_look_and_sound_like_the_scene(
     assert not context.remarks
 
 
-@pytest.mark.parametrize("blender", BOTH)
+@pytest.mark.usefixtures("_film")
 async def test_a_video_whose_codec_or_container_does_not_work_gets_another_one(
-    blender: str, request: pytest.FixtureRequest, tmp_path: Path
+    program: BlenderProgram, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
-    make(blender, tmp_path, "make_film")
     await asyncio.to_thread(save_with_xvid, tmp_path / "film.blend", tmp_path / "old.blend")
     for file, scene in (("film", "unplayable"), ("old", "Scene")):
         context = RecordingContext(programs=Programs((program,), installed()))
         picture(tmp_path / file / "000005.png", 5)
-        rendered_by = ["blender", "-b", f"{tmp_path}/{file}.blend", scene]
+        rendered_by = [*BLENDER, f"{tmp_path}/{file}.blend", scene]
         order = values(tmp_path / file, "png", "5", asTheScene=True, renderedBy=rendered_by)
         await run_command("frames-to-video", order, context)
         (video,) = (tmp_path / file).glob("film*")

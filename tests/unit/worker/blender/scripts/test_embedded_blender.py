@@ -14,7 +14,13 @@ pytestmark = pytest.mark.blender
 
 
 @pytest.fixture
-def blender(embedded_blender: BlenderProgram, tmp_path: Path) -> Blender:
+def blender(forked_embedded: BlenderProgram, tmp_path: Path) -> Blender:
+    return Blender(forked_embedded.argv, tmp_path)
+
+
+@pytest.fixture
+def new_blender(embedded_blender: BlenderProgram, tmp_path: Path) -> Blender:
+    """Return one that is not forked, for what happens when Python starts."""
     return Blender(embedded_blender.argv, tmp_path)
 
 
@@ -42,9 +48,9 @@ class Blender:
         return sorted(path.name for path in self._folder.iterdir())
 
 
-def test_it_prints_its_version_like_blender(blender: Blender) -> None:
-    assert blender.run("--version") == 0
-    assert any(line.startswith("Blender ") for line in blender.output)
+def test_it_prints_its_version_like_blender(new_blender: Blender) -> None:
+    assert new_blender.run("--version") == 0
+    assert any(line.startswith("Blender ") for line in new_blender.output)
 
 
 def test_arguments_are_executed_in_order(blender: Blender, small_scene: Path) -> None:
@@ -68,12 +74,14 @@ def test_every_frame_is_reported_as_saved_with_its_time(
     assert sum(line.startswith(" Time: ") for line in blender.output) == 2
 
 
-def test_existing_frames_are_skipped_with_a_message(blender: Blender, small_scene: Path) -> None:
+def test_existing_frames_are_skipped_with_a_message(
+    blender: Blender, new_blender: Blender, small_scene: Path
+) -> None:
     assert blender.run("-b", small_scene, "-o", "größe 映画 #", "-f", "2") == 0
-    assert blender.run("-b", small_scene, "-o", "größe 映画 #", "-f", "1..3") == 0
-    (skipped,) = (line for line in blender.output if line.startswith("skipping existing frame"))
+    assert new_blender.run("-b", small_scene, "-o", "größe 映画 #", "-f", "1..3") == 0
+    (skipped,) = (line for line in new_blender.output if line.startswith("skipping existing frame"))
     assert skipped.endswith('/größe 映画 2.png"')
-    assert sum("Saved: '" in line for line in blender.output) == 2
+    assert sum("Saved: '" in line for line in new_blender.output) == 2
 
 
 def test_scripts_run_as_the_main_module_with_their_arguments(

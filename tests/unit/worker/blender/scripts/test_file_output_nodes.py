@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from flamenco_p2p.farm.task_file_provider import TaskFolders
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from tests.projects.blenders import BOTH, make
+from tests.forked_blender import OPTIONS
+from tests.projects.blenders import make
 from tests.unit.worker.recording_context import RecordingContext
 
 FRAMES = (7, 12)
@@ -19,18 +18,20 @@ def files_below(folder: Path) -> set[str]:
     return {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()}
 
 
-@pytest.mark.parametrize("blender", BOTH)
 async def test_passes_are_saved_next_to_the_frames_without_name_conflicts(
-    blender: str, request: pytest.FixtureRequest, tmp_path: Path
+    program: BlenderProgram, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
     project, outputs = tmp_path / "project", tmp_path / "{out} puts"
     project.mkdir()
-    make(blender, project, "make_passes")
+    make(program.kind, project, "make_passes")
     folders = TaskFolders(checkout=str(project), outputs=str(outputs))
     context = RecordingContext(programs=Programs((program,)), folders=folders)
     frames = ["-o", f"{outputs}/shot/######", "-F", "PNG", "-f", ",".join(map(str, FRAMES))]
-    values = {"exe": "blender", "exeArgs": "-b -y", "blendfile": str(project / "passes.blend")}
+    values = {
+        "exe": "blender",
+        "exeArgs": " ".join(OPTIONS),
+        "blendfile": str(project / "passes.blend"),
+    }
     await run_command("blender-render", {**values, "args": frames}, context)
     assert files_below(project) == {"passes.blend"}
     assert files_below(outputs / "shot") == {

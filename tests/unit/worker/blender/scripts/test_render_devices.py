@@ -17,7 +17,7 @@ from flamenco_p2p.worker.blender.devices import SCRIPT
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender import script_call_arguments
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from tests.projects.blenders import BOTH
+from tests.forked_blender import OPTIONS, not_forked
 from tests.unit.worker.recording_context import RecordingContext
 
 CARDS = """
@@ -41,14 +41,24 @@ bpy.context.preferences.addons["cycles"].preferences.compute_device_type = "NONE
 
 
 @pytest.fixture(scope="module")
-def gpu_scene(small_scene: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+def gpu_scene(
+    forked_installed: BlenderProgram, small_scene: Path, tmp_path_factory: pytest.TempPathFactory
+) -> Path:
     """Return a scene that is set to GPU Compute."""
     file = tmp_path_factory.mktemp("gpu") / "gpu.blend"
     code = (
         "import bpy, sys; bpy.context.scene.cycles.device = 'GPU'; "
         "bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])"
     )
-    argv = ["blender", "-b", str(small_scene), "--python-expr", code, "--", str(file)]
+    argv = [
+        *forked_installed.argv,
+        *OPTIONS,
+        str(small_scene),
+        "--python-expr",
+        code,
+        "--",
+        str(file),
+    ]
     subprocess.run(argv, check=True, capture_output=True, timeout=60)
     return file
 
@@ -75,77 +85,63 @@ async def device_used(
     return used, context
 
 
-@pytest.mark.parametrize("blender", BOTH)
 async def test_a_scene_set_to_gpu_gets_the_best_cards(
-    blender: str, request: pytest.FixtureRequest, gpu_scene: Path, tmp_path: Path
+    program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
     both = {"CUDA": ["Big", "Small"], "HIP": ["Other"]}
     assert (await device_used(program, gpu_scene, tmp_path, both))[0] == "CUDA Big Small"
 
 
-@pytest.mark.parametrize("blender", BOTH)
 async def test_frames_rendered_at_once_get_a_card_each(
-    blender: str, request: pytest.FixtureRequest, gpu_scene: Path, tmp_path: Path
+    program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
     cards = {"CUDA": ["Big", "Small"]}
     assert (await device_used(program, gpu_scene, tmp_path, cards, card=1))[0] == "CUDA Small"
 
 
-@pytest.mark.parametrize("blender", BOTH)
 async def test_the_remembered_answer_decides_which_cards_are_tried(
-    blender: str, request: pytest.FixtureRequest, gpu_scene: Path, tmp_path: Path
+    program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
     card = GraphicsCard(type="HIP", name="Other")
-    program = replace(
-        request.getfixturevalue(f"{blender}_blender"), devices=RenderDevices(cards=(card,))
-    )
+    program = replace(program, devices=RenderDevices(cards=(card,)))
     both = {"CUDA": ["Big", "Small"], "HIP": ["Other"]}
     assert (await device_used(program, gpu_scene, tmp_path, both))[0] == "HIP Other"
 
 
-@pytest.mark.parametrize("blender", BOTH)
 async def test_a_scene_set_to_cpu_gets_the_processor(
-    blender: str, request: pytest.FixtureRequest, small_scene: Path, tmp_path: Path
+    program: BlenderProgram, small_scene: Path, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
     used, context = await device_used(program, small_scene, tmp_path, {"CUDA": ["Big"]})
     assert used == "NONE"
     assert context.remarks == []
 
 
-@pytest.mark.parametrize("blender", BOTH)
 async def test_without_a_card_a_scene_set_to_gpu_is_not_rendered(
-    blender: str, request: pytest.FixtureRequest, gpu_scene: Path, tmp_path: Path
+    program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
     with pytest.raises(CommandFailed, match="no graphics card that Blender can use"):
         await device_used(program, gpu_scene, tmp_path, {}, DeviceNeed(gpu=True))
     assert not (tmp_path / "1.png").exists()
 
 
-@pytest.mark.parametrize("blender", BOTH)
 def test_only_the_last_choice_counts_in_a_blender_that_renders_several_jobs(
-    blender: str, request: pytest.FixtureRequest, gpu_scene: Path, tmp_path: Path
+    program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
     calls = [
         word
         for allowed in ("", "yes")
         for word in script_call_arguments(SCRIPT, "use_best_device", "", "", allowed)
     ]
-    argv = [*program.argv, "-b", str(gpu_scene), *calls, "-o", f"{tmp_path}/#", "-f", "1"]
+    argv = [*program.argv, *OPTIONS, str(gpu_scene), *calls, "-o", f"{tmp_path}/#", "-f", "1"]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0
     assert done.stdout.count("No graphics card for Cycles") == 1
 
 
-@pytest.mark.parametrize("blender", BOTH)
+@not_forked  # Cycles reads its arguments when Blender starts
 async def test_a_device_in_the_jobs_arguments_has_priority(
-    blender: str, request: pytest.FixtureRequest, gpu_scene: Path, tmp_path: Path
+    program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
     context = RecordingContext(programs=Programs((program,)))
     args = ["-o", f"{tmp_path}/#", "-F", "PNG", "-f", "1", "--", "--cycles-device", "CPU"]
     values = {"exe": "blender", "exeArgs": "-b -y", "blendfile": str(gpu_scene), "args": args}
@@ -154,15 +150,12 @@ async def test_a_device_in_the_jobs_arguments_has_priority(
     assert context.remarks == []
 
 
-@pytest.mark.parametrize("blender", BOTH)
 async def test_cards_that_are_too_small_are_not_used(
-    blender: str, request: pytest.FixtureRequest, gpu_scene: Path, tmp_path: Path
+    program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
     cards = [("Big", 24000), ("Small", 8000)]
     known = tuple(GraphicsCard(type="CUDA", name=name, memory_mib=size) for name, size in cards)
-    program = replace(
-        request.getfixturevalue(f"{blender}_blender"), devices=RenderDevices(cards=known)
-    )
+    program = replace(program, devices=RenderDevices(cards=known))
     need = DeviceNeed(gpu=True, larger_than_mib=8000, cpu_allowed=True)
     here = {"CUDA": ["Big", "Small"]}
     assert (await device_used(program, gpu_scene, tmp_path, here, need))[0] == "CUDA Big"
@@ -171,11 +164,9 @@ async def test_cards_that_are_too_small_are_not_used(
     assert (await device_used(program, gpu_scene, tmp_path, here, need))[0].startswith("NONE")
 
 
-@pytest.mark.parametrize("blender", BOTH)
 async def test_people_hear_that_the_processor_rendered_instead_of_a_card(
-    blender: str, request: pytest.FixtureRequest, gpu_scene: Path, tmp_path: Path
+    program: BlenderProgram, gpu_scene: Path, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
     allowed = DeviceNeed(gpu=True, cpu_allowed=True)
     used, context = await device_used(program, gpu_scene, tmp_path, {}, allowed)
     assert used == "NONE"
