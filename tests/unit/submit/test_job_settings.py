@@ -26,7 +26,7 @@ from flamenco_p2p.submit.job_settings import (
     running_blender,
 )
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
-from tests.forked_blender import forking
+from tests.forked_blender import READING, forking
 from tests.jobtypes.in_this_process import settings_of, shipped
 
 LINKED = {"showLinkButton": True, "description": "from the scene"}
@@ -82,7 +82,6 @@ RENDER: dict[str, Any] = {
 ORRERY = bundled_folder("examples") / "orrery.blend"
 BLENDER = (shutil.which("blender") or "blender",)
 EMBEDDED = (sys.executable, str(EMBEDDED_SCRIPT))
-READING = ("-b", "--factory-startup", "--disable-autoexec")
 
 
 @pytest.fixture(scope="module")

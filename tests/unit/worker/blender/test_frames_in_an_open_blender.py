@@ -382,7 +382,9 @@ def test_blender_ends_with_the_program_that_started_it(
     """This holds in the middle of a frame, too."""
     endless = (
         "import bpy; cycles = bpy.context.scene.cycles; "
-        "cycles.samples = 10_000_000; cycles.use_adaptive_sampling = False"
+        "cycles.samples = 10_000_000; cycles.use_adaptive_sampling = False; "
+        # The embedded Blender leaves out quick reports, and Cycles' next one takes half a minute.
+        "bpy.app.handlers.render_stats.append(lambda text, *_: print(text, flush=True))"
     )
     request = {
         "mark": "MARK", "frames": [1], "output": f"{tmp_path}/####", "outputs": None,
