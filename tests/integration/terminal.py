@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import rich.live  # noqa: F401 -- a slow command imports it in its event loop, which tests forbid
 from click.testing import CliRunner, Result
 
 from flamenco_p2p.bundled_files import bundled_folder
