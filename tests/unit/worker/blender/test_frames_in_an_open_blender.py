@@ -40,7 +40,7 @@ NEEDS_EARLIER = (
     *("remembering", "turning", "sparkling", "played", "outdated"),
     *("drawn", "resting", "kept"),
 )
-HAIRY = ("furry", "furry_and_kept")
+HAIRY = ("furry", "furry_and_placed", "furry_and_kept")
 INDEPENDENT = [one for one in tricky_scenes.NAMES if one not in (*NEEDS_EARLIER, *HAIRY)]
 ARGS = ("--scene", "Scene", "--render-format", "PNG")
 

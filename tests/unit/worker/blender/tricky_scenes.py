@@ -241,7 +241,12 @@ def furry(folder):
     cube.modifiers.new("Hair", "PARTICLE_SYSTEM")
     settings = cube.particle_systems[0].settings
     settings.type, settings.count, settings.hair_length = "HAIR", 30, 1
-    animate(cube, "location", (0, 0, 0), (1, 0, 0))
+
+
+def furry_and_placed(folder):
+    """The same with a script that sets what is also animated."""
+    furry(folder)
+    animate(bpy.data.objects["Cube"], "location", (0, 0, 0), (1, 0, 0))
     add_text(OVERRULES_THE_ANIMATION)
 
 
