@@ -1,4 +1,4 @@
-"""Preview pictures: what a job rendered last, in three sizes.
+"""Previews, which show what a job rendered last in three sizes, and the thumbnail of a frame.
 
 A picture from a worker is decoded and written as three JPEGs, in one thread. The rendered frames
 belong to the artist and are never touched here.

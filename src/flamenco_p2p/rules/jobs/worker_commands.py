@@ -1,6 +1,8 @@
 """Make the commands that a worker gets from those that the job type wrote.
 
-Besides this, only the worker changes Blender's command line (`worker/commands/blender`).
+Besides this, only the worker changes Blender's command line: `tasks/task_files` fills in the
+folders; `tasks/batch`, `tasks/image_range` and `tasks/comparison` say what to render;
+`commands/blender` adds device, add-ons and scripts; `commands/program_runner` limits its rights.
 """
 
 from __future__ import annotations

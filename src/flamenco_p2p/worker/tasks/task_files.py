@@ -1,6 +1,6 @@
 """The files of a task whose job's files the farm copies: download them, and save the results.
 
-The worker's node does the work (`farm/task_file_provider`).
+The worker's node does the work, in `transfers/local_task_files`.
 """
 
 from __future__ import annotations

@@ -443,7 +443,7 @@ def misspelt(folder):
 
 WORKING = (
     animated, changing, growing, labelled, placed, remembering, turning, sparkling, played,
-    outdated, drawn, resting, kept, settling, smooth, furry, furry_and_kept,
+    outdated, drawn, resting, kept, settling, smooth, furry, furry_and_placed, furry_and_kept,
 )  # fmt: skip
 WARNINGS = {
     broken_rig: ("A driver in the file failed: NameError", (1, 2, 7)),
