@@ -1,29 +1,57 @@
-"""A node in a thread with the commands of its machine, and a scene that renders at once."""
+"""A node in a thread with the commands of its machine, and scenes that render at once."""
 
 from __future__ import annotations
 
+import math
+import shutil
 import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager
+import textwrap
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from click.testing import CliRunner
+import pytest
+from click.testing import CliRunner, Result
 
 from flamenco_p2p.cli.program import program
+from flamenco_p2p.data_folder import cache_folder
+from flamenco_p2p.worker.blender import early_blender
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
 from tests.integration.terminal import LIMIT_S
 
 SCENE = """
 import bpy
+bpy.ops.wm.read_homefile(use_factory_startup=True)
 scene = bpy.context.scene
 scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
 scene.render.resolution_x = scene.render.resolution_y = 32
 scene.frame_end = 2
-bpy.ops.wm.save_as_mainfile(filepath=bpy.path.abspath(%r))
+{change}
+bpy.ops.wm.save_as_mainfile(filepath={path!r})
 """
+HANDLER = """
+import bpy, os, time
+def before_frame(scene, *_):
+{body}
+before_frame.forgets_frames = True
+bpy.app.handlers.render_pre.append(before_frame)
+"""
+ONE_TRY = ("settings", "task_fail_after_softfail_count", "1")
+"""The command after which a frame fails at its first try. Each try starts a Blender."""
+
+CACHE = cache_folder()  # before a test changes the home folder
 P2P = "/api/p2p/v1"
+
+
+def run_command(data_dir: Path, *arguments: object, expect: int = 0, typed: str = "") -> Result:
+    """Run a command in this process, and check its exit status."""
+    command = ["--data-dir", str(data_dir), *map(str, arguments)]
+    done = CliRunner().invoke(program, command, input=typed)
+    assert done.exit_code == expect, done.output
+    return done
 
 
 class Studio(Farm):
@@ -32,10 +60,7 @@ class Studio(Farm):
     data_dir: Path
 
     def run(self, *arguments: object, expect: int = 0, typed: str = "") -> str:
-        command = ["--data-dir", str(self.data_dir), *map(str, arguments)]
-        done = CliRunner().invoke(program, command, input=typed)
-        assert done.exit_code == expect, done.output
-        return done.output
+        return run_command(self.data_dir, *arguments, expect=expect, typed=typed).output
 
     def own(self, path: str) -> Any:
         return self.ask("GET", P2P + path).says(200).json()
@@ -61,15 +86,49 @@ class Studio(Farm):
 
 
 @contextmanager
-def studio_in(folder: Path) -> Iterator[Studio]:
-    with NodeInAThread(folder, job_types="") as node:
-        farm = Studio(node.url)
-        farm.data_dir = folder
-        yield farm
-        farm.jobs.clear()
-        farm.close()
+def studio_in(folder: Path, **settings: Any) -> Iterator[Studio]:
+    """Run a node. Its worker, if it has one, starts no Blender for a job that may follow."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(early_blender, "SPARE_AFTER_S", math.inf)
+        with NodeInAThread(folder, job_types="", **settings) as node:
+            farm = Studio(node.url)
+            farm.data_dir = folder
+            yield farm
+            farm.jobs.clear()
+            farm.close()
 
 
-def save_scene(path: Path) -> None:
-    argv = ["blender", "-b", "--python-exit-code", "3", "--python-expr", SCENE % str(path)]
-    subprocess.run(argv, check=True, capture_output=True, timeout=LIMIT_S)
+def patiently(condition: Callable[[], object], within_s: float = LIMIT_S) -> None:
+    """Wait for a condition that stays true, and ask ever less often: Blender needs the cores."""
+    deadline, pause_s = time.monotonic() + within_s, 0.02
+    while not condition():
+        assert time.monotonic() < deadline, "it did not happen"
+        time.sleep(pause_s)
+        pause_s = min(1.5 * pause_s, 0.5)
+
+
+def save_scenes(changes: dict[Path, str]) -> None:
+    """Save small scenes with one Blender. Each has code that changes its `scene`."""
+    script = "".join(SCENE.format(change=code, path=str(path)) for path, code in changes.items())
+    argv = ["blender", "-b", "--factory-startup", "--python-exit-code", "3", "--python-expr"]
+    subprocess.run([*argv, script], check=True, capture_output=True, timeout=LIMIT_S)
+
+
+def save_scene(path: Path, change: str = "") -> None:
+    save_scenes({path: change})
+
+
+def before_each_frame(code: str) -> str:
+    """Return the change after which a scene runs code before each frame, with `os` and `time`."""
+    script = HANDLER.format(body=textwrap.indent(code, "    "))
+    return f"text = bpy.data.texts.new('frame.py')\ntext.write({script!r})\ntext.use_module = True"
+
+
+def copy_known_blenders(cache: Path) -> None:
+    """Let another cache folder know what this machine's Blenders have answered, if anything.
+
+    Asking them again takes seconds.
+    """
+    for name in ("blenders", "devices"):
+        with suppress(OSError):
+            shutil.copytree(CACHE / name, cache / CACHE.name / name)

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 from PIL import Image, ImageChops
 
-from tests.integration.terminal import LIMIT_S, Farm, command, environment
+from tests.integration.studio import copy_known_blenders
+from tests.integration.terminal import LIMIT_S, Farm
 
 pytestmark = pytest.mark.blender
 
@@ -82,12 +83,12 @@ colorspaces:
 """
 CURVE = "Version 1\nFrom 0 1\nLength 4\nComponents 1\n{\n0.1\n0.9\n0.3\n0.6\n}\n"
 SCENE = """
-import bpy, sys
+import bpy, os
 scene = bpy.context.scene
 scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
 scene.render.resolution_x, scene.render.resolution_y = 96, 54
 {}
-bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
+bpy.ops.wm.save_as_mainfile(filepath=os.path.abspath("scene.blend"))
 """
 
 
@@ -96,26 +97,44 @@ class Artist:
 
     def __init__(self, folder: Path, variables: Mapping[str, str]) -> None:
         self.folder = folder
-        kept = {key: text for key, text in os.environ.items() if not key.startswith("XDG_CONFIG")}
-        self.environment = kept | {"HOME": str(folder / "home")} | variables
+        home = folder / "home"
+        self.variables = {"HOME": str(home), "XDG_CACHE_HOME": str(home / ".cache"), **variables}
+
+    @contextmanager
+    def logged_in(self) -> Iterator[None]:
+        with pytest.MonkeyPatch.context() as patch:
+            for name in ("XDG_CONFIG_HOME", "XDG_CONFIG_DIRS"):
+                patch.delenv(name, raising=False)
+            for name, value in self.variables.items():
+                patch.setenv(name, value)
+            yield
 
     def blender(self, *arguments: str) -> None:
-        self._run(("blender", "-b", "-y", *arguments), self.environment)
+        with self.logged_in():
+            done = subprocess.run(
+                ("blender", "-b", "-y", *arguments), cwd=self.folder, stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT, text=True, timeout=LIMIT_S, check=False,
+            )  # fmt: skip
+        assert done.returncode == 0, done.stdout
 
     def submits(self, farm: Farm, scene: Path, *options: str) -> Path:
-        """Submit a scene from a terminal; return the frame."""
+        """Submit a scene from a terminal; return the frame. The node keeps its own environment."""
         made = self.folder / "made"
-        argv = command("submit", str(scene), "--frames", str(FRAME), "--output", str(made))
-        self._run([*argv, "--wait", *options], environment(farm.data_dir) | self.environment)
+        copy_known_blenders(Path(self.variables["XDG_CACHE_HOME"]))
+        job = ("--frames", str(FRAME), "--output", str(made), "--wait")
+        with self.logged_in():
+            farm.run("submit", str(scene), *job, *options)
         (frame,) = made.rglob("*.png")
         return frame
 
-    def _run(self, argv: Sequence[str], variables: Mapping[str, str]) -> None:
-        done = subprocess.run(
-            argv, env=variables, cwd=self.folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            text=True, timeout=LIMIT_S, check=False,
-        )  # fmt: skip
-        assert done.returncode == 0, done.stdout
+
+@pytest.fixture(scope="module")
+def series() -> str:
+    """Return the name of the folder in which the installed Blender keeps preferences."""
+    version = subprocess.run(
+        ["blender", "--version"], check=True, capture_output=True, text=True, timeout=LIMIT_S
+    ).stdout.split()[1]
+    return ".".join(version.split(".")[:2])
 
 
 def looks_as(one: Path, other: Path) -> bool:
@@ -133,12 +152,8 @@ def looks_as(one: Path, other: Path) -> bool:
     ],
 )
 def test_frames_are_those_of_the_artists_blender(
-    farm: Farm, tmp_path: Path, uses: str, variables: Mapping[str, str]
+    farm: Farm, tmp_path: Path, series: str, uses: str, variables: Mapping[str, str]
 ) -> None:
-    version = subprocess.run(
-        ["blender", "--version"], check=True, capture_output=True, text=True, timeout=LIMIT_S
-    ).stdout.split()[1]
-    series = ".".join(version.split(".")[:2])
     files = {
         f"home/.config/blender/{series}/scripts/addons/shape_maker/__init__.py": ADDON,
         f"home/.config/blender/{series}/scripts/addons/shape_maker/shapes.py": SHAPES,
@@ -151,10 +166,8 @@ def test_frames_are_those_of_the_artists_blender(
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
     artist, scene = Artist(tmp_path, variables), tmp_path / "scene.blend"
-    artist.blender(
-        "--python-exit-code", "1", "--python", str(tmp_path / "make.py"), "--", str(scene)
-    )
-    artist.blender(str(scene), "-o", f"{tmp_path}/expected", "-f", str(FRAME))
+    make = ("--python-exit-code", "1", "--python", str(tmp_path / "make.py"))
+    artist.blender(*make, str(scene), "-o", f"{tmp_path}/expected", "-f", str(FRAME))
     (expected,) = tmp_path.glob("expected*.png")
     assert looks_as(artist.submits(farm, scene, "--with-addons"), expected)
     if uses != HAS_SCRIPT:

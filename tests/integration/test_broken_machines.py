@@ -6,12 +6,15 @@ import os
 import shutil
 import subprocess
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 from PIL import Image
 
+from tests.integration.api import requests
 from tests.integration.api.requests import eventually
+from tests.integration.studio import patiently
 from tests.integration.terminal import LIMIT_S, Farm, command, environment
 
 pytestmark = pytest.mark.blender
@@ -44,19 +47,22 @@ def broken(shared: Farm, tmp_path_factory: pytest.TempPathFactory) -> Iterator[P
     script = f"--python '{folder / 'spoil.py'}'"
     blender.write_text(f'#!/bin/sh\nexec {shutil.which("blender")} {script} "$@"\n')
     blender.chmod(0o755)
-    leader = (shared.data_dir / "address").read_text(encoding="ascii").strip()
     node = subprocess.Popen(
         command("--host", "127.0.0.1", "--port", "0", "--no-discovery", "--name", "berta",
-                "--join", leader.removeprefix("http://")),
+                "--join", address(shared).removeprefix("http://")),
         env=environment(folder / "data") | {"PATH": f"{folder}{os.pathsep}{os.environ['PATH']}"},
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )  # fmt: skip
     try:
-        eventually(lambda: statuses(shared) == {"anna": "awake", "berta": "awake"}, LIMIT_S)
+        patiently(lambda: statuses(shared) == {"anna": "awake", "berta": "awake"})
         yield folder / "how"
     finally:
         node.terminate()
         node.wait(LIMIT_S)
+
+
+def address(farm: Farm) -> str:
+    return (farm.data_dir / "address").read_text(encoding="ascii").strip()
 
 
 def statuses(farm: Farm) -> dict[str, str]:
@@ -70,7 +76,7 @@ def submit(farm: Farm, scene: Path) -> str:
 
 
 def wait_until_completed(farm: Farm, job: str) -> None:
-    eventually(lambda: farm.answer("jobs", job)["status"] == "completed", LIMIT_S)
+    patiently(lambda: farm.answer("jobs", job)["status"] == "completed")
 
 
 def render_only_on(farm: Farm, worker: str, job: str, *, status: str, count: int) -> None:
@@ -79,11 +85,11 @@ def render_only_on(farm: Farm, worker: str, job: str, *, status: str, count: int
         farm.run("worker", name, "wake" if name == worker else "sleep")
 
     def reached() -> bool:
-        tasks = farm.answer("tasks", job)["tasks"]
-        states = [(task["status"], task.get("worker", {}).get("name")) for task in tasks]
+        states = [(task["status"], task.get("worker", {}).get("name")) for task in api.tasks(job)]
         return states.count((status, worker)) >= count
 
-    eventually(reached, LIMIT_S)
+    with closing(requests.Farm(address(farm))) as api:
+        eventually(reached, LIMIT_S)  # soon, so that frames are left for the other worker
 
 
 def black_frames(folder: Path) -> list[str]:
@@ -106,7 +112,7 @@ def test_black_frames_of_one_machine_are_replaced(
     wait_until_completed(farm, job)
     frames = list((farm.folder / "made").rglob("*.png"))
     assert len(frames) == FRAMES
-    eventually(lambda: not black_frames(farm.folder / "made"), LIMIT_S)
+    patiently(lambda: not black_frames(farm.folder / "made"))
     assert [one["worker_name"] for one in farm.answer("jobs", job)["blocklist"]] == ["berta"]
 
 

@@ -15,6 +15,7 @@ import pytest
 import zstandard
 
 from flamenco_p2p import __version__
+from flamenco_p2p.cli.demo import command as demo
 from tests.integration.terminal import LIMIT_S, ORRERY, Farm, read_until
 
 ECHO = ("submit", "--type", "echo-sleep-test", "--set", "message=hello")
@@ -277,12 +278,16 @@ def test_a_failed_job_prints_its_reason_and_log_and_exits_with_1(farm: Farm) -> 
 
 @pytest.mark.blender
 def test_the_demo_finishes_without_its_manager_and_keeps_only_its_results(
-    stopped: Farm,
+    stopped: Farm, small_scene: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(demo, "example_scene", lambda: small_scene)
     keep = stopped.folder / "kept"
-    result = json.loads(
-        stopped.run_apart("demo", "--frames", "1-2", "--keep", str(keep), "--json").stdout
-    )
+    handlers = {one: signal.getsignal(one) for one in (signal.SIGINT, signal.SIGTERM)}
+    try:
+        result = stopped.answer("demo", "--frames", "1-2", "--keep", str(keep))
+    finally:
+        for one, handler in handlers.items():
+            signal.signal(one, handler)
     assert result["status"] == "completed"
     assert result["takeover"]["manager"] != result["takeover"]["killed"]
     assert [Path(frame).name for frame in result["frames"]] == ["000001.png", "000002.png"]

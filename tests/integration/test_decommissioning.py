@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.api.requests import Farm as ApiFarm
-from tests.integration.api.requests import eventually
+from tests.integration.studio import copy_known_blenders, patiently
 from tests.integration.terminal import LIMIT_S, Farm
 
 
@@ -71,34 +71,37 @@ def test_uninstalling_without_a_node_removes_the_caches(home: Path, stopped: Far
 
 
 def test_uninstalling_keeps_the_files_of_people_only(
-    home: Path, started: Farm, small_scene: Path
+    home: Path, stopped: Farm, small_scene: Path
 ) -> None:
-    with closing(ApiFarm(address(started))) as browser:
+    copy_known_blenders(home)
+    farm = stopped
+    farm.start()
+    with closing(ApiFarm(address(farm))) as browser:
         output = browser.ask("POST", "/api/p2p/v1/node/addon").says(200).json()["said"]
     assert output[0].startswith("Installed into Blender")
     assert [*home.rglob("blender_manifest.toml")]
-    own = started.data_dir / "job-types" / "mine.js"
+    own = farm.data_dir / "job-types" / "mine.js"
     own.parent.mkdir()
     own.write_text("// mine")
-    scenes = [started.data_dir / place / "my.blend" for place in ("", "work", "shared-storage")]
+    scenes = [farm.data_dir / place / "my.blend" for place in ("", "work", "shared-storage")]
     for scene in scenes:
         scene.parent.mkdir(exist_ok=True)
         scene.write_bytes(small_scene.read_bytes())
-    elsewhere = ("--data-dir", str(home / "elsewhere"), "--manager", address(started))
-    started.run_apart(*elsewhere, "submit", str(small_scene), "--frames", "1")
-    eventually(lambda: started.answer("jobs")["jobs"][0]["status"] == "completed", LIMIT_S)
+    elsewhere = ("--data-dir", str(home / "elsewhere"), "--manager", address(farm))
+    farm.run_apart(*elsewhere, "submit", str(small_scene), "--frames", "1")
+    patiently(lambda: farm.answer("jobs")["jobs"][0]["status"] == "completed")
 
-    output = started.run("uninstall", "--yes", expect=2).stderr
+    output = farm.run("uninstall", "--yes", expect=2).stderr
     assert "on this machine only. Get them: flamenco-p2p fetch" in output
-    started.run("fetch", "last", str(home / "frames"))
+    farm.run("fetch", "last", str(home / "frames"))
 
-    output = started.run("uninstall", "--yes").stdout
+    output = farm.run("uninstall", "--yes").stdout
     assert f"files that flamenco-p2p did not make: {own.parent}" in output
     assert "pip uninstall flamenco-p2p" in output
-    assert started.node is not None
-    assert started.node.wait(LIMIT_S) == 0
+    assert farm.node is not None
+    assert farm.node.wait(LIMIT_S) == 0
     assert [*(home / "frames").rglob("*.png")]
-    assert {path for path in started.data_dir.rglob("*") if path.is_file()} == {own, *scenes}
+    assert {path for path in farm.data_dir.rglob("*") if path.is_file()} == {own, *scenes}
     assert not [*home.rglob("*.db"), *home.rglob("blender_manifest.toml")]
 
 

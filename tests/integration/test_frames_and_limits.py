@@ -10,8 +10,8 @@ import psutil
 import pytest
 
 from tests.integration.api import requests
-from tests.integration.api.requests import eventually
-from tests.integration.terminal import LIMIT_S, Farm
+from tests.integration.studio import patiently
+from tests.integration.terminal import Farm
 
 STUCK = """
 const JOB_TYPE = { label: "Stuck", settings: [{ key: "exe", type: "string", required: true }] };
@@ -50,7 +50,7 @@ def test_re_rendering_a_frame_changes_no_other_file(
     assert len(before) == 3
     answer = farm.answer("frames", "last", "2, 5")
     assert len(answer["added"]) == 1  # frame 5, or both in one task of their own
-    eventually(lambda: is_done(farm), LIMIT_S)
+    patiently(lambda: is_done(farm))
     after = written(frames)
     assert sorted(after) == [f"{number:06}.png" for number in (1, 2, 3, 5)]
     assert {name for name in before if before[name] != after[name]} == {"000002.png"}
@@ -66,8 +66,8 @@ def test_a_task_that_exceeds_the_time_limit_is_stopped(farm: Farm) -> None:
     assert url is not None
     api = requests.Farm(url[0])
     api.submit(type="stuck", settings={"exe": sys.executable})
-    eventually(stuck, LIMIT_S)
-    eventually(lambda: farm.answer("tasks", "last")["tasks"][0]["status"] == "failed", LIMIT_S)
+    patiently(stuck)
+    patiently(lambda: farm.answer("tasks", "last")["tasks"][0]["status"] == "failed")
     assert not stuck()
     (task,) = farm.answer("tasks", "last")["tasks"]
     assert "longer than the limit of 3 seconds" in farm.run("log", task["id"]).stdout

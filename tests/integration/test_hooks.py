@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from tests.integration.api.requests import Farm, eventually
-from tests.integration.studio import Studio, save_scene, studio_in
+from tests.integration.studio import Studio, patiently, save_scene, studio_in
 from tests.integration.terminal import LIMIT_S, environment, read_until
 from tests.integration.terminal import Farm as Terminal
 from tests.integration.three_nodes import NAMES, three_nodes
@@ -113,7 +113,7 @@ def test_an_address_gets_the_events_since_it_was_added(studio: Studio, receiver:
     done(studio, "earlier")
     studio.run("hooks", "add", "mine", receiver.url, *ALL_OF_A_JOB, "--header", "X-Key: secret")
     job = done(studio, "shot")
-    eventually(lambda: "“mine” got job-completed" in studio.run("journal", "--json"))
+    patiently(lambda: "“mine” got job-completed" in studio.run("journal", "--json"))
     assert [(one["job"]["id"], one["event"], one["repeated"]) for one in receiver.arrived] == [
         (job, event, False) for event in ("task-completed", "task-completed", "job-completed")
     ]
@@ -151,7 +151,7 @@ def test_a_replaced_hook_keeps_its_events_and_a_deleted_one_does_not(
 ) -> None:
     studio.run("hooks", "add", "mine", "false")
     kept = done(studio, "kept")
-    eventually(lambda: "ended with status 1" in studio.run("hooks"))
+    patiently(lambda: "ended with status 1" in studio.run("hooks"))
     studio.run("hooks", "add", "mine", receiver.url)
     eventually(lambda: receiver.of(kept))
     studio.run("hooks", "delete", "mine")
@@ -171,14 +171,14 @@ def test_the_network_cannot_make_a_machine_run_a_command(studio: Studio, tmp_pat
     studio.run("hooks", "delete", "mine")
     studio.ask("PUT", "/api/p2p/v1/hooks/mine", {"node": node, "command_id": "guessed"}).says(204)
     done(studio, "shot")
-    eventually(lambda: "not on its machine" in studio.run("hooks"))
+    patiently(lambda: "not on its machine" in studio.run("hooks"))
     assert not (tmp_path / "ran").exists()
 
 
 def test_a_command_that_hangs_is_ended(studio: Studio) -> None:
     studio.run("hooks", "add", "mine", "--timeout", "1s", "--", "sh", "-c", "echo stuck; sleep 99")
     done(studio, "shot")
-    eventually(lambda: "was ended after 1s: “stuck”" in studio.run("hooks"))
+    patiently(lambda: "was ended after 1s: “stuck”" in studio.run("hooks"))
     assert (studio.data_dir / "logs" / "hook-mine.txt").read_text() == "stuck\n"
 
 
@@ -186,7 +186,7 @@ def test_a_flood_of_short_lines_does_not_keep_the_node_busy(studio: Studio) -> N
     flood = "yes | head -c 50000000; echo last; exit 3"
     studio.run("hooks", "add", "mine", "--timeout", "10s", "--", "sh", "-c", flood)
     done(studio, "shot")
-    eventually(lambda: "mine: The command" in studio.run("hooks"))
+    patiently(lambda: "mine: The command" in studio.run("hooks"))
     assert "ended with status 3: “last”" in studio.run("hooks")
 
 
@@ -200,7 +200,7 @@ def test_a_refusal_is_explained_without_secrets(studio: Studio, receiver: Receiv
         receiver.refusal = refusal
         studio.run("hooks", "add", f"hook{number}", receiver.url, "--header", "Key: hush-hush")
         done(studio, f"shot {number}")
-        eventually(lambda words=words: words in " ".join(studio.run("hooks").split()))  # type: ignore[misc]
+        patiently(lambda words=words: words in " ".join(studio.run("hooks").split()))  # type: ignore[misc]
 
 
 def test_wrong_hooks_are_refused(studio: Studio, tmp_path: Path) -> None:

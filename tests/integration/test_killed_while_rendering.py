@@ -13,7 +13,8 @@ import pytest
 from PIL import Image
 
 from tests.integration.api.requests import eventually
-from tests.integration.terminal import LIMIT_S, Farm, smaller_scene
+from tests.integration.studio import before_each_frame, save_scene
+from tests.integration.terminal import LIMIT_S, Farm
 from tests.on_disk import files_below
 
 FRAMES = 6
@@ -52,7 +53,8 @@ def frames_saved(log: str) -> list[str]:
 
 @pytest.mark.blender
 def test_a_node_killed_twice_while_rendering_renders_no_frame_again(started: Farm) -> None:
-    scene = smaller_scene(started.folder, percent=40)  # a frame takes longer than killing does
+    scene = started.folder / "shot.blend"
+    save_scene(scene, before_each_frame("time.sleep(2)"))  # far longer than killing takes
     frames, at_work = started.folder / "frames", started.data_dir / "work"
     job = ("--frames", f"1-{FRAMES}", "--set", "chunk_size=3", "--output", str(frames), "--wait")
     with started.running("submit", str(scene), *job) as waiting:

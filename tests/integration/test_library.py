@@ -21,7 +21,7 @@ from flamenco_p2p import AsyncFarm, AsyncJob, Farm, FarmError, Job
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.library import script_submission
 from tests.integration.api.node_in_a_thread import NodeInAThread
-from tests.integration.studio import save_scene
+from tests.integration.studio import copy_known_blenders, save_scene
 from tests.integration.terminal import LIMIT_S, read_until
 from tests.integration.three_nodes import NAMES, three_nodes
 
@@ -47,6 +47,7 @@ def test_the_manual_runs_while_the_manager_is_killed(tmp_path: Path, scene: byte
     manual = (Path(bundled_folder("docs")) / "python.md").read_text("utf-8")
     home = tmp_path / "home"
     home.mkdir()
+    copy_known_blenders(home / ".cache")
     (home / "shot.blend").write_bytes(scene)
     blocks = re.findall(r"```python\n(.*?)```", manual, re.DOTALL)
     with three_nodes(tmp_path, rendering=("ben",)) as farm:
@@ -83,6 +84,7 @@ def test_a_submission_continues_at_another_node_if_its_own_is_killed(
 ) -> None:
     (tmp_path / "shot.blend").write_bytes(scene)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    copy_known_blenders(tmp_path / "cache")
     monkeypatch.setattr(script_submission, "_PROBE_INTERVAL_S", 0.05)
     submit_scene = script_submission.submit_scene
     with three_nodes(tmp_path) as nodes:

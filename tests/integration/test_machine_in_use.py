@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import AsyncExitStack, ExitStack, closing, suppress
+from contextlib import AsyncExitStack, ExitStack, closing
 from pathlib import Path
 from typing import Final
 
@@ -21,21 +21,21 @@ from Xlib.ext import xtest
 
 from flamenco_p2p.worker import process
 from tests.bench.many_workers import farm_of
-from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, eventually
 from tests.integration.desktops import write_authority, x_server
+from tests.integration.studio import before_each_frame, patiently, save_scene, studio_in
 
 LIMIT_S: Final = 120.0
 GIVES_WAY_S: Final = 2.0
 SHIFT: Final = 50
-SCENE: Final = """
-import bpy, sys
-scene = bpy.context.scene
-scene.render.engine, scene.cycles.samples = "CYCLES", int(sys.argv[-2])
-scene.cycles.use_denoising = scene.cycles.use_adaptive_sampling = False
-scene.render.resolution_x, scene.render.resolution_y = 320, 180
-bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
+WORKS_UNTIL: Final = """
+with open({begun!r}, "w") as begun:
+    print(os.getpid(), file=begun)
+while not os.path.exists({gate!r}):
+    pass
 """
+"""Makes a frame use the processor until a file exists."""
+
 OTHER_MACHINE: Final = "import socket; socket.gethostname = lambda: 'laptop'"
 
 
@@ -51,13 +51,6 @@ def desktop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Display
         monkeypatch.setenv("DISPLAY", f":{number}")
         with closing(Display()) as display:
             yield display
-
-
-def make_scene(file: Path, *, samples: int) -> None:
-    script = file.with_suffix(".py")
-    script.write_text(SCENE)
-    argv = ["blender", "-b", "--factory-startup", "-P", str(script), "--", str(samples), str(file)]
-    subprocess.run(argv, check=True, capture_output=True, timeout=LIMIT_S)
 
 
 def somebody_types(desktop: Display) -> None:
@@ -80,21 +73,12 @@ def submits_from_a_laptop(folder: Path, scene: Path) -> subprocess.Popen[str]:
     )  # fmt: skip
 
 
-def rendering() -> psutil.Process | None:
-    """Return the Blender of this process that renders: those that are only asked end soon."""
-    for child in psutil.Process().children():
-        with suppress(psutil.NoSuchProcess):
-            if child.name().startswith("blender") and sum(child.cpu_times()[:2]) > 4:
-                return child
-    return None
-
-
 def workers_of_a_job(farm: Farm) -> set[str]:
     """Submit a job of which two machines can do tasks at once; return who did them."""
-    eventually(lambda: len(farm.get("/worker-mgt/workers")["workers"]) == 2, LIMIT_S)
+    patiently(lambda: len(farm.get("/worker-mgt/workers")["workers"]) == 2, LIMIT_S)
     settings = {"message": "hi", "sleep_duration_seconds": 3, "sleep_repeats": 4}
     job = farm.submit(settings=settings)["id"]
-    eventually(lambda: farm.job(job)["status"] == "completed", LIMIT_S)
+    patiently(lambda: farm.job(job)["status"] == "completed", LIMIT_S)
     return {farm.task(task["id"])["worker"]["id"] for task in farm.tasks(job)}
 
 
@@ -123,19 +107,16 @@ def test_a_frame_of_others_waits_while_somebody_types_and_then_goes_on(
 ) -> None:
     # With the lowest priority, the frame would never end while other programs use all cores.
     monkeypatch.setattr(process, "_give_way", lambda _: None)
-    scene = tmp_path / "shot.blend"
-    make_scene(scene, samples=300)
-    node = tmp_path / "node"
-    settings = {"worker": True, "job_types": "", "use": "idle", "away_after": "4s"}
-    with NodeInAThread(node, **settings) as running, ExitStack() as stack:
-        farm = Farm(running.url)
+    scene, begun, gate = (tmp_path / name for name in ("shot.blend", "begun", "gate"))
+    save_scene(scene, before_each_frame(WORKS_UNTIL.format(begun=str(begun), gate=str(gate))))
+    settings = {"worker": True, "use": "idle", "away_after": "4s"}
+    with studio_in(tmp_path / "node", **settings) as farm, ExitStack() as stack:
         farm.submit(type="echo-sleep-test", settings={"message": "hi", "sleep_duration_seconds": 0},
                     submitter="anna@desktop")  # fmt: skip
         submitting = stack.enter_context(submits_from_a_laptop(tmp_path, scene))
         stack.callback(submitting.kill)
-        eventually(rendering, LIMIT_S)
-        blender = rendering()
-        assert blender is not None
+        eventually(lambda: begun.exists() and begun.read_text().endswith("\n"), LIMIT_S)
+        blender = psutil.Process(int(begun.read_text()))
 
         touched_s = time.monotonic()
         somebody_types(desktop)
@@ -149,10 +130,10 @@ def test_a_frame_of_others_waits_while_somebody_types_and_then_goes_on(
         assert shown["availability"] == {"takes": "own", "reason": "in use"}
         assert blender.cpu_times()[:2] == used
 
+        gate.touch()
         output, _ = submitting.communicate(timeout=LIMIT_S)
         assert submitting.returncode == 0
         (task,) = (one for one in farm.tasks(json.loads(output)["id"]) if "render" in one["name"])
         attempts = farm.ask("GET", f"/api/p2p/v1/tasks/{task['id']}/attempts").json()["attempts"]
         assert [attempt["outcome"] for attempt in attempts] == ["completed"]
-        farm.close()
     assert len(list((tmp_path / "frames").rglob("*.png"))) == 1

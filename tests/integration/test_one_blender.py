@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import shutil
-import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, Final
@@ -15,6 +13,7 @@ import pytest
 
 from flamenco_p2p.node import RunningNode
 from tests.integration.nodes import node
+from tests.integration.studio import before_each_frame, run_command, save_scene
 
 pytestmark = pytest.mark.blender
 
@@ -22,38 +21,10 @@ RENDERS: Final = {"worker": True, "use": "always"}
 LIMIT_S: Final = 240.0
 FRAMES: Final = 8
 GATE = """
-import bpy, os, time
-def wait(scene, *_):
-    while scene.frame_current > 1 and not os.path.exists({path!r}):
-        time.sleep(0.05)
-wait.forgets_frames = True
-bpy.app.handlers.render_pre.append(wait)
+while scene.frame_current > 1 and not os.path.exists({path!r}):
+    time.sleep(0.05)
 """
 """Keeps a job from ending before the test has paused it."""
-
-ADD_GATE = """
-import bpy
-text = bpy.data.texts.new("gate.py")
-text.write({code!r})
-text.use_module = True
-"""
-SCENE = """
-import bpy, sys
-scene = bpy.context.scene
-scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
-scene.render.resolution_x = scene.render.resolution_y = 32
-bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
-"""
-
-
-async def run(*argv: str, **variables: str) -> str:
-    """Run a program; return its output."""
-    process = await asyncio.create_subprocess_exec(
-        *argv, env=os.environ | variables, stdout=-1, stderr=asyncio.subprocess.STDOUT
-    )
-    output, _ = await asyncio.wait_for(process.communicate(), LIMIT_S)
-    assert process.returncode == 0, output.decode()
-    return output.decode()
 
 
 async def ask(node: RunningNode, path: str, body: Any = None) -> Any:
@@ -70,15 +41,14 @@ async def ask(node: RunningNode, path: str, body: Any = None) -> Any:
 async def until(is_true: Callable[[], Awaitable[bool]]) -> None:
     async with asyncio.timeout(LIMIT_S):
         while not await is_true():  # noqa: ASYNC110 -- the nodes are asked as by a person
-            await asyncio.sleep(0.1)
+            await asyncio.sleep(0.25)
 
 
 async def submit(node: RunningNode, folder: Path, scene: Path) -> str:
     """Submit a scene; return the job's id."""
     before = {job["id"] for job in (await ask(node, "/api/v3/jobs"))["jobs"]}
     argv = ("submit", str(scene), "--frames", f"1-{FRAMES}", "--output", str(folder / "frames"))
-    python = (sys.executable, "-m", "flamenco_p2p.cli")
-    await run(*python, *argv, FLAMENCO_P2P_DATA_DIR=str(folder / "first"))
+    await asyncio.to_thread(run_command, folder / "first", *argv)
     (job,) = {job["id"] for job in (await ask(node, "/api/v3/jobs"))["jobs"]} - before
     return str(job)
 
@@ -102,11 +72,9 @@ async def who_rendered(node: RunningNode, job: str) -> set[tuple[str, str]]:
 async def test_all_frames_of_a_job_come_from_one_blender(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    installed, scene, script = shutil.which("blender"), tmp_path / "a.blend", tmp_path / "make.py"
+    installed, scene, gate = shutil.which("blender"), tmp_path / "a.blend", tmp_path / "gate"
     assert installed is not None
-    gate = tmp_path / "gate"
-    script.write_text(ADD_GATE.format(code=GATE.format(path=str(gate))) + SCENE)
-    await run(installed, "-b", "--factory-startup", "-P", str(script), "--", str(scene))
+    await asyncio.to_thread(save_scene, scene, before_each_frame(GATE.format(path=str(gate))))
     monkeypatch.setenv("PATH", str(tmp_path))  # there, nodes find no Blender
     async with node(tmp_path, "first", blenders=(installed,), **RENDERS) as first:
 

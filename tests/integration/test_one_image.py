@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import functools
+import shutil
 import sys
+from collections.abc import Callable
 from contextlib import AsyncExitStack, closing
 from pathlib import Path
 
@@ -55,10 +58,23 @@ def differences(alone: Path, other: Path, *, is_exact: bool) -> list[str]:
     return found
 
 
+@pytest.fixture(scope="module")
+def images(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]:
+    """Return a function for the folder with a Blender's scenes and images; tests only read it."""
+
+    @functools.cache
+    def of(blender: str) -> Path:
+        folder = tmp_path_factory.mktemp(blender)
+        run_script(blender, "images_in_ranges", folder)
+        return folder
+
+    return of
+
+
 @pytest.mark.parametrize("blender", BOTH)
-def test_ranges_that_overlap_or_lack_end_as_blenders_own_files(blender, tmp_path: Path) -> None:
-    run_script(blender, "images_in_ranges", tmp_path)
-    made = {one.name: (one / "made.txt").read_text("utf-8") for one in tmp_path.iterdir()}
+def test_ranges_that_overlap_or_lack_end_as_blenders_own_files(blender: str, images) -> None:
+    folder = images(blender)
+    made = {one.name: (one / "made.txt").read_text("utf-8") for one in folder.iterdir()}
     assert len(made) >= SCENES
     assert "in one piece: it has stereoscopy" in made["stereo"]
     for name in made.keys() - DIFFERS_BY_VERSION - {"stereo"}:
@@ -67,17 +83,17 @@ def test_ranges_that_overlap_or_lack_end_as_blenders_own_files(blender, tmp_path
         difference
         for name, text in made.items()
         for difference in differences(
-            tmp_path / name / "alone",
-            tmp_path / name / "ranges",
+            folder / name / "alone",
+            folder / name / "ranges",
             is_exact="of samples" not in text and not name.startswith("denoised"),
         )
     ]
 
 
 @pytest.mark.blender
-def test_an_image_between_frames_shows_that_moment_also_in_one_piece(started: Farm) -> None:
-    run_script("installed", "images_in_ranges", started.folder, "between_frames")
+def test_an_image_between_frames_shows_that_moment_also_in_one_piece(started: Farm, images) -> None:
     folder = started.folder / "between_frames"
+    shutil.copytree(images("installed") / folder.name, folder)
     still = ("submit", str(folder / "shot.blend"), "--still", "--wait")
     for name, options in (("sliced", ()), ("whole", ("--set", "in_one_piece=true"))):
         started.run(*still, "--name", name, *options)
@@ -89,9 +105,9 @@ def test_an_image_between_frames_shows_that_moment_also_in_one_piece(started: Fa
 
 
 @pytest.mark.blender
-async def test_a_machine_that_is_killed_costs_only_its_range(tmp_path: Path) -> None:
-    await asyncio.to_thread(run_script, "installed", "images_in_ranges", tmp_path, "compositor")
+async def test_a_machine_that_is_killed_costs_only_its_range(tmp_path: Path, images) -> None:
     folder = tmp_path / "compositor"
+    await asyncio.to_thread(lambda: shutil.copytree(images("installed") / folder.name, folder))
     async with AsyncExitStack() as stack:
         home, other = await farm_of(2, tmp_path, stack, worker=True)
         client = stack.enter_context(closing(Submitter(home.url)))

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import re
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from PIL import Image
 
 from flamenco_p2p.rules.frames.overrides import override_script
-from tests.integration.api.requests import eventually
-from tests.integration.terminal import LIMIT_S, Farm
+from tests.integration.studio import ONE_TRY, patiently
+from tests.integration.terminal import Farm
 
 pytestmark = pytest.mark.blender
 
@@ -25,6 +26,13 @@ bpy.utils.register_class(Engine)
 bpy.context.scene.render.engine = "OTHER"
 bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
+
+
+@pytest.fixture
+def one_try(farm: Farm) -> Iterator[None]:
+    farm.run(*ONE_TRY)
+    yield
+    farm.run("settings", "--reset", ONE_TRY[1])
 
 
 def sizes(folder: Path) -> set[tuple[int, int]]:
@@ -45,8 +53,8 @@ def test_the_rest_of_a_job_is_rendered_with_new_overrides(farm: Farm, small_scen
     said = farm.run("override", job, "size=32x18", "samples=1", "cycles.max_bounces=").stdout
     assert "size=32x18 samples=1" in said
     farm.run("resume", job)
-    eventually(lambda: farm.answer("jobs", job)["status"] == "completed", LIMIT_S)
-    eventually(lambda: sizes(farm.folder / "made") == {(32, 18)}, LIMIT_S)
+    patiently(lambda: farm.answer("jobs", job)["status"] == "completed")
+    patiently(lambda: sizes(farm.folder / "made") == {(32, 18)})
     assert "is completed" in farm.run("override", job, "--none").stdout
     assert farm.answer("override", job) == {}
 
@@ -59,9 +67,9 @@ def test_another_engine_renders_the_scene_of_an_add_on_that_nobody_has(
     subprocess.run(argv, check=True, capture_output=True)
     overrides = ("--override", "engine=cycles", "--override", "size=32x18")
     job = farm.answer("submit", str(file), "--frames", "1", "--output", str(made), *overrides)["id"]
-    eventually(lambda: farm.answer("jobs", job)["status"] in ("completed", "failed"), LIMIT_S)
+    patiently(lambda: farm.answer("jobs", job)["status"] in ("completed", "failed"))
     assert farm.answer("jobs", job)["status"] == "completed"
-    eventually(lambda: sizes(made) == {(32, 18)}, LIMIT_S)
+    patiently(lambda: sizes(made) == {(32, 18)})
 
 
 def test_a_percentage_of_samples_is_one_of_those_in_the_file(small_scene: Path) -> None:
@@ -76,6 +84,7 @@ def test_a_percentage_of_samples_is_one_of_those_in_the_file(small_scene: Path) 
     assert after == [before // 2] * 2
 
 
+@pytest.mark.usefixtures("one_try")
 def test_a_property_that_does_not_exist_fails_the_frame_and_is_named(
     farm: Farm, small_scene: Path
 ) -> None:
@@ -83,5 +92,5 @@ def test_a_property_that_does_not_exist_fails_the_frame_and_is_named(
     job = farm.answer("submit", str(small_scene), "--frames", "1", "--paused")["id"]
     farm.run("override", job, "cycles.nonsense=1")
     farm.run("resume", job)
-    eventually(lambda: farm.answer("jobs", job)["status"] == "failed", LIMIT_S)
+    patiently(lambda: farm.answer("jobs", job)["status"] == "failed")
     assert "nonsense" in farm.run("errors", job).stdout

@@ -7,7 +7,6 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -23,6 +22,7 @@ from flamenco_p2p.own_wheel import wheel_contents
 from flamenco_p2p.software import copies
 from tests.integration.api.requests import eventually
 from tests.integration.nodes import node
+from tests.integration.studio import patiently
 from tests.integration.test_one_blender import LIMIT_S, ask, until
 
 PROGRAM = (sys.executable, "-m", "flamenco_p2p.cli")
@@ -173,18 +173,17 @@ def test_a_node_updates_itself_in_its_own_process_and_commands_follow(tmp_path: 
     anna, bert = tmp_path / "anna", tmp_path / "bert"
 
     def report() -> Any:
-        time.sleep(0.1)  # the nodes need the processor
         return asyncio.run(fetch_report(url))
 
     with process(anna, "--solo", PYTHONPATH=str(tmp_path / "new")):
         url = read_address(anna) or ""
         joins = ("--join", url.removeprefix("http://"))
         with process(bert, *joins, FLAMENCO_P2P_UPDATES="always") as running:
-            eventually(lambda: report()["offer"] == "Update 1 machine to 90.0.0", LIMIT_S)
+            patiently(lambda: report()["offer"] == "Update 1 machine to 90.0.0")
             command(anna, "settings", "update_trial", "0s")
             command(anna, "update")
             eventually(lambda: updates.read_state(bert).current, LIMIT_S)
-            eventually(lambda: report()["headline"].startswith("All machines have"), LIMIT_S)
+            patiently(lambda: report()["headline"].startswith("All machines have"))
             assert command(bert, "--version").split() == ["flamenco-p2p", "90.0.0"]
             assert running.poll() is None
         assert running.returncode == 0

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from tests.integration.api.requests import eventually
+from tests.integration.studio import patiently
 from tests.integration.terminal import LIMIT_S, Farm
 from tests.projects.blenders import run_script
 
@@ -35,7 +35,7 @@ def test_a_job_waits_for_a_deleted_one_until_it_continues_anyway(farm: Farm) -> 
     assert "“sim”, which was deleted" in farm.run("status").stdout
     assert "“sim”, which was deleted" in farm.run("why", "comp").stdout
     farm.run("continue-anyway", "comp")
-    eventually(lambda: farm.answer("jobs", "comp")["status"] == "completed", LIMIT_S)
+    patiently(lambda: farm.answer("jobs", "comp")["status"] == "completed")
 
 
 def test_a_job_that_cannot_be_canceled_is_named_and_the_others_are_canceled(farm: Farm) -> None:
@@ -94,7 +94,7 @@ def test_each_job_of_a_chain_reads_the_frames_of_the_one_before(farm: Farm, tmp_
     farm.run("submit", "comp.blend", "--after", "shot", "--by-frame", *CHAINED)
     farm.run("submit", "edit.blend", "--after", "comp", *CHAINED)
     farm.run("resume", "shot")
-    eventually(lambda: colour(tmp_path / "edit" / "0002.png"), 3 * LIMIT_S)
+    patiently(lambda: colour(tmp_path / "edit" / "0002.png"), 3 * LIMIT_S)
     assert colour(tmp_path / "edit" / "0002.png") == (0, 255, 255)
     assert "missing" not in farm.run("jobs", "comp").stdout
 
@@ -113,4 +113,4 @@ def test_a_job_after_a_finished_one_gets_its_later_frames_and_says_which_it_lack
 
     farm.run("frames", "shot", "2")
     farm.run("frames", "ahead", "1")
-    eventually(lambda: colour(tmp_path / "ahead" / "0001.png") == (0, 255, 255), 3 * LIMIT_S)
+    patiently(lambda: colour(tmp_path / "ahead" / "0001.png") == (0, 255, 255), 3 * LIMIT_S)

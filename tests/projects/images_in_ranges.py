@@ -29,7 +29,7 @@ def named(function):
 
 
 def plain_scene():
-    bpy.ops.wm.read_factory_settings()
+    bpy.ops.wm.read_homefile(use_factory_startup=True)  # keeps the add-ons: they load slowly
     scene = bpy.context.scene
     scene.render.engine, scene.frame_current = "CYCLES", FRAME
     scene.render.resolution_x, scene.render.resolution_y = 48, 70
