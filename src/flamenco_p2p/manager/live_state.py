@@ -318,7 +318,12 @@ class LiveState:
             case JobChanged(job=job, refresh_tasks=refresh):
                 before = self.jobs.get(job.id)
                 self._update_job(job)
-                is_new_work = refresh or before is None or not is_schedulable(before)
+                is_new_work = (
+                    refresh
+                    or before is None
+                    or not is_schedulable(before)
+                    or before.spec != job.spec  # other workers may suit it, as after a repair
+                )
                 if self.waiting_jobs.update(job) or (is_schedulable(job) and is_new_work):
                     self._wake_ups.wake(WORK_AVAILABLE)
             case JobRemoved(job=job_id):

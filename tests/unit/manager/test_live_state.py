@@ -5,17 +5,20 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import NotAllowed
+from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.manager.jobs.task_updates import TaskUpdate
-from flamenco_p2p.manager.live_state import BETWEEN_TASKS_MS
+from flamenco_p2p.manager.live_state import BETWEEN_TASKS_MS, WORK_AVAILABLE
 from flamenco_p2p.wire.workers.workers import render_worker
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
@@ -59,6 +62,17 @@ async def test_steps_are_not_counted_twice_when_a_task_is_done(farm: SmallFarm) 
     await farm.completes(anna, task)
     shown = farm.manager.live_state.with_current_steps(await farm.shown(job))
     assert shown.steps_done == 5
+
+
+async def test_waiting_workers_look_again_when_a_job_needs_less(farm: SmallFarm) -> None:
+    live_state = farm.manager.live_state
+    job = live_state.jobs[await farm.job(Task(), device=DeviceNeed(features=("denoiser",)))]
+    repaired = structs.replace(job, spec=structs.replace(job.spec, device=DeviceNeed()))
+    with farm.manager.wake_ups.subscribe([WORK_AVAILABLE]) as waiter:
+        live_state.on_event(JobChanged(job=job))
+        assert not await waiter.wait(0)
+        live_state.on_event(JobChanged(job=repaired))
+        assert await waiter.wait(0)
 
 
 async def test_ended_jobs_are_dropped_and_return_when_they_are_requeued(
