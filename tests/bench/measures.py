@@ -9,6 +9,7 @@ import asyncio
 import time
 from collections import defaultdict
 from collections.abc import Awaitable, Iterable
+from functools import partial
 from typing import Any
 
 from tests.bench.callers import PretendedWorker, Submitter
@@ -19,6 +20,7 @@ MEASURED = 100  # priority of the job that is measured
 STORED = 1  # priority of jobs that only fill the database
 STORED_JOB = 100_000
 LONGEST_RUN = 20_000  # largest number of tasks for a run of many workers
+OTHERS_TASKS = 5000  # at most, for the worker that goes on while the manager is busy
 BETWEEN_S = 2 / 50  # two requests each time, so about fifty per second
 PAUSE_S = 0.02
 
@@ -192,6 +194,7 @@ async def submission(url: str, tasks: int) -> list[Figure]:
     """Measure submitting and deleting large jobs, and the waiting time of other clients."""
     submitter = Submitter(url)
     jobs: list[str] = []
+    watched = partial(_watched, url, min(tasks, OTHERS_TASKS))
 
     async def submit(job: Awaitable[str]) -> None:
         jobs.append(await job)
@@ -202,25 +205,25 @@ async def submission(url: str, tasks: int) -> list[Figure]:
             await asyncio.sleep(PAUSE_S)
 
     figures = [
-        *await _watched(
-            url, "submit a large job", f"echo-sleep-test, {tasks:,} tasks",
+        *await watched(
+            "submit a large job", f"echo-sleep-test, {tasks:,} tasks",
             submit(submitter.sleeps(tasks - 1, priority=STORED)), SUBMITTED, "5 s",
         ),
-        *await _watched(
-            url, "submit a large job", f"simple-blender-render, {tasks:,} tasks",
+        *await watched(
+            "submit a large job", f"simple-blender-render, {tasks:,} tasks",
             submit(submitter.frames(tasks - 1, priority=STORED)), SUBMITTED, "5 s",
         ),
     ]  # fmt: skip
     worker = PretendedWorker(url, "bench-first")
     await worker.arrive()
     first = await worker.wait_for_task()
-    figures += await _watched(
-        url, "complete a task many wait for", f"{tasks - 1:,} tasks", worker.complete(first),
+    figures += await watched(
+        "complete a task many wait for", f"{tasks - 1:,} tasks", worker.complete(first),
         "the first task of the job of echo-sleep-test above: one report, until its answer", "",
     )  # fmt: skip
     await worker.leave()
-    figures += await _watched(
-        url, "delete a large job", f"{tasks:,} tasks", delete(),
+    figures += await watched(
+        "delete a large job", f"{tasks:,} tasks", delete(),
         "from the request until the job is gone", "",
     )  # fmt: skip
     jobs.reverse()
@@ -236,10 +239,10 @@ SUBMITTED = (
 
 
 async def _watched(
-    url: str, what: str, setting: str, work: Awaitable[None], how: str, goal: str
+    url: str, others_tasks: int, what: str, setting: str, work: Awaitable[None], how: str, goal: str
 ) -> list[Figure]:
     others = OtherClients(url)
-    await others.arrive()
+    await others.arrive(others_tasks)
     begin = time.perf_counter()
     async with asyncio.TaskGroup() as group:
         watching = group.create_task(others.watch())
@@ -262,10 +265,10 @@ class OtherClients:
         self._job = ""
         self._times: defaultdict[str, list[float]] = defaultdict(list)
 
-    async def arrive(self) -> None:
-        """Create a job and a worker for these clients."""
+    async def arrive(self, tasks: int) -> None:
+        """Create a job of so many tasks and a worker for these clients."""
         await self._worker.arrive()
-        self._job = await self._submitter.sleeps(5000, priority=MEASURED)
+        self._job = await self._submitter.sleeps(tasks, priority=MEASURED)
         await self._worker.complete(await self._worker.wait_for_task())
 
     async def watch(self) -> None:

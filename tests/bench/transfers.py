@@ -118,13 +118,16 @@ async def file_transfer(folder: Path, needing: int, mib: int, mbit: int) -> list
 
 async def project_transfer(folder: Path, mib: int, mbit: int) -> list[Figure]:
     """Measure storing a project of `mib` MiB and copying it, with and without a head start."""
+    files = min(PROJECT_FILES, mib)  # each has at least one MiB
     async with _machines(folder, 2, mbit) as (artist, renderer):
         times: dict[bool, list[tuple[float, ...]]] = {False: [], True: []}
         for head_start in (True, False, False, True, True, False):  # in turns, as the load changes
-            times[head_start].append(await _submit(artist, renderer, mib, head_start=head_start))
+            times[head_start].append(
+                await _submit(artist, renderer, files, mib, head_start=head_start)
+            )
     stored_s, copied_s, laid_out_s, without_s = map(median, zip(*times[False], strict=True))
     with_s = median(total_s for *_, total_s in times[True])
-    setting = f"{mib:,} MiB in {PROJECT_FILES} files, {f'{mbit:,} Mbit/s' if mbit else 'loopback'}"
+    setting = f"{mib:,} MiB in {files} files, {f'{mbit:,} Mbit/s' if mbit else 'loopback'}"
     return [
         Figure(what="store and copy a project", setting=setting, unit="s", value=with_s,
                count=len(times[True]), how=PROJECT_HOW),
@@ -136,10 +139,10 @@ async def project_transfer(folder: Path, mib: int, mbit: int) -> list[Figure]:
 
 
 async def _submit(
-    artist: Machine, renderer: Machine, mib: int, *, head_start: bool
+    artist: Machine, renderer: Machine, files: int, mib: int, *, head_start: bool
 ) -> tuple[float, ...]:
     """Return the seconds for storing a new project, for copying, for laying it out, and in all."""
-    await artist.request("make-project", files=PROJECT_FILES, mib=mib)
+    await artist.request("make-project", files=files, mib=mib)
     before = time.perf_counter()
     manifest = await artist.request("submit", head_start=head_start)
     stored_s = time.perf_counter() - before

@@ -9,7 +9,7 @@ from tests.integration.running import run_module
 
 TINY = (
     *("--tasks", "40,80", "--workers", "1,3", "--seconds", "0.3", "--large-job", "600"),
-    *("--jobs", "2", "--nodes", "1", "--file-mib", "8"),
+    *("--jobs", "2", "--nodes", "1", "--file-mib", "4"),
 )
 
 
