@@ -110,8 +110,8 @@ def patiently(condition: Callable[[], object], within_s: float = LIMIT_S) -> Non
 def save_scenes(changes: dict[Path, str]) -> None:
     """Save small scenes with one Blender. Each has code that changes its `scene`."""
     script = "".join(SCENE.format(change=code, path=str(path)) for path, code in changes.items())
-    argv = ["blender", "-b", "--factory-startup", "--python-exit-code", "3", "--python-expr"]
-    subprocess.run([*argv, script], check=True, capture_output=True, timeout=LIMIT_S)
+    argv = ["blender", "-b", "-y", "--python-exit-code", "3", "--python-expr", script]
+    subprocess.run(argv, check=True, capture_output=True, timeout=LIMIT_S)
 
 
 def save_scene(path: Path, change: str = "") -> None:

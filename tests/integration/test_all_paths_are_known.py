@@ -13,9 +13,11 @@ from collections.abc import Iterator
 from fnmatch import fnmatchcase
 from pathlib import Path
 
+import pytest
 from blender_asset_tracer.blendfile import BlendFile
 
 from flamenco_p2p.submit.blend.file_references import READERS
+from tests.projects.blenders import BOTH, make
 
 LEAST_PATH = 768  # characters: the smallest field that holds the folder of a path
 ABOUT_FILES = re.compile("path|dir|file", re.IGNORECASE)
@@ -120,13 +122,20 @@ def unknown(found: set[str], read: set[str], not_read: dict[str, tuple[str, ...]
     }
 
 
-def test_every_structure_with_a_path_is_known(projects: Path) -> None:
-    found = set(fields_for_paths(projects / "paths/empty.blend"))
+@pytest.fixture(scope="module", params=BOTH)
+def listed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("listed")
+    make(request.param, folder, "list_paths")
+    return folder
+
+
+def test_every_structure_with_a_path_is_known(listed: Path) -> None:
+    found = set(fields_for_paths(listed / "paths/empty.blend"))
     assert not unknown(found, READ, NOT_READ)
 
 
-def test_every_python_property_with_a_path_is_known(projects: Path) -> None:
-    found = set(json.loads((projects / "paths/properties.json").read_text(encoding="utf-8")))
+def test_every_python_property_with_a_path_is_known(listed: Path) -> None:
+    found = set(json.loads((listed / "paths/properties.json").read_text(encoding="utf-8")))
     assert not unknown(found, PROPERTIES_READ, PROPERTIES_NOT_READ)
 
 

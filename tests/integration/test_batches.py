@@ -14,7 +14,7 @@ from flamenco_p2p.worker.tasks import batch
 from tests.integration.studio import ONE_TRY, Studio, patiently, save_scenes, studio_in
 from tests.integration.terminal import LIMIT_S
 
-pytestmark = pytest.mark.blender
+pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 
 FRAMES = 30
 SCENE = """

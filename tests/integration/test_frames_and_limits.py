@@ -13,6 +13,8 @@ from tests.integration.api import requests
 from tests.integration.studio import patiently
 from tests.integration.terminal import Farm
 
+pytestmark = pytest.mark.usefixtures("forked_blender")
+
 STUCK = """
 const JOB_TYPE = { label: "Stuck", settings: [{ key: "exe", type: "string", required: true }] };
 function compileJob(job) {

@@ -25,6 +25,8 @@ from tests.integration.studio import copy_known_blenders, save_scene
 from tests.integration.terminal import LIMIT_S, read_until
 from tests.integration.three_nodes import NAMES, three_nodes
 
+pytestmark = pytest.mark.usefixtures("forked_blender")
+
 ECHO = {"message": "Hello", "sleep_duration_seconds": 0}
 
 

@@ -20,6 +20,8 @@ from tests.bench.many_workers import farm_of
 from tests.integration.terminal import LIMIT_S, Farm
 from tests.projects.blenders import BOTH, run_script
 
+pytestmark = pytest.mark.usefixtures("forked_blender")
+
 IN_ROWS = {
     *("few_samples", "adaptive", "all_passes", "cryptomatte", "samples_of_a_layer"),
     *("cropped_region_in_rows", "shadow_catcher", "colour_space_of_the_file", "denoised_rows"),

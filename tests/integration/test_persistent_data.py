@@ -14,6 +14,8 @@ from tests.integration.api.requests import Farm
 from tests.integration.studio import patiently, run_command, studio_in
 from tests.projects.blenders import BOTH, make
 
+pytestmark = pytest.mark.usefixtures("forked_blender")
+
 LOGGER = "flamenco_p2p.manager.jobs.persistent_data"
 
 

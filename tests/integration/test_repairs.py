@@ -13,7 +13,7 @@ import pytest
 from flamenco_p2p.worker import programs
 from tests.integration.studio import ONE_TRY, Studio, patiently, save_scenes, studio_in
 
-pytestmark = pytest.mark.blender
+pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 
 LARGE_TEXTURES: Final = """
 from pathlib import Path
@@ -27,6 +27,7 @@ for path in Path({folder!r}).glob("*.hdr"):
     tree.links.new(mix.outputs[0], color)
     color = mix.inputs[2]
 """
+INSTALLED: Final = shutil.which("blender")  # not a fork, which would not get the limit
 MEMORY_KB: Final = 1_700_000  # Blender alone needs about half of it
 TEXTURES: Final = 36  # of 32 MiB each
 
@@ -58,7 +59,7 @@ def small_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Give the installed Blender as much memory as a small machine has."""
     small = tmp_path / "bin" / "blender"
     small.parent.mkdir()
-    small.write_text(f'#!/bin/sh\nulimit -v {MEMORY_KB}\nexec {shutil.which("blender")} "$@"\n')
+    small.write_text(f'#!/bin/sh\nulimit -v {MEMORY_KB}\nexec {INSTALLED} "$@"\n')
     small.chmod(0o755)
     monkeypatch.setenv("PATH", f"{small.parent}{os.pathsep}{os.environ['PATH']}")
 
