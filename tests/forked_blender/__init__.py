@@ -27,6 +27,7 @@ import pytest
 
 HERE: Final = Path(__file__).parent
 OPTIONS: Final = ("-b", "-y", "--factory-startup")
+READING: Final = ("-b", "--factory-startup", "--disable-autoexec")  # of a submission
 MOST_ARGUMENTS: Final = 1000
 
 not_forked: Final = pytest.mark.parametrize("program", ["new"], indirect=True)
@@ -34,11 +35,13 @@ not_forked: Final = pytest.mark.parametrize("program", ["new"], indirect=True)
 
 
 @contextmanager
-def forking(program: Sequence[str], options: Sequence[str] = OPTIONS) -> Iterator[tuple[str, ...]]:
+def forking(
+    program: Sequence[str], options: Sequence[str] = OPTIONS, otherwise: Sequence[str] = ()
+) -> Iterator[tuple[str, ...]]:
     """Yield a command to use in place of `program`, the installed Blender or the embedded one.
 
     `options`: those that the installed Blender reads before it runs any script. For a command line
-    with other ones, `program` is started as usual.
+    with other ones, `otherwise` is started, or `program` as usual.
     """
     if sys.platform != "linux":
         yield tuple(program)
@@ -50,26 +53,38 @@ def forking(program: Sequence[str], options: Sequence[str] = OPTIONS) -> Iterato
             argv, usual = [sys.executable, server, program[1], address], None
         else:
             argv = [*program, *options, "--python", server, "--", *["-"] * MOST_ARGUMENTS, address]
-            usual = [program, options]
+            usual = [otherwise or program, options]
         pipe = subprocess.PIPE
         with subprocess.Popen(argv, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT) as process:
             assert process.stdout is not None
-            assert b"ready\n" in process.stdout, "Blender has ended"
+            output = b""
+            while not output.endswith(b"ready\n"):
+                line = process.stdout.readline()
+                assert line, output.decode(errors="replace")
+                output += line
             yield sys.executable, "-IS", str(HERE / "client.py"), address, json.dumps(usual)
 
 
 @contextmanager
 def forking_in_path() -> Iterator[None]:
-    """Make `blender -b -y` a fork for this process, and for nodes that it starts meanwhile."""
+    """Fork the `blender` that renders or reads a scene, also for nodes that start meanwhile."""
     installed = shutil.which("blender")
     assert installed is not None
+    version = subprocess.check_output([installed, "--version"], text=True)
     with (
-        forking([installed], ("-b", "-y")) as argv,
+        forking([installed], READING) as reader,
+        forking([installed], ("-b", "-y"), otherwise=reader) as argv,
         tempfile.TemporaryDirectory() as folder,
         pytest.MonkeyPatch.context() as patch,
     ):
         program = Path(folder, "blender")
-        program.write_text(f'#!/bin/sh\nexec {shlex.join(argv)} "$@"\n', encoding="utf-8")
+        program.write_text(
+            "#!/bin/sh\n"
+            # Each submission asks, as the version of a script is never remembered.
+            f'[ "$1" = --version ] && exec printf %s {shlex.quote(version)}\n'
+            f'exec {shlex.join(argv)} "$@"\n',
+            encoding="utf-8",
+        )
         program.chmod(0o755)
         patch.setenv("PATH", folder, prepend=os.pathsep)
         yield

@@ -1,6 +1,7 @@
 """Stands for a forked Blender: gives it arguments and streams, and ends as it does.
 
-Arguments: the server's socket, the installed program and its options as JSON, Blender's arguments.
+Arguments: the server's socket; as JSON, the program for other options than those of an installed
+Blender's server, and these options; then Blender's arguments.
 """
 
 import json

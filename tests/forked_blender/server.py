@@ -72,8 +72,11 @@ def end_threads_of_openexr():
 
 def wait_for_other_threads():
     """Wait until they sleep. A lock that one of them holds would stay locked in a fork."""
-    others = [one for one in Path("/proc/self/task").iterdir() if one.name != str(os.getpid())]
-    while any("(sleeping)" not in (one / "status").read_text() for one in others):
+    while True:
+        others = [one for one in Path("/proc/self/task").iterdir() if one.name != str(os.getpid())]
+        with suppress(OSError):  # one has just ended
+            if all("(sleeping)" in (one / "status").read_text() for one in others):
+                return
         time.sleep(0.01)
 
 
