@@ -117,15 +117,15 @@ class WorkerLoop:
         return self._runner.programs
 
     def update_programs(self, programs: Programs) -> None:
-        """Use these programs from the next task on, and tell the farm about them soon."""
+        """Use these programs from the next task on. An idle worker tells the farm now."""
         self._runner.programs = programs
         self._post(protocol.ProgramsChanged())
+        self.requests.end_long_poll()  # jobs may wait for them, or for their graphics cards
 
     def add_programs(self, programs: Programs, task_types: Sequence[str]) -> None:
-        """As `update_programs`; but jobs wait for these, so an idle worker tells the farm now."""
+        """As `update_programs`, with the types of tasks that they can run."""
         self._registration.task_types = tuple(task_types)
         self.update_programs(programs)
-        self.requests.end_long_poll()
 
     async def start_blender_early(self, argv: Sequence[str]) -> None:
         """Start a Blender without a file for the next task, unless the worker is busy."""

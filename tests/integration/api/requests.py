@@ -319,7 +319,8 @@ def basic(name: str, password: str) -> str:
 
 def eventually(condition: Callable[[], object], within_s: float = 60.0) -> None:
     """Wait until a condition is true."""
-    deadline = time.monotonic() + within_s
+    began_s = time.monotonic()
     while not condition():
-        assert time.monotonic() < deadline, "it did not happen"
-        time.sleep(0.02)
+        waited_s = time.monotonic() - began_s
+        assert waited_s < within_s, "it did not happen"
+        time.sleep(0.02 if waited_s < 1 else 0.1)  # asking takes time from what is awaited

@@ -15,7 +15,7 @@ import msgspec
 import psutil
 import pytest
 
-from flamenco_p2p.worker import process
+from flamenco_p2p.worker import farm_requests, process
 from flamenco_p2p.worker.credentials import Credentials, load_credentials, save_credentials
 from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
@@ -90,6 +90,18 @@ async def test_a_new_worker_registers_saves_its_secret_and_signs_on(
     }
     assert farm.headers["task"]["Prefer"] == "wait=30"
     assert farm.headers["task"]["Authorization"].startswith("Basic ")
+
+
+async def test_an_idle_worker_tells_the_farm_at_once_what_it_has_learned_of_its_blenders(
+    farm: FakeManager, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(farm_requests, "_LONG_POLL_S", 3600)
+    loop = worker(farm, tmp_path)
+    async with at_work(loop):
+        await farm.next_call("sign-on")
+        await farm.next_call("task")
+        loop.update_programs(Programs((BlenderProgram((5, 0, 0), "installed", ("/b",), "/b"),)))
+        assert (await farm.next_call("sign-on"))["blenders"][0]["version"] == "5.0.0"
 
 
 async def test_a_repeated_registration_after_a_lost_answer_creates_no_second_worker(
