@@ -7,6 +7,7 @@ import bpy
 
 OUTCOME, ARCHIVE, INSTALL, FOLDER = map(Path, sys.argv[-4:])
 EVERY = "every-setting"
+_idle_jobs = []
 
 
 def saved_scene(name="shot.blend"):
@@ -33,7 +34,16 @@ def submit(**arguments):
     """Submit as in a script; return the job from the farm."""
     arguments.setdefault("paused", True)
     assert bpy.ops.flamenco_p2p.submit_job(**arguments) == {"FINISHED"}
-    return module("session").session().client.job(bpy.context.window_manager.flamenco_p2p_job)
+    job = module("session").session().client.job(bpy.context.window_manager.flamenco_p2p_job)
+    if arguments["paused"] or job.waits_for:
+        _idle_jobs.append(job.id)
+    return job
+
+
+def delete_idle_jobs():
+    """Delete the jobs that never end, or the add-on asks for their details with each submission."""
+    while _idle_jobs:
+        module("session").session().client.delete_job(_idle_jobs.pop())
 
 
 def refused(**arguments):

@@ -54,6 +54,8 @@ def steps():
     window = bpy.context.window_manager.windows[0]
     scene = window.scene
     yield lambda: True
+    # The endless images take all threads that they get, for as long as the steps last.
+    scene.render.threads_mode, scene.render.threads = "FIXED", 1
     samples, scene.cycles.samples = scene.cycles.samples, 20_000
     click(bpy.ops.flamenco_p2p.render_image)
     yield has_ranges

@@ -51,6 +51,7 @@ def save_and_render(path):
     scene = bpy.context.window_manager.windows[0].scene
     scene.render.engine, scene.cycles.samples, scene.frame_end = "CYCLES", 1, 1
     scene.render.resolution_percentage, scene.render.filepath = 1, "//fresh_"
+    scene.cycles.use_denoising = False  # or the farm has to look for a Blender that can
     click(bpy.ops.flamenco_p2p.submit_job)
     yield lambda: True
     press("ESC")  # the file browser is not operated here

@@ -19,7 +19,15 @@ import bpy
 HERE = Path(__file__).parent
 sys.path.append(str(HERE))
 
-from artist import ARCHIVE, EVERY, INSTALL, OUTCOME, choose, module  # noqa: E402 -- as a script
+from artist import (  # noqa: E402 -- as a script
+    ARCHIVE,
+    EVERY,
+    INSTALL,
+    OUTCOME,
+    choose,
+    delete_idle_jobs,
+    module,
+)
 
 
 def test_disabling_the_add_on_removes_everything_and_enabling_works_again():
@@ -63,6 +71,7 @@ def main():
             bpy.ops.wm.read_homefile(use_factory_startup=True, use_empty=False)
             try:
                 test()
+                delete_idle_jobs()
                 outcome[name] = ""
             except Exception:
                 outcome[name] = traceback.format_exc()

@@ -68,7 +68,7 @@ def run(steps, patience_s):
         except Exception:
             traceback.print_exc()
             bpy.ops.wm.quit_blender()
-        return SETTLE_S
+        return LOOK_S
 
     hide_viewports()
     # A Blender that accepts simulated events never rests, and would take a core from the farm.
