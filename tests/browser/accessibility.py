@@ -8,7 +8,12 @@ from typing import Any
 
 from playwright.sync_api import Page
 
-_RUN = """async () => (await axe.run(document, {resultTypes: ['violations']})).violations"""
+# A rule with an impact of its own reports no other, so the harmless ones need not run.
+_RUN = """async (serious) => {
+  const harmless = axe._audit.rules.filter(({ impact }) => impact && !serious.includes(impact));
+  const rules = Object.fromEntries(harmless.map(({ id }) => [id, { enabled: false }]));
+  return (await axe.run(document, { rules, resultTypes: ['violations'] })).violations;
+}"""
 SERIOUS = ("serious", "critical")
 
 
@@ -20,7 +25,7 @@ def _axe() -> str:
 def serious_violations(page: Page) -> list[str]:
     """Return the serious problems: the rule, and where it is violated."""
     page.evaluate(_axe())
-    found: list[dict[str, Any]] = page.evaluate(_RUN)
+    found: list[dict[str, Any]] = page.evaluate(_RUN, SERIOUS)
     return [
         f"{one['id']}: {node['html'][:150]} {[why['message'][:150] for why in node['any']]}"
         for one in found

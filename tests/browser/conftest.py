@@ -1,4 +1,8 @@
-"""One farm and one browser for all tests of the page; each test has its own tab.
+"""One farm and one browser for all tests of the page.
+
+A page costs three times as much in a new tab, or from a new address, since the browser then loads
+and compiles all its modules again. So tests get emptied tabs of earlier ones, and `node` keeps its
+port.
 
 A test fails if the browser's console shows an error, also for an image that does not exist: some
 names on the farm contain markup that would load one.
@@ -7,24 +11,35 @@ names on the farm contain markup that would load one.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator
+import socket
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Protocol
+from typing import Any, Protocol
 
 import pytest
 from playwright.sync_api import (
     Browser,
     BrowserContext,
     ConsoleMessage,
+    Error,
     Page,
+    ViewportSize,
     expect,
     sync_playwright,
 )
 
 from tests.browser.farm import FLAGS, LIMIT_S, Farm
 from tests.conftest import leaving_nothing_behind
+from tests.integration.api.node_in_a_thread import NodeInAThread
 
 BROKEN = "Failed to load resource: net::"
+BLANK = "about:blank"
+# The page stores things when it is left; this listener runs after its own.
+FORGET_WHEN_LEFT = """() => addEventListener('pagehide', () => {
+  localStorage.clear();
+  sessionStorage.clear();
+})"""
 expect.set_options(timeout=LIMIT_S * 1000)
 
 
@@ -79,38 +94,78 @@ def phone(browser: Browser) -> BrowserContext:
 class OpenTab(Protocol):
     """Open a tab. Console messages that begin with `allowed` do not fail the test.
 
-    By default only broken connections are allowed: the page connects again.
+    By default only broken connections are allowed: the page connects again. `script` runs before
+    each page of the tab.
     """
 
-    def __call__(self, where: BrowserContext, allowed: str = BROKEN) -> Page: ...
+    def __call__(self, where: BrowserContext, allowed: str = BROKEN, script: str = "") -> Page: ...
 
 
 @pytest.fixture
-def open_tab() -> Iterator[OpenTab]:
+def open_tab(desk: BrowserContext, phone: BrowserContext) -> Iterator[OpenTab]:
     """Return the function that opens tabs and checks their consoles."""
     pages: list[Page] = []
     wrong: list[str] = []
+    afterwards = ExitStack()
 
-    def open_tab(where: BrowserContext, allowed: str = BROKEN) -> Page:
+    def open_tab(where: BrowserContext, allowed: str = BROKEN, script: str = "") -> Page:
         def check(message: ConsoleMessage) -> None:
             if message.type in ("error", "warning") and not message.text.startswith(allowed):
                 wrong.append(f"{message.text} ({message.location['url']})")
 
-        page = where.new_page()
+        page = where.pages[0] if where.pages and where.pages[0] not in pages else where.new_page()
         pages.append(page)
+        if where in (desk, phone) and page is where.pages[0]:
+            afterwards.callback(_empty, page, page.viewport_size)
+        else:
+            afterwards.callback(page.close)
         page.set_default_timeout(LIMIT_S * 1000)
-        page.on("console", check)
-        page.on("pageerror", lambda error: wrong.append(str(error)))
-        page.on("dialog", lambda dialog: wrong.append(f"a dialog: {dialog.message}"))
+        if script:
+            afterwards.enter_context(page.add_init_script(script))
+        listeners: dict[Any, Callable[[Any], None]] = {
+            "console": check,
+            "pageerror": lambda error: wrong.append(str(error)),
+            "dialog": lambda dialog: wrong.append(f"a dialog: {dialog.message}"),
+        }
+        for event, listener in listeners.items():
+            page.on(event, listener)
+            afterwards.callback(page.remove_listener, event, listener)
         return page
 
-    yield open_tab
-    for page in pages:
-        page.close()
+    with afterwards:
+        yield open_tab
     assert wrong == []
+
+
+def _empty(page: Page, size: ViewportSize) -> None:
+    """Make a tab like a new one. If that fails, close it: the next test then opens another."""
+    try:
+        if page.url != BLANK:
+            page.evaluate(FORGET_WHEN_LEFT)
+            page.goto(BLANK)
+        page.unroute_all(behavior="ignoreErrors")
+        page.mouse.move(-1, -1)  # or it would hover over something on the next page
+        if page.viewport_size != size:
+            page.set_viewport_size(size)
+    except Error:
+        page.close()
 
 
 @pytest.fixture
 def page(open_tab: OpenTab, desk: BrowserContext) -> Page:
     """A tab on the large screen."""
     return open_tab(desk)
+
+
+@pytest.fixture(scope="package")
+def port() -> int:
+    """The port of `node`. If it is taken by then, a node uses the next one."""
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        return int(probe.getsockname()[1])
+
+
+@pytest.fixture
+def node(tmp_path_factory: pytest.TempPathFactory, port: int) -> Iterator[NodeInAThread]:
+    """A new node without a worker, which listens only on this machine."""
+    with NodeInAThread(tmp_path_factory.mktemp("node"), port=port) as node:
+        yield node

@@ -27,7 +27,11 @@ HOSTILE: Final = "<img src=x onerror=alert(1)> {{7*7}}"
 
 NAMES: Final = ("anna", "bert", f"carl {HOSTILE}")
 LIMIT_S: Final = 120.0
-FLAGS: Final = ("--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu")  # of the browser
+FLAGS: Final = (  # of the browser
+    *("--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu"),
+    # Tabs that share a process share the compiled modules.
+    *("--renderer-process-limit=1", "--disable-site-isolation-trials"),
+)
 JOB_TYPES: Final = Path(__file__).parent / "job_types"
 SCENE: Final = bundled_folder("examples") / "orrery.blend"
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -16,13 +16,6 @@ from tests.integration.api.requests import Farm, Worker
 CARD = "Failed: The graphics card or its driver failed while Blender was rendering. Exit code 1."
 IS_CUT = "one => one.scrollHeight > one.clientHeight + 1 || one.scrollWidth > one.clientWidth"
 TROUBLE = "It failed 3 times where others succeeded: it broke."
-
-
-@pytest.fixture
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeInAThread]:
-    """A node without a worker."""
-    with NodeInAThread(tmp_path_factory.mktemp("node")) as node:
-        yield node
 
 
 def work(node: NodeInAThread, worker: Worker, fails: Callable[[str], bool]) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -14,13 +13,6 @@ from tests.browser.accessibility import serious_violations
 from tests.browser.test_failures import render
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
-
-
-@pytest.fixture
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeInAThread]:
-    """A node without a worker."""
-    with NodeInAThread(tmp_path_factory.mktemp("node")) as node:
-        yield node
 
 
 def find(page: Page, text: str) -> None:

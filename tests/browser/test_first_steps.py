@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -16,13 +15,6 @@ from tests.browser.conftest import OpenTab
 from tests.browser.test_failures import render, work
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
-
-
-@pytest.fixture
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeInAThread]:
-    """A node without a worker, which listens only on this machine."""
-    with NodeInAThread(tmp_path_factory.mktemp("node")) as node:
-        yield node
 
 
 @pytest.fixture(autouse=True)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -18,13 +17,6 @@ from tests.browser.test_failures import render, work
 from tests.integration.api.files.test_outputs import P2P, PICTURE, give, named
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
-
-
-@pytest.fixture
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeInAThread]:
-    """A node without a worker."""
-    with NodeInAThread(tmp_path_factory.mktemp("node")) as node:
-        yield node
 
 
 def test_a_job_shows_the_folder_of_its_frames_and_opens_it(

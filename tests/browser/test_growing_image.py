@@ -16,8 +16,8 @@ from tests.integration.terminal import LIMIT_S, ORRERY, command
 
 
 @pytest.mark.blender
-def test_an_image_is_shown_while_it_grows(page: Page, tmp_path: Path) -> None:
-    with NodeInAThread(tmp_path / "node", worker=True, job_types="") as node:
+def test_an_image_is_shown_while_it_grows(page: Page, tmp_path: Path, port: int) -> None:
+    with NodeInAThread(tmp_path / "node", port=port, worker=True, job_types="") as node:
         farm = Farm(node.url)
         options = (
             "--still",

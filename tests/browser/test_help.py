@@ -3,20 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.browser.accessibility import serious_violations
 from tests.integration.api.node_in_a_thread import NodeInAThread
-
-
-@pytest.fixture
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeInAThread]:
-    """A node without a worker."""
-    with NodeInAThread(tmp_path_factory.mktemp("node")) as node:
-        yield node
 
 
 def test_the_help_is_searched_while_typing(page: Page, node: NodeInAThread) -> None:

@@ -170,12 +170,14 @@ def test_details_are_requested_only_for_the_frame_that_rests(page: Page, jobs: J
     page.goto(f"{jobs.whole}?frame=4")
     expect(page.locator(".attempts")).to_contain_text("anna")
     requested: list[str] = []
-    page.on("request", lambda request: requested.append(request.url))
+    note = lambda request: requested.append(request.url)  # noqa: E731
+    page.on("request", note)
     strip = page.get_by_role("slider", name="Frames")
     for key in ("Home", "ArrowRight", "End", "Home"):
         strip.press(key)
     expect(page).to_have_url(re.compile("frame=1$"))
     expect(page.locator(".attempts")).to_contain_text("anna")
+    page.remove_listener("request", note)
     assert len([url for url in requested if url.endswith("/attempts")]) == 1
 
 

@@ -8,7 +8,8 @@ from __future__ import annotations
 import os
 import re
 
-from playwright.sync_api import Browser, BrowserContext, Locator, Page, expect
+import pytest
+from playwright.sync_api import Browser, BrowserContext, Locator, Page, Route, expect
 
 from tests.browser.accessibility import serious_violations
 from tests.browser.conftest import OpenTab
@@ -47,8 +48,17 @@ def test_a_new_farm_renders_test_frames(
     expect(page.get_by_role("heading", level=1)).to_contain_text("ready for its first frame")
     for name in NAMES:
         expect(page.locator(".test", has_text=name)).to_be_visible()
+    asked: list[Route] = []
+    page.route("**/test-frame", asked.append)
     page.get_by_role("button", name="Render a test frame on every machine").click()
-    picture = page.get_by_role("img", name="The test frame of").first
+    eventually(lambda: page.title() and len(asked) == len(NAMES))  # a call lets events arrive
+    nodes = {one["name"]: one["id"] for one in farm.ask("GET", "/api/p2p/v1/cluster")["nodes"]}
+    by_node = {route.request.url.split("/")[-2]: route for route in asked}
+    assert by_node.keys() == {nodes[name] for name in NAMES}
+    for name in NAMES[:-1]:  # each frame takes seconds
+        by_node[nodes[name]].fulfill(status=409, json={"message": "Not now."})
+    by_node[nodes[NAMES[-1]]].continue_()
+    picture = page.get_by_role("img", name=f"The test frame of {NAMES[-1]}")
     expect(picture).to_be_visible()
     assert picture.evaluate("picture => picture.decode().then(() => picture.naturalWidth)") > 100
 
@@ -101,10 +111,13 @@ def test_the_files_tab_shows_running_uploads(page: Page, farm: Farm) -> None:
 
 
 def test_a_frame_is_compared_with_the_previous_job(page: Page, farm: Farm) -> None:
-    (job,) = farm.ask("GET", "/api/v3/jobs?search=shot%209")["jobs"]
-    page.goto(f"{farm.url}/jobs/{job['id']}?frame=2")
+    # New jobs: the killed manager may not have copied the last pictures of the others.
+    takes = [farm.submit(f"take {number}", "1-2") for number in (1, 2, 3)]
+    stills = lambda job: farm.ask("GET", f"/api/p2p/v1/jobs/{job}/stills")["stills"]  # noqa: E731
+    eventually(lambda: all(len(stills(job)) == 2 for job in takes))
+    page.goto(f"{farm.url}/jobs/{takes[1]}?frame=2")
     page.get_by_role("button", name="Compare").click()
-    expect(page.get_by_role("img", name="Frame 2 of shot 7")).to_be_visible()
+    expect(page.get_by_role("img", name="Frame 2 of take 1")).to_be_visible()
     page.get_by_label("How much of the other job is shown").press("End")
     expect(page.locator("frame-view figure")).to_have_css("--wiped", "100%")
 
@@ -362,8 +375,11 @@ def test_all_views_fit_on_a_phone(open_tab: OpenTab, phone: BrowserContext, farm
     expect(rows(page).first).to_be_visible()
 
 
-def test_the_page_moves_to_another_node_when_its_own_dies(desk: BrowserContext, farm: Farm) -> None:
+def test_the_page_moves_to_another_node_when_its_own_dies(
+    desk: BrowserContext, farm: Farm, request: pytest.FixtureRequest
+) -> None:
     page = desk.new_page()  # not `open_tab`: the console reports the lost node
+    request.addfinalizer(page.close)
     own, other = farm.urls
     page.goto(f"{farm.urls[own]}/jobs?show=done")
     expect(rows(page).first).to_be_visible()
@@ -371,4 +387,3 @@ def test_the_page_moves_to_another_node_when_its_own_dies(desk: BrowserContext, 
     expect(page.locator("farm-banner")).to_contain_text("the farm is still running")
     page.wait_for_url(f"{farm.urls[other]}/jobs?show=done")
     expect(rows(page).first).to_be_visible()
-    page.close()

@@ -15,9 +15,11 @@ from tests.projects.blenders import make
 
 
 @pytest.mark.blender
-def test_one_click_renders_the_rest_with_persistent_data(page: Page, tmp_path: Path) -> None:
+def test_one_click_renders_the_rest_with_persistent_data(
+    page: Page, tmp_path: Path, port: int
+) -> None:
     make("installed", tmp_path, "make_slow_preparation")
-    with NodeInAThread(tmp_path / "node", worker=True, job_types="") as node:
+    with NodeInAThread(tmp_path / "node", port=port, worker=True, job_types="") as node:
         farm = Farm(node.url)
         options = ("--set", "test_first=true", "--override", "samples=2")
         job, _ = submit(farm, tmp_path, tmp_path / "heavy.blend", *options)

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from urllib.parse import quote
 
 import pytest
 from playwright.sync_api import BrowserContext, Locator, Page, Route, expect
 
+from flamenco_p2p.manager import state_sync
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import Farm, eventually
+from tests.integration.api import requests
+from tests.integration.api.node_in_a_thread import NodeInAThread
 
-NEWEST = 500  # jobs that the event stream sends
+NEWEST = 80  # jobs that the event stream sends: several screens of them
 
 
 def rows(page: Page, label: str, text: str = "") -> Locator:
@@ -174,25 +174,16 @@ def test_on_a_phone_a_long_touch_selects_a_row_and_taps_select_others(
     expect(page).to_have_url(re.compile(r"/jobs\?q=held$"))
 
 
-@pytest.fixture
-def farm_with_old_jobs(tmp_path: Path) -> Iterator[Farm]:
-    """One node for many jobs."""
-    farm = Farm(tmp_path, ["olga"])
-    try:
-        farm.start()
-        yield farm
-    finally:
-        farm.stop()
-
-
 def test_old_jobs_are_found_by_link_search_and_scrolling(
-    page: Page, farm_with_old_jobs: Farm
+    page: Page, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    farm = farm_with_old_jobs
-    old = paused(farm, "acorn")
-    farm.ask("POST", f"/api/v3/jobs/{old}/setstatus", {"status": "canceled", "reason": "old"})
-    with ThreadPoolExecutor(6) as threads:
-        list(threads.map(lambda number: paused(farm, f"oak {number}"), range(NEWEST)))
+    monkeypatch.setattr(state_sync, "MAX_JOBS", NEWEST)
+    farm = requests.Farm(node.url)
+    how = {"submitter": "ana@studio", "initial_status": "paused"}
+    old = farm.submit(name="acorn", **how)["id"]
+    farm.set_job(old, "canceled").says(204)
+    for number in range(NEWEST):
+        farm.submit(name=f"oak {number}", **how)
     page.goto(f"{farm.url}/jobs/{old}")
     expect(page.get_by_role("heading", level=1)).to_have_text("acorn")
     page.goto(f"{farm.url}/jobs?q={quote('acorn user:ana status:canc')}")
@@ -200,7 +191,7 @@ def test_old_jobs_are_found_by_link_search_and_scrolling(
     page.goto(f"{farm.url}/jobs")
     expect(rows(page, "Jobs", "oak")).not_to_have_count(0)
     page.get_by_role("listbox", name="Jobs").press("End")
-    expect(page.get_by_role("navigation", name="Show")).to_contain_text("Canceled")
+    expect(page.get_by_role("link", name="Canceled 1")).to_be_visible()
     page.goto(f"{farm.url}/jobs?show=over")
     expect(rows(page, "Jobs", "acorn")).to_be_visible()
 

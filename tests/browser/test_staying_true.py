@@ -51,10 +51,9 @@ HIDDEN_TAB = """
 
 
 @pytest.fixture
-def hidden_tab(page: Page) -> Page:
+def hidden_tab(open_tab: OpenTab, desk: BrowserContext) -> Page:
     """A tab that is hidden until `show(true)`."""
-    page.add_init_script(HIDDEN_TAB)
-    return page
+    return open_tab(desk, script=HIDDEN_TAB)
 
 
 @pytest.mark.parametrize(
@@ -111,8 +110,10 @@ NOTICES = """
 """Notifications for headless Chromium, which has none."""
 
 
-def test_in_quiet_hours_there_are_no_browser_notifications(page: Page, farm: Farm) -> None:
-    page.add_init_script(NOTICES)
+def test_in_quiet_hours_there_are_no_browser_notifications(
+    open_tab: OpenTab, desk: BrowserContext, farm: Farm
+) -> None:
+    page = open_tab(desk, script=NOTICES)
     jobs = [farm.submit(name, "1", paused=True) for name in ("by night", "by day")]
     for job in jobs:
         page.goto(f"{farm.url}/jobs/{job}")
@@ -132,8 +133,7 @@ def test_hidden_tabs_do_not_use_up_the_connections(
     open_tab: OpenTab, desk: BrowserContext, farm: Farm
 ) -> None:
     for _ in range(MORE_THAN_BROWSER_CONNECTIONS):
-        tab = open_tab(desk)
-        tab.add_init_script(HIDDEN_TAB)
+        tab = open_tab(desk, script=HIDDEN_TAB)
         tab.goto(f"{farm.url}/machines")
         expect(tab.locator("farm-status")).to_contain_text("connected")
     page = open_tab(desk)
@@ -301,7 +301,6 @@ def test_the_page_works_with_the_keyboard_alone(page: Page, farm: Farm) -> None:
     page.keyboard.press("m")
     page.keyboard.press("Enter")
     expect(page).to_have_url(re.compile("/settings/patience$"))
-    page.evaluate("localStorage.clear()")
 
 
 def test_a_newer_page_loads_on_navigation_without_losing_input(page: Page, farm: Farm) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -22,13 +21,6 @@ TEXT = """main => {
   return main.innerText;
 }"""
 TABS = ("", "log", "times", "problems", "files", "details")
-
-
-@pytest.fixture
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeInAThread]:
-    """A node without a worker."""
-    with NodeInAThread(tmp_path_factory.mktemp("node")) as node:
-        yield node
 
 
 def test_people_read_frame_and_machine(page: Page, node: NodeInAThread) -> None:
