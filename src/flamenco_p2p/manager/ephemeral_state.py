@@ -12,7 +12,6 @@ from collections import deque
 from collections.abc import Callable
 
 from flamenco_p2p import clock
-from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.events import (
     AvailabilityChanged,
@@ -24,8 +23,8 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.ids import AttemptId, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.farm.workers import Availability
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.housekeeping import Housekeeping
-from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.wire.cluster.ephemeral_state import (
     EphemeralBatch,
     LeaseProgress,
@@ -49,20 +48,18 @@ LINE_BYTES = 60
 MAX_THUMBNAILS = 500
 
 
-class EphemeralState:
+class EphemeralState(ManagerPart):
     """Collects changes while `is_managing`, and applies the batches of another manager."""
 
     def __init__(
         self,
-        live_state: LiveState,
+        context: ManagerContext,
         housekeeping: Housekeeping,
-        bus: EventBus,
         publish: Callable[[bytes], None],
         wake_machines: Callable[[tuple[NetworkCard, ...]], None],
     ) -> None:
-        self._live_state = live_state
+        super().__init__(context)
         self._housekeeping = housekeeping
-        self._bus = bus
         self._publish = publish
         self._wake_machines = wake_machines
         self.is_managing = False

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 from urllib.parse import urlsplit
@@ -12,14 +11,12 @@ from urllib.parse import urlsplit
 import msgspec
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import ChangeSettings, SaveHookProgress
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, Hook, HookProgress
 from flamenco_p2p.farm.ids import RequestId, format_id, parse_id
-from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.jobs.control import OlderMembers
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules import hooks as rules
 from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -33,20 +30,8 @@ _MAX_COUNTED: Final = 1000
 _MAX_CLOCK_ERROR_MS: Final = 24 * 3_600_000
 
 
-class Hooks:
-    """Carries out requests about hooks. `nodes`: the members, and whether they are up."""
-
-    def __init__(
-        self,
-        proposer: Proposer,
-        reads: FarmReads,
-        settings: Settings,
-        nodes: Callable[[], Sequence[NodeView]],
-    ) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._settings = settings
-        self._nodes = nodes
+class Hooks(ManagerPart):
+    """Carries out requests about hooks."""
 
     def all(self) -> dict[str, Hook]:
         """Return the hooks by name."""

@@ -9,14 +9,12 @@ import logging
 from collections.abc import Awaitable, Callable, Sequence
 
 from flamenco_p2p import clock
-from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.decisions import ForgetRequests
 from flamenco_p2p.farm.errors import FarmError, NotManager
 from flamenco_p2p.farm.events import FarmStatusChanged
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import FarmStatus
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs.removal import JobRemoval
-from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.workers.machines import Machines
 from flamenco_p2p.rules.farm_status import farm_status
 
@@ -29,21 +27,17 @@ CLEANUP_INTERVAL_MS = 10 * 60 * 1000
 MACHINE_CHECK_INTERVAL_MS = 15_000  # it may read all undelivered results
 
 
-class Housekeeping:
+class Housekeeping(ManagerPart):
     """Does the periodic work while `is_managing`. Each round calls all `checks` with the time."""
 
     def __init__(
         self,
-        proposer: Proposer,
-        live_state: LiveState,
-        bus: EventBus,
+        context: ManagerContext,
         removal: JobRemoval,
         machines: Machines,
         checks: Sequence[Callable[[int], Awaitable[None]]],
     ) -> None:
-        self._proposer = proposer
-        self._live_state = live_state
-        self._bus = bus
+        super().__init__(context)
         self._removal = removal
         self._machines = machines
         self._checks = checks

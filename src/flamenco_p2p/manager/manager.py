@@ -23,6 +23,7 @@ from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.manager.access.changes import AccessChanges
 from flamenco_p2p.manager.access.temporary_keys import TemporaryKeys
 from flamenco_p2p.manager.access.waiting_room import WaitingRoom
+from flamenco_p2p.manager.context import ManagerContext
 from flamenco_p2p.manager.dispatch.assignments import Dispatch
 from flamenco_p2p.manager.dispatch.batches import Batches
 from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
@@ -122,90 +123,69 @@ class Manager:
         self.wake_ups.suspend()
         self.live_state = LiveState(reads, self.wake_ups)
         self.files = FileReads(reads)
-        self.file_availability = FileAvailability(self.files, self.wake_ups, nodes)
-        self.worker_availability = WorkerAvailability(self.live_state, reads, bus, self.wake_ups)
-        self.trials = Trials(reads, self.live_state, self.worker_availability)
-        capable_workers = CapableWorkers(
-            reads, self.live_state, self.file_availability, self.worker_availability, self.trials,
-            settings,
+        self.context = context = ManagerContext(
+            proposer=proposer, reads=reads, files=self.files, live_state=self.live_state,
+            settings=settings, nodes=nodes, wake_ups=self.wake_ups, bus=bus, logs=logs,
         )  # fmt: skip
-        image_ranges = ImageRanges(self.live_state, self.wake_ups)
-        self.fair_queue = FairQueue(reads, self.live_state, settings, self.wake_ups)
-        waiting_jobs = self.live_state.waiting_jobs
+        self.file_availability = FileAvailability(context)
+        self.worker_availability = WorkerAvailability(context)
+        self.trials = Trials(context, self.worker_availability)
+        capable_workers = CapableWorkers(
+            context, self.file_availability, self.worker_availability, self.trials
+        )
+        image_ranges = ImageRanges(context)
+        self.fair_queue = FairQueue(context)
         self.ready_tasks = ReadyTasks(
             reads, capable_workers, image_ranges,
-            WholeImages(reads, self.live_state, capable_workers, image_ranges, self.wake_ups),
-            self.fair_queue, FrameLinks(reads, waiting_jobs, self.wake_ups),
+            WholeImages(context, capable_workers, image_ranges),
+            self.fair_queue, FrameLinks(context),
         )  # fmt: skip
-        self.condition_changes = ConditionChanges(proposer, reads, waiting_jobs, settings)
-        self.job_submission = JobSubmitter(proposer, compiler, reads, self.condition_changes)
-        self.sleep_scheduler = SleepScheduler(proposer, self.live_state)
-        self.worker_sessions = WorkerSessions(
-            proposer, self.live_state, self.sleep_scheduler, self.wake_ups, settings,
-            is_up=lambda id_: any(node.id == id_ and node.online for node in nodes()),
-        )  # fmt: skip
-        self.worker_administration = WorkerAdministration(
-            proposer, self.live_state, self.sleep_scheduler
-        )
-        self.machines = Machines(proposer, self.live_state, reads, self.files, nodes)
-        self.hooks = Hooks(proposer, reads, settings, nodes)
-        self.access, self.waiting_room = AccessChanges(proposer, reads), WaitingRoom()
+        self.condition_changes = ConditionChanges(context)
+        self.job_submission = JobSubmitter(context, compiler, self.condition_changes)
+        self.sleep_scheduler = SleepScheduler(context)
+        self.worker_sessions = WorkerSessions(context, self.sleep_scheduler)
+        self.worker_administration = WorkerAdministration(context, self.sleep_scheduler)
+        self.machines = Machines(context)
+        self.hooks = Hooks(context)
+        self.access, self.waiting_room = AccessChanges(context), WaitingRoom()
         self.frame_checks = FrameChecks(thumbnails)
         self.second_attempts = SecondAttempts(
-            proposer, reads, self.live_state, self.frame_checks, thumbnails, logs,
-            capable_workers, self.worker_availability, self.wake_ups,
-        )  # fmt: skip
-        one_blender = OneBlender(
-            proposer, reads, self.live_state, self.file_availability, self.worker_availability,
-            settings,
-        )  # fmt: skip
-        self._batches = Batches(
-            reads, self.live_state, self.ready_tasks, self.wake_ups, image_ranges
+            context, self.frame_checks, thumbnails, capable_workers, self.worker_availability
         )
-        self.comparisons = Comparisons(
-            reads, self.live_state, self.worker_availability, self.wake_ups, bus
-        )
+        one_blender = OneBlender(context, self.file_availability, self.worker_availability)
+        self._batches = Batches(context, self.ready_tasks, image_ranges)
+        self.comparisons = Comparisons(context, self.worker_availability)
         self.dispatch = Dispatch(
-            proposer, self.live_state, self.ready_tasks, reads, self.wake_ups,
-            self.second_attempts, self.trials, settings, one_blender, self._batches,
-            self.comparisons,
+            context, self.ready_tasks, self.second_attempts, self.trials, one_blender,
+            self._batches, self.comparisons,
         )  # fmt: skip
-        self.permissions = Permissions(
-            self.live_state, self.wake_ups, self.second_attempts, self.comparisons
-        )
+        self.permissions = Permissions(context, self.second_attempts, self.comparisons)
         self.failures = Failures(
-            proposer, self.live_state, reads, logs, settings, self.file_availability,
-            capable_workers, self.ready_tasks, self.trials,
-        )  # fmt: skip
+            context, self.file_availability, capable_workers, self.ready_tasks, self.trials
+        )
         self.task_updates = TaskUpdates(
-            proposer, self.live_state, reads, logs, bus, self.file_availability, capable_workers,
-            self.failures, self.trials,
-        )  # fmt: skip
-        self.rerendering = Rerendering(proposer, compiler, reads)
-        self.job_control = JobControl(proposer, reads, self.files, self.live_state)
+            context, self.file_availability, capable_workers, self.failures, self.trials
+        )
+        self.rerendering = Rerendering(context, compiler)
+        self.job_control = JobControl(context)
         self.shaman = shaman
         pools = MachinePools(self.live_state, self.worker_availability, self.sleep_scheduler)
-        self.forecast = Forecast(reads, self.live_state, self.fair_queue, pools, settings)
+        self.forecast = Forecast(context, self.fair_queue, pools)
         self.provider = ProviderRequests(
-            proposer, reads, self.live_state, settings,
-            QueueDemand(self.live_state, self.forecast, self.file_availability, settings, nodes),
-            nodes, is_provisional,
-        )  # fmt: skip
-        self.job_reports = JobReports(
-            reads, self.live_state, self.ready_tasks, self.file_availability,
-            self.sleep_scheduler, self.worker_availability, settings, self.fair_queue,
-            self.forecast,
-        )  # fmt: skip
-        self.repairs = Repairs(proposer, reads, self.job_control, self.job_reports, self.live_state)
-        self.worker_history = WorkerHistory(self.live_state)
-        self.state_sync = StateSync(reads, self.live_state, settings)
-        self.task_timeouts = TaskTimeouts(self.live_state, reads, self.failures, settings)
-        self.output_tracking = OutputTracking(
-            proposer, reads, self.files, self.file_availability, settings
+            context, QueueDemand(context, self.forecast, self.file_availability), is_provisional
         )
-        self.pause_tasks = PauseTasks(proposer, reads, self.live_state, settings)
-        removal = JobRemoval(proposer, self.live_state, reads, logs, settings, shaman)
-        temporary_keys = TemporaryKeys(proposer, self.live_state, settings, nodes)
+        self.job_reports = JobReports(
+            context, self.ready_tasks, self.file_availability, self.sleep_scheduler,
+            self.worker_availability, self.fair_queue, self.forecast,
+        )  # fmt: skip
+        self.repairs = Repairs(context, self.job_control, self.job_reports)
+        self.worker_history = WorkerHistory(self.live_state)
+        self.state_sync = StateSync(context)
+        self.task_timeouts = TaskTimeouts(context, self.failures)
+        self.output_tracking = OutputTracking(context, self.file_availability)
+        self.pause_tasks = PauseTasks(context)
+        removal = JobRemoval(context, shaman)
+        temporary_keys = TemporaryKeys(context)
         checks: tuple[Callable[[int], Awaitable[None]], ...] = (
             self.worker_sessions.fail_silent_workers,
             self.provider.check,
@@ -223,19 +203,14 @@ class Manager:
             lambda _: one_blender.check(),
             lambda _: self.output_tracking.check(clock.steady_s()),
         )
-        self.housekeeping = Housekeeping(
-            proposer, self.live_state, bus, removal, self.machines, checks
-        )
-        self.ephemeral_state = EphemeralState(
-            self.live_state, self.housekeeping, bus, publish, wake_machines
-        )
+        self.housekeeping = Housekeeping(context, removal, self.machines, checks)
+        self.ephemeral_state = EphemeralState(context, self.housekeeping, publish, wake_machines)
         self.machine_waker = MachineWaker(
-            self.live_state, reads, self.file_availability, self.sleep_scheduler,
-            self.worker_availability, nodes, cards_of,
-            call=self.ephemeral_state.wake, settings=settings, has_room=self.fair_queue.has_room,
+            context, self.file_availability, self.sleep_scheduler, self.worker_availability,
+            cards_of, call=self.ephemeral_state.wake, has_room=self.fair_queue.has_room,
         )  # fmt: skip
-        self._task_log_notes = TaskLogNotes(logs, self.live_state)
-        self.job_imports = JobImports(proposer, reads, self._task_log_notes)
+        self._task_log_notes = TaskLogNotes(context)
+        self.job_imports = JobImports(context, self._task_log_notes)
         self._hold_until_s = 0.0
         self._is_holding = asyncio.Event()
         # The order matters: `live_state` wakes waiting workers, which need the updated index.

@@ -13,12 +13,11 @@ from flamenco_p2p.farm.access import Access, AdmittedMachine, Link, LinkRole
 from flamenco_p2p.farm.decisions import ChangeAccess, is_removed
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.text import normalize_name
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs.control import OlderMembers
 from flamenco_p2p.rules.access import rows
 from flamenco_p2p.store.database import LOCKING
-from flamenco_p2p.store.reads.farm import FarmReads
 
 MAX_LINKS: Final = 1000
 _LINK_KEY_BYTES: Final = 16
@@ -26,12 +25,11 @@ _LEVEL_WAIT_S: Final = 5.0  # a new farm raises its level after a moment
 _LEVEL_POLL_S: Final = 0.05
 
 
-class AccessChanges:
+class AccessChanges(ManagerPart):
     """Carries out what people request. Repeating a request changes nothing more."""
 
-    def __init__(self, proposer: Proposer, reads: FarmReads) -> None:
-        self._proposer = proposer
-        self._reads = reads
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._locking = asyncio.Lock()
 
     async def access(self) -> Access:

@@ -2,35 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
 from typing import Final
 
-from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import ChangeAccess
 from flamenco_p2p.farm.ids import parse_id
-from flamenco_p2p.farm.proposer import Proposer
-from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.rules.access import rows
 
 ABSENT_ROUNDS: Final = 60
 """Of a second each. A node needs some to connect after its admission, or to a new manager."""
 
 
-class TemporaryKeys:
+class TemporaryKeys(ManagerPart):
     """A node that has only fallen silent keeps its key as long as its worker is listed."""
 
-    def __init__(
-        self,
-        proposer: Proposer,
-        live_state: LiveState,
-        settings: Settings,
-        nodes: Callable[[], Sequence[NodeView]],
-    ) -> None:
-        self._proposer = proposer
-        self._live_state = live_state
-        self._settings = settings
-        self._nodes = nodes
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._absent: dict[bytes, int] = {}  # for how many rounds
 
     async def check(self) -> None:

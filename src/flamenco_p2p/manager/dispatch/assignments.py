@@ -15,23 +15,21 @@ from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.batches import Batches
 from flamenco_p2p.manager.dispatch.job_queue import Candidate
 from flamenco_p2p.manager.dispatch.one_blender import OneBlender
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.frames.persistent_data import Comparisons
 from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease, LiveState
-from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.manager.wake_ups import WakeUps
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
 from flamenco_p2p.manager.workers.trials import Trials
 from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_video
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS
-from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
+from flamenco_p2p.store.reads.farm import RejectionReason
 
 RESERVED_S: Final = 12.0
 """Workers renew a reservation long before, while they need it."""
@@ -49,34 +47,26 @@ class Reservation(NamedTuple):
     expiry: asyncio.TimerHandle
 
 
-class Dispatch:
+class Dispatch(ManagerPart):
     """Assigns tasks to workers."""
 
     def __init__(
         self,
-        proposer: Proposer,
-        live_state: LiveState,
+        context: ManagerContext,
         ready_tasks: ReadyTasks,
-        reads: FarmReads,
-        wake_ups: WakeUps,
         second_attempts: SecondAttempts,
         trials: Trials,
-        settings: Settings,
         one_blender: OneBlender,
         batches: Batches,
         comparisons: Comparisons,
     ) -> None:
+        super().__init__(context)
         self._comparisons = comparisons
         self._batches = batches
         self._one_blender = one_blender
         self._trials = trials
-        self._proposer = proposer
-        self._live_state = live_state
         self._ready_tasks = ready_tasks
-        self._reads = reads
-        self._wake_ups = wake_ups
         self._second_attempts = second_attempts
-        self._settings = settings
         self._choice_lock = asyncio.Lock()
         self._reserved: dict[WorkerId, Reservation] = {}
 

@@ -17,17 +17,16 @@ from flamenco_p2p.farm.events import JobRemoved, TaskChanged, TaskLeaseChanged
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, BatchTask
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
 from flamenco_p2p.manager.dispatch.job_queue import Candidate
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.tasks.pause_tasks import PAUSE
-from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.rules.frames.batches import following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices
 from flamenco_p2p.store.database import BATCHES
 from flamenco_p2p.store.reads.batches import has_waiting_task, untried_tasks
-from flamenco_p2p.store.reads.farm import FarmReads
 
 REPORT_S: Final = 2.0
 """So long a worker that has lost a task may still report the finished frames of its batch."""
@@ -40,23 +39,16 @@ class _Batch(NamedTuple):
     others: list[TaskKey]
 
 
-class Batches:
+class Batches(ManagerPart):
     """The reserved tasks, by the first task of their batch."""
 
     def __init__(
-        self,
-        reads: FarmReads,
-        live_state: LiveState,
-        ready_tasks: ReadyTasks,
-        wake_ups: WakeUps,
-        image_ranges: ImageRanges,
+        self, context: ManagerContext, ready_tasks: ReadyTasks, image_ranges: ImageRanges
     ) -> None:
+        super().__init__(context)
         self.is_image = image_ranges.is_image
         self._image_ranges = image_ranges
-        self._reads = reads
-        self._live_state = live_state
         self._ready_tasks = ready_tasks
-        self._wake_ups = wake_ups
         self._batches: dict[TaskKey, _Batch] = {}
         self._reserved: dict[TaskKey, Candidate] = {}
         self._without_pause: set[JobId] = set()

@@ -13,8 +13,8 @@ from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
-from flamenco_p2p.manager.wake_ups import WakeUps
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.frames.image_slices import (
     IMAGE_JOB_TYPE,
     Pace,
@@ -44,12 +44,11 @@ class _Image:
         self.wake_up: asyncio.TimerHandle | None = None
 
 
-class ImageRanges:
+class ImageRanges(ManagerPart):
     """The jobs whose images are being rendered in slices."""
 
-    def __init__(self, live_state: LiveState, wake_ups: WakeUps) -> None:
-        self._live_state = live_state
-        self._wake_ups = wake_ups
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._images: dict[JobId, _Image] = {}
 
     def is_image(self, job_id: JobId) -> bool:

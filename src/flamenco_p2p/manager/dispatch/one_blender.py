@@ -10,12 +10,10 @@ from msgspec import structs
 from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
 from flamenco_p2p.rules.jobs.one_blender import can_go_on, is_settled, next_choice
@@ -25,27 +23,20 @@ from flamenco_p2p.rules.jobs.scheduling import (
 )
 from flamenco_p2p.rules.settings.flamenco_configuration import PLATFORMS
 from flamenco_p2p.store.database import FAIR_FAILURES
-from flamenco_p2p.store.reads.farm import FarmReads
 
 
-class OneBlender:
+class OneBlender(ManagerPart):
     """Chooses it before the first frame, and again if no machine can go on with it."""
 
     def __init__(
         self,
-        proposer: Proposer,
-        reads: FarmReads,
-        live_state: LiveState,
+        context: ManagerContext,
         file_availability: FileAvailability,
         worker_availability: WorkerAvailability,
-        settings: Settings,
     ) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._live_state = live_state
+        super().__init__(context)
         self._file_availability = file_availability
         self._worker_availability = worker_availability
-        self._settings = settings
         self._choosing: dict[JobId, asyncio.Lock] = {}
         self._seen: list[Worker | Availability] = []
         self._waiting: dict[JobId, Job] = {}  # those that only other workers can change

@@ -6,10 +6,9 @@ from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.frames.persistent_data import Comparisons
 from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
-from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.wake_ups import WakeUps
 
 
 class Permission(Struct, frozen=True):
@@ -20,18 +19,13 @@ class Permission(Struct, frozen=True):
     status_change: bool = False
 
 
-class Permissions:
+class Permissions(ManagerPart):
     """Answers for assigned tasks, second attempts and comparisons."""
 
     def __init__(
-        self,
-        live_state: LiveState,
-        wake_ups: WakeUps,
-        second_attempts: SecondAttempts,
-        comparisons: Comparisons,
+        self, context: ManagerContext, second_attempts: SecondAttempts, comparisons: Comparisons
     ) -> None:
-        self._live_state = live_state
-        self._wake_ups = wake_ups
+        super().__init__(context)
         self._second_attempts = second_attempts
         self._comparisons = comparisons
 

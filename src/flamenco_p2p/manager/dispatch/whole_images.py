@@ -8,13 +8,11 @@ from typing import Final
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
-from flamenco_p2p.manager.wake_ups import WakeUps
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
 from flamenco_p2p.rules.frames.image_slices import count_faster, frame_of_slice
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.store.reads.timeline import Timeline
 
 PATIENCE_S: Final = 2.0
@@ -23,22 +21,15 @@ PATIENCE_S: Final = 2.0
 _SPEEDS_KEPT_S: Final = 60.0
 
 
-class WholeImages:
+class WholeImages(ManagerPart):
     """Compares machines by the frames that they have rendered of the same jobs."""
 
     def __init__(
-        self,
-        reads: FarmReads,
-        live_state: LiveState,
-        capable_workers: CapableWorkers,
-        image_ranges: ImageRanges,
-        wake_ups: WakeUps,
+        self, context: ManagerContext, capable_workers: CapableWorkers, image_ranges: ImageRanges
     ) -> None:
-        self._reads = reads
-        self._live_state = live_state
+        super().__init__(context)
         self._capable_workers = capable_workers
         self._image_ranges = image_ranges
-        self._wake_ups = wake_ups
         self._speeds: dict[WorkerId, float] = {}
         self._measured_s = float("-inf")
         self._waiting_since: dict[TaskKey, float] = {}
@@ -69,7 +60,7 @@ class WholeImages:
 
     async def _has_ranges(self, key: TaskKey) -> bool:
         """Only Blender knows whether a scene can be divided: if not, its slices make nothing."""
-        return any([page async for page in FileReads(self._reads).dependency_outputs(key)])
+        return any([page async for page in self._files.dependency_outputs(key)])
 
     def _begin_waiting(self, key: TaskKey) -> None:
         if key in self._waiting_since:

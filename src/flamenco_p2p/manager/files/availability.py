@@ -7,20 +7,18 @@ returned a task, for instance because its disk is full, gets other work for a wh
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.events import FileLocationChanged, JobRemoved
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
-from flamenco_p2p.manager.wake_ups import WakeUps
-from flamenco_p2p.store.reads.files import FileReads
 
 log = logging.getLogger(__name__)
 
@@ -37,15 +35,11 @@ class _Declined(NamedTuple):
     why: str
 
 
-class FileAvailability:
-    """Runs on every node, by `run`. `nodes`: all members, this node included."""
+class FileAvailability(ManagerPart):
+    """Runs on every node, by `run`."""
 
-    def __init__(
-        self, reads: FileReads, wake_ups: WakeUps, nodes: Callable[[], Sequence[NodeView]]
-    ) -> None:
-        self._reads = reads
-        self._wake_ups = wake_ups
-        self._nodes = nodes
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._locations: dict[JobId, set[NodeId]] = {}
         self._names: dict[NodeId, str] = {}
         self._up: frozenset[NodeId] = frozenset()
@@ -57,7 +51,7 @@ class FileAvailability:
     async def load(self) -> None:
         """Load the present state. No events may arrive meanwhile."""
         self._locations = {}
-        for job, node, how in await self._reads.input_locations():
+        for job, node, how in await self._files.input_locations():
             self._locations.setdefault(job, set()).update({node} if how else ())
 
     def on_event(self, event: FileLocationChanged | JobRemoved) -> None:

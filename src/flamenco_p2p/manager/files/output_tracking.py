@@ -21,34 +21,22 @@ from flamenco_p2p.farm.job_decisions import (
     RestoreLostResults,
     UpdateFileLocations,
 )
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import TaskState
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.files import FileReads, UndeliveredResults
+from flamenco_p2p.store.reads.files import UndeliveredResults
 
 log = logging.getLogger(__name__)
 
 CHECK_INTERVAL_S: Final = 5.0
 
 
-class OutputTracking:
+class OutputTracking(ManagerPart):
     """Records where results are, and requeues the tasks of lost ones."""
 
-    def __init__(
-        self,
-        proposer: Proposer,
-        reads: FarmReads,
-        files: FileReads,
-        file_availability: FileAvailability,
-        settings: Settings,
-    ) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._files = files
+    def __init__(self, context: ManagerContext, file_availability: FileAvailability) -> None:
+        super().__init__(context)
         self._file_availability = file_availability
-        self._settings = settings
         self._next_check_s = 0.0
 
     async def record_locations(

@@ -13,16 +13,14 @@ from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged
 from flamenco_p2p.farm.ids import AttemptId, JobId
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.artifacts.attempt_logs import attempt_marker
-from flamenco_p2p.files.artifacts.task_logs import TaskLogs
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 
 
-class TaskLogNotes:
+class TaskLogNotes(ManagerPart):
     """Writes these lines while `is_managing`."""
 
-    def __init__(self, logs: TaskLogs, live_state: LiveState) -> None:
-        self._logs = logs
-        self._live_state = live_state
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self.is_managing = False
         self._left_out: list[JobId] = []
 

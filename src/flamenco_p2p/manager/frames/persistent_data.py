@@ -12,16 +12,15 @@ from typing import Final, NamedTuple
 from msgspec import Struct, field, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import JobChanged, JobRemoved
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, Preparation
 from flamenco_p2p.farm.jobs import Assignment, Job
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
-from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.jobs import persistent_data as rules
@@ -31,7 +30,6 @@ from flamenco_p2p.rules.jobs.scheduling import (
     is_schedulable,
     job_sort_key,
 )
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.task_grid import TaskSummaries
 
 log = logging.getLogger(__name__)
@@ -75,22 +73,12 @@ class _Comparison(NamedTuple):
     until_ms: int
 
 
-class Comparisons:
+class Comparisons(ManagerPart):
     """Begins comparisons, and keeps what they find."""
 
-    def __init__(
-        self,
-        reads: FarmReads,
-        live_state: LiveState,
-        worker_availability: WorkerAvailability,
-        wake_ups: WakeUps,
-        bus: EventBus,
-    ) -> None:
-        self._reads = reads
-        self._live_state = live_state
+    def __init__(self, context: ManagerContext, worker_availability: WorkerAvailability) -> None:
+        super().__init__(context)
         self._worker_availability = worker_availability
-        self._wake_ups = wake_ups
-        self._bus = bus
         self._measured: dict[JobId, _Measured] = {}
         self._running: dict[WorkerId, _Comparison] = {}
 

@@ -21,17 +21,15 @@ from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import UseSecondAttempt
 from flamenco_p2p.farm.jobs import Assignment, Job, Task
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.files.artifacts.frame_looks import read_look
-from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.task_log_notes import assignment_note
 from flamenco_p2p.manager.frames.frame_checks import FrameChecks
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease, LiveState
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
-from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
 from flamenco_p2p.rules.frames.picture_choice import Choice, choose_picture
@@ -48,8 +46,6 @@ from flamenco_p2p.rules.jobs.stalled_tasks import (
     usual_step_ms,
 )
 from flamenco_p2p.store.database import SECOND_ATTEMPTS
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.task_history import TaskHistory
 
 log = logging.getLogger(__name__)
 
@@ -88,31 +84,22 @@ class SecondAttempt(Struct):
     ended_ms: int | None = None
 
 
-class SecondAttempts:
+class SecondAttempts(ManagerPart):
     """Begins, follows and judges second attempts."""
 
     def __init__(
         self,
-        proposer: Proposer,
-        reads: FarmReads,
-        live_state: LiveState,
+        context: ManagerContext,
         frame_checks: FrameChecks,
         thumbnails: Thumbnails,
-        logs: TaskLogs,
         capable_workers: CapableWorkers,
         worker_availability: WorkerAvailability,
-        wake_ups: WakeUps,
     ) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._history = TaskHistory(reads)
-        self._live_state = live_state
+        super().__init__(context)
         self._frame_checks = frame_checks
         self._thumbnails = thumbnails
-        self._logs = logs
         self._capable_workers = capable_workers
         self._worker_availability = worker_availability
-        self._wake_ups = wake_ups
         self._running: dict[WorkerId, SecondAttempt] = {}
         self._rendered: list[SecondAttempt] = []
         self._judging = asyncio.Lock()

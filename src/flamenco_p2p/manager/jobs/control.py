@@ -32,9 +32,8 @@ from flamenco_p2p.farm.job_decisions import (
     SetTaskOutcome,
 )
 from flamenco_p2p.farm.jobs import Job, Overrides, Task
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.lookup import find_job, find_task
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.jobs.actions import (
@@ -46,7 +45,6 @@ from flamenco_p2p.rules.jobs.actions import (
 )
 from flamenco_p2p.store.database import DEVICE_NEEDS, OVERRIDES
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.store.reads.lists import Lists
 
 MAX_ATTEMPTS = 3
@@ -100,17 +98,12 @@ async def require_overrides_known(reads: FarmReads) -> None:
         raise OlderMembers("Update them, or save the file with these values and submit that.")
 
 
-class JobControl:
+class JobControl(ManagerPart):
     """Carries out requests about jobs, tasks and the farm."""
 
-    def __init__(
-        self, proposer: Proposer, reads: FarmReads, files: FileReads, live_state: LiveState
-    ) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._files = files
-        self._live_state = live_state
-        self._lists = Lists(reads)
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
+        self._lists = Lists(context.reads)
         self._requeue_lock = asyncio.Lock()
 
     async def job(self, job_id: JobId) -> Job:

@@ -18,12 +18,11 @@ from flamenco_p2p.farm.errors import Conflict, Refused, single_error
 from flamenco_p2p.farm.ids import JobId, TagId, parse_id
 from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.farm.text import normalize_name
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.task_log_notes import TaskLogNotes
 from flamenco_p2p.store.database import FAIR_FAILURES
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.migration.records import JobImportStep, MovedJob, MovedTask, TaskOutcome
 
 _MAX_DEPENDENCIES: Final = 1_000_000  # of one step
@@ -40,12 +39,11 @@ _OUTCOMES: Final = {
 }
 
 
-class JobImports:
+class JobImports(ManagerPart):
     """Carries out the steps of imports."""
 
-    def __init__(self, proposer: Proposer, reads: FarmReads, log_notes: TaskLogNotes) -> None:
-        self._proposer = proposer
-        self._reads = reads
+    def __init__(self, context: ManagerContext, log_notes: TaskLogNotes) -> None:
+        super().__init__(context)
         self._log_notes = log_notes
 
     async def step(self, job: JobId, step: JobImportStep) -> None:

@@ -6,36 +6,19 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_decisions import AbandonJob, RemoveJob, RequestDeletion
-from flamenco_p2p.farm.proposer import Proposer
-from flamenco_p2p.files.artifacts.task_logs import TaskLogs
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
-from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.store.reads.lists import Lists
 
 MAX_REMOVAL_S = 0.5
 INCOMPLETE_JOB_TIMEOUT_MS = 10 * 60 * 1000
 
 
-class JobRemoval:
+class JobRemoval(ManagerPart):
     """A deleted job can be restored until it is deleted permanently; then its rows are removed."""
 
-    def __init__(
-        self,
-        proposer: Proposer,
-        live_state: LiveState,
-        reads: FarmReads,
-        logs: TaskLogs,
-        settings: Settings,
-        shaman: ShamanStorage,
-    ) -> None:
-        self._proposer = proposer
-        self._live_state = live_state
-        self._reads = reads
-        self._logs = logs
-        self._settings = settings
+    def __init__(self, context: ManagerContext, shaman: ShamanStorage) -> None:
+        super().__init__(context)
         self._shaman = shaman
         self._removed: list[JobId] = []
 
@@ -54,7 +37,7 @@ class JobRemoval:
         ]
         if not deleted:
             return
-        awaited = await FileReads(self._reads).awaiting_delivery([job.id for job in deleted])
+        awaited = await self._files.awaiting_delivery([job.id for job in deleted])
         for job in deleted:
             if job.id not in awaited and self._shaman.is_checkout_released(job):
                 await self._logs.delete_job(job.id)

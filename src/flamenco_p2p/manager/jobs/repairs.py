@@ -12,18 +12,16 @@ from flamenco_p2p.farm.ids import JobId, RequestId
 from flamenco_p2p.farm.job_decisions import DismissFailure
 from flamenco_p2p.farm.job_reports import ErrorGroup, Repair, RepairKind
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs.control import JobControl, OlderMembers
 from flamenco_p2p.manager.jobs.reports import JobReports
-from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.errors.failed_frames import describe_failure, tasks_to_describe
 from flamenco_p2p.rules.jobs.job_summary import was_stopped
 from flamenco_p2p.rules.jobs.one_blender import other_choice
 from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
 from flamenco_p2p.store.database import FAIR_FAILURES
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.task_grid import TaskSummaries
 
 _ACTIVITY: Final = "Repaired, to render what is missing"
@@ -37,23 +35,14 @@ class JobError(NamedTuple):
     repair: Repair | None
 
 
-class Repairs:
+class Repairs(ManagerPart):
     """Removes the cause of a failure, and lets the farm render what is missing."""
 
-    def __init__(
-        self,
-        proposer: Proposer,
-        reads: FarmReads,
-        control: JobControl,
-        reports: JobReports,
-        live_state: LiveState,
-    ) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._tasks = TaskSummaries(reads)
+    def __init__(self, context: ManagerContext, control: JobControl, reports: JobReports) -> None:
+        super().__init__(context)
+        self._tasks = TaskSummaries(context.reads)
         self._control = control
         self._reports = reports
-        self._live_state = live_state
 
     async def errors(self, job_id: JobId) -> tuple[Job, list[JobError]]:
         """Return a job and its errors. Raises `Unknown`."""

@@ -14,13 +14,12 @@ from flamenco_p2p.farm.job_reports import (
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.lookup import find_job, find_task
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.forecast import Forecast
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.errors.groups import group_errors
@@ -33,41 +32,34 @@ from flamenco_p2p.rules.jobs.waiting_reasons import (
 )
 from flamenco_p2p.rules.jobs.worker_eligibility import FarmContext
 from flamenco_p2p.rules.workers.wake_on_lan import WAKES_WHEN_NEEDED
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.lists import Lists
-from flamenco_p2p.store.reads.task_history import TaskHistory
 from flamenco_p2p.store.reads.timeline import Timeline
 from flamenco_p2p.wire.jobs.job_reports import JobDetails, render_details
 from flamenco_p2p.wire.jobs.jobs import render_blocklist
 
 
-class JobReports:
+class JobReports(ManagerPart):
     """Answers questions about jobs and tasks. All methods raise `Unknown`."""
 
     def __init__(
         self,
-        reads: FarmReads,
-        live_state: LiveState,
+        context: ManagerContext,
         ready_tasks: ReadyTasks,
         file_availability: FileAvailability,
         sleep_scheduler: SleepScheduler,
         worker_availability: WorkerAvailability,
-        settings: Settings,
         fair_queue: FairQueue,
         forecast: Forecast,
     ) -> None:
+        super().__init__(context)
         self._forecast = forecast
         self._fair_queue = fair_queue
-        self._reads = reads
-        self._live_state = live_state
         self._ready_tasks = ready_tasks
         self._file_availability = file_availability
         self._sleep_scheduler = sleep_scheduler
         self._worker_availability = worker_availability
-        self._settings = settings
-        self.lists = Lists(reads)
-        self.timeline = Timeline(reads)
-        self._history = TaskHistory(reads)
+        self.lists = Lists(context.reads)
+        self.timeline = Timeline(context.reads)
 
     async def _job(self, job_id: JobId) -> Job:
         return self._live_state.with_current_steps(await find_job(self._reads, job_id))

@@ -20,8 +20,8 @@ from flamenco_p2p.farm.errors import Conflict, Refused, TooLarge
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs.submission import compile_request
 from flamenco_p2p.manager.lookup import find_job
 from flamenco_p2p.manager.request_ids import derive_request_id
@@ -34,7 +34,6 @@ from flamenco_p2p.rules.jobs.rerendering import (
     plan_rerender,
 )
 from flamenco_p2p.store.apply.jobs import unpack_tasks
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.tasks_by_name import TasksByName
 
 FRAMES: Final = "frames"
@@ -49,14 +48,13 @@ class RerenderResult(NamedTuple):
     added: tuple[TaskKey, ...]
 
 
-class Rerendering:
+class Rerendering(ManagerPart):
     """Re-renders and adds frames."""
 
-    def __init__(self, proposer: Proposer, compiler: JobCompiler, reads: FarmReads) -> None:
-        self._proposer = proposer
+    def __init__(self, context: ManagerContext, compiler: JobCompiler) -> None:
+        super().__init__(context)
         self._compiler = compiler
-        self._reads = reads
-        self._tasks = TasksByName(reads)
+        self._tasks = TasksByName(context.reads)
         self._lock = asyncio.Lock()
 
     async def render_frames(self, job_id: JobId, frames: str, request: RequestId) -> RerenderResult:
@@ -69,7 +67,7 @@ class Rerendering:
             job = await find_job(self._reads, job_id)
             _require_extendable(job)
             wanted = parse_frames(frames)
-            settings = await self._settings(job)
+            settings = await self._job_settings(job)
             text = format_frames(wanted)
             tasks = await self._compile(job, settings | {FRAMES: text})
             other_tasks = await self._compile(job, settings | {FRAMES: str(wanted[-1] + 1)})
@@ -88,7 +86,7 @@ class Rerendering:
                 added=tuple(TaskKey(job_id, no) for no in plan.added),
             )
 
-    async def _settings(self, job: Job) -> dict[str, Any]:
+    async def _job_settings(self, job: Job) -> dict[str, Any]:
         try:
             raw = (await self._compiler.job_type(job.spec.type)).raw
         except UnknownJobType as error:

@@ -25,13 +25,13 @@ from flamenco_p2p.farm.job_decisions import (
     SetConditions,
 )
 from flamenco_p2p.farm.jobs import Job, JobSpec
-from flamenco_p2p.farm.proposer import Applied, Proposer
+from flamenco_p2p.farm.proposer import Applied
 from flamenco_p2p.farm.text import normalize_name
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs import output_names
 from flamenco_p2p.manager.jobs.control import require_overrides_known
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
 from flamenco_p2p.rules.queue.waiting import combine
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.jobs.conditions import parse_conditions_change
 
 
@@ -44,21 +44,16 @@ class Submission(Struct, frozen=True, kw_only=True):
     conditions: ConditionsChange = NO_CHANGE
 
 
-class JobSubmitter:
+class JobSubmitter(ManagerPart):
     """Submits jobs."""
 
     def __init__(
-        self,
-        proposer: Proposer,
-        compiler: JobCompiler,
-        reads: FarmReads,
-        conditions: ConditionChanges,
+        self, context: ManagerContext, compiler: JobCompiler, conditions: ConditionChanges
     ) -> None:
+        super().__init__(context)
         self._conditions = conditions
-        self._proposer = proposer
         self._compiler = compiler
-        self._reads = reads
-        self._output_names = output_names.OutputNames(reads)
+        self._output_names = output_names.OutputNames(context.reads)
         self._being_submitted: dict[JobId, asyncio.Event] = {}
 
     async def check(self, submission: Submission) -> None:

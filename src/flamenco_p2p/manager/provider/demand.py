@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-
 from flamenco_p2p import clock
-from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.queue.forecast import Forecast
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.jobs.scheduling import (
     BLENDER_TASK_TYPE,
     allowed_task_types,
@@ -25,22 +21,15 @@ from flamenco_p2p.rules.queue.shares import parse_amounts
 from flamenco_p2p.wire.provider import WaitingJob
 
 
-class QueueDemand:
+class QueueDemand(ManagerPart):
     """Tells how many more machines the queue could use."""
 
     def __init__(
-        self,
-        live_state: LiveState,
-        forecast: Forecast,
-        file_availability: FileAvailability,
-        settings: Settings,
-        nodes: Callable[[], Sequence[NodeView]],
+        self, context: ManagerContext, forecast: Forecast, file_availability: FileAvailability
     ) -> None:
-        self._live_state = live_state
+        super().__init__(context)
         self._forecast = forecast
         self._file_availability = file_availability
-        self._settings = settings
-        self._nodes = nodes
 
     def temporary_workers(self) -> list[Worker]:
         """Return the workers of temporary machines, also silent ones: they may still run."""

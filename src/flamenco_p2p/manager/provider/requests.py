@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -24,20 +24,17 @@ from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.events import TaskChanged, WorkerChanged
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER, Hook
 from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.hooks import require_level
-from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.provider.demand import QueueDemand
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.workers.machines import TEMPORARY_SILENCE_MS
 from flamenco_p2p.rules.hooks import check_hook
 from flamenco_p2p.rules.provider import ledger as rules
 from flamenco_p2p.rules.provider.demand import Demand, rough_duration
 from flamenco_p2p.rules.provider.ledger import Ledger, Request
 from flamenco_p2p.rules.settings.validation import MAX_COUNT
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.hooks import progress_text
 from flamenco_p2p.wire.json import rfc3339
 from flamenco_p2p.wire.provider import FailedCall, MachineRequest, ProviderStatus, ShownRequest
@@ -51,25 +48,14 @@ MAX_JOBS: Final = 20  # in a request
 _KEY: Final = HOOK_PREFIX + PROVIDER
 
 
-class ProviderRequests:
-    """`nodes`: the members. `is_provisional`: changes that only absent ones have may be missing."""
+class ProviderRequests(ManagerPart):
+    """`is_provisional`: changes that only absent ones have may be missing."""
 
     def __init__(
-        self,
-        proposer: Proposer,
-        reads: FarmReads,
-        live_state: LiveState,
-        settings: Settings,
-        demand: QueueDemand,
-        nodes: Callable[[], Sequence[NodeView]],
-        is_provisional: Callable[[], bool],
+        self, context: ManagerContext, demand: QueueDemand, is_provisional: Callable[[], bool]
     ) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._live_state = live_state
-        self._settings = settings
+        super().__init__(context)
         self.demand = demand
-        self._nodes = nodes
         self._is_provisional = is_provisional
         self._lock = asyncio.Lock()
         self._waiting_since_s: float | None = None

@@ -10,27 +10,19 @@ from flamenco_p2p.farm.conditions import NO_CHANGE, ConditionsChange, Link
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id
 from flamenco_p2p.farm.job_decisions import SetConditions
-from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs.control import OlderMembers
 from flamenco_p2p.manager.lookup import find_job
-from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.queue.shares import parse_amounts
 from flamenco_p2p.rules.settings.validation import shorten
 from flamenco_p2p.store.database import CONDITIONS
-from flamenco_p2p.store.reads.farm import FarmReads
 
 
-class ConditionChanges:
+class ConditionChanges(ManagerPart):
     """Carries out requests about conditions."""
 
-    def __init__(
-        self, proposer: Proposer, reads: FarmReads, waiting_jobs: WaitingJobs, settings: Settings
-    ) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._waiting_jobs = waiting_jobs
-        self._settings = settings
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._lock = asyncio.Lock()  # two links that are checked at once could make a circle
 
     async def change(self, job_id: JobId, change: ConditionsChange, request: RequestId) -> None:
@@ -48,7 +40,7 @@ class ConditionChanges:
             return
         job = await find_job(self._reads, job_id)
         change = ConditionsChange(after=(), not_before_ms=0)
-        if stuck := self._waiting_jobs.stuck_links(job):
+        if stuck := self._live_state.waiting_jobs.stuck_links(job):
             others = tuple(link for link in job.conditions.after if link not in stuck)
             change = ConditionsChange(after=others)
         await self.change(job_id, change, request)

@@ -20,32 +20,25 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Reason
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.manager.live_state import BETWEEN_TASKS_MS, WORK_AVAILABLE, LiveState
-from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.manager.wake_ups import WakeUps
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import BETWEEN_TASKS_MS, WORK_AVAILABLE
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable, opens_file
 from flamenco_p2p.rules.queue.order import JobOrder, why_behind
 from flamenco_p2p.rules.queue.seats import QueuedJob
 from flamenco_p2p.rules.queue.shares import Ledger, account_name, account_of_job, parse_amounts
 from flamenco_p2p.rules.queue.waiting import limit_reason
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.queue import read_ledger
 
 
-class FairQueue:
+class FairQueue(ManagerPart):
     """The order of jobs. Its events must come before those of `live_state`.
 
     The keys of seats are a task (its lease), a worker and a task (chosen for it, not assigned yet),
     or a worker (between two tasks).
     """
 
-    def __init__(
-        self, reads: FarmReads, live_state: LiveState, settings: Settings, wake_ups: WakeUps
-    ) -> None:
-        self._wake_ups = wake_ups
-        self._reads = reads
-        self._live_state = live_state
-        self._settings = settings
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self.order = JobOrder(Ledger({}, 0))
         self._agreed: dict[str, int] = {}
         self._chosen: dict[TaskKey, WorkerId] = {}

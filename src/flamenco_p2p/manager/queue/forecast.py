@@ -12,11 +12,10 @@ from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import FarmForecast, JobEstimate, PriorityOutlook
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.machine_pools import MachinePools
 from flamenco_p2p.manager.queue.waiting_jobs import local_time
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.jobs.estimates import (
     Pace,
     TaskDuration,
@@ -28,8 +27,6 @@ from flamenco_p2p.rules.jobs.estimates import (
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.rules.queue.forecast import NO_MACHINE, Queue, Remaining, estimate_jobs
 from flamenco_p2p.rules.queue.priority_outlook import priority_outlook
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.task_history import TaskHistory
 
 MAX_HISTORY_LOOKUPS: Final = 20
 """For how many new jobs a forecast looks up a previous one: each look-up reads all jobs."""
@@ -41,18 +38,13 @@ _KEPT_S_PER_JOB: Final = 0.02
 _MEASURED_AGAIN: Final = 1.05  # when so many times as many tasks are done
 
 
-class Forecast:
+class Forecast(ManagerPart):
     """Forecasts when jobs are done."""
 
-    def __init__(
-        self, reads: FarmReads, live_state: LiveState, fair_queue: FairQueue, pools: MachinePools,
-        settings: Settings,
-    ) -> None:  # fmt: skip
-        self._live_state = live_state
-        self._history = TaskHistory(reads)
+    def __init__(self, context: ManagerContext, fair_queue: FairQueue, pools: MachinePools) -> None:
+        super().__init__(context)
         self._fair_queue = fair_queue
         self._pools = pools
-        self._settings = settings
         self._earlier_times: dict[JobId, list[TaskDuration]] = {}
         self._paces: dict[JobId, tuple[int, Pace | None]] = {}  # after so many tasks
         self._last: tuple[float, Queue, dict[JobId, JobEstimate]] | None = None

@@ -8,24 +8,20 @@ from flamenco_p2p.farm.events import Event, JobChanged, JobRemoved, TaskChanged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
-from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
-from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.rules.queue.frame_gate import FrameGate
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.queue import read_frame_gate
 
 Freed = tuple[JobId, Sequence[int] | None]
 """Tasks of a job that may be free now; None: any of them."""
 
 
-class FrameLinks:
+class FrameLinks(ManagerPart):
     """The gates, read when a worker first asks for a task of their job."""
 
-    def __init__(self, reads: FarmReads, waiting_jobs: WaitingJobs, wake_ups: WakeUps) -> None:
-        self._reads = reads
-        self._waiting_jobs = waiting_jobs
-        self._wake_ups = wake_ups
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._gates: dict[JobId, dict[JobId, FrameGate]] = {}  # by the awaited job, and the other
         self._missed: list[Event] | None = None  # while a gate is read
 
@@ -35,7 +31,7 @@ class FrameLinks:
 
     async def gates(self, job: Job) -> list[FrameGate] | None:
         """Return the gates that a job's tasks must pass; None: ask again. One call at a time."""
-        links = self._waiting_jobs.open_links(job)
+        links = self._live_state.waiting_jobs.open_links(job)
         for link in links:
             if job.id not in self._gates.get(link.job, ()):
                 await self._read(job.id, link.job)

@@ -14,14 +14,11 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTasks
 from flamenco_p2p.farm.job_reports import ALL_FAIL_ALIKE
 from flamenco_p2p.farm.jobs import Job, Task
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.files.artifacts.task_logs import TaskLogs
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.lookup import find_task
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
 from flamenco_p2p.manager.workers.trials import Trials
 from flamenco_p2p.rules.errors.groups import normalize_message
@@ -40,30 +37,21 @@ from flamenco_p2p.rules.jobs.retry_policy import (
 from flamenco_p2p.rules.jobs.scheduling import can_render
 from flamenco_p2p.store.database import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.store.reads.failures import FailureReads
-from flamenco_p2p.store.reads.farm import FarmReads
 
 
-class Failures:
+class Failures(ManagerPart):
     """Records failures of workers."""
 
     def __init__(
         self,
-        proposer: Proposer,
-        live_state: LiveState,
-        reads: FarmReads,
-        logs: TaskLogs,
-        settings: Settings,
+        context: ManagerContext,
         file_availability: FileAvailability,
         capable_workers: CapableWorkers,
         ready_tasks: ReadyTasks,
         trials: Trials,
     ) -> None:
-        self._proposer = proposer
-        self._live_state = live_state
-        self._reads = reads
-        self._history = FailureReads(reads)
-        self._logs = logs
-        self._settings = settings
+        super().__init__(context)
+        self._failures = FailureReads(context.reads)
         self._file_availability = file_availability
         self._capable_workers = capable_workers
         self._ready_tasks = ready_tasks
@@ -95,7 +83,7 @@ class Failures:
                 return
             cause = normalize_message(activity)
             now = FailedTry(task=key.no, worker=worker, cause=cause)
-            tries = (*await self._history.tries(task), now)
+            tries = (*await self._failures.tries(task), now)
             facts = FailureFacts(
                 tries=tries,
                 untried=len(others - {*failed_by}),
@@ -125,7 +113,7 @@ class Failures:
 
         0 if it fails everything, so that it does not matter which job these tasks are of.
         """
-        count = await self._history.done_by_others(task.key.job, worker, task.type)
+        count = await self._failures.done_by_others(task.key.job, worker, task.type)
         await self._trials.update(worker)
         return count if count > self._trials.streak_of(worker).done_by_others else 0
 
@@ -133,7 +121,7 @@ class Failures:
         self, job: Job, task: Task, now: FailedTry, facts: FailureFacts, activity: str
     ) -> str:
         """Return why the whole job fails, or ""."""
-        earlier = await self._history.tries_if_none_succeeded(job, task.type)
+        earlier = await self._failures.tries_if_none_succeeded(job, task.type)
         if earlier is None or now.worker in facts.doubtful:
             return ""
         doubtful = self._doubtful(earlier, set(), job, task.type)

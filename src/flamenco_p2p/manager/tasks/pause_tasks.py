@@ -15,26 +15,18 @@ from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_decisions import SetDesiredState, SetPriority, SetTaskOutcome
 from flamenco_p2p.farm.job_reports import TEST_FRAMES_READY, JobState
 from flamenco_p2p.farm.jobs import Job, Task
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
-from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.rules.jobs.job_summary import job_state
-from flamenco_p2p.store.reads.farm import FarmReads
 
 PAUSE: Final = "pause"
 
 
-class PauseTasks:
+class PauseTasks(ManagerPart):
     """Pauses jobs at such tasks, and resumes them if nobody reviews them in time."""
 
-    def __init__(
-        self, proposer: Proposer, reads: FarmReads, live_state: LiveState, settings: Settings
-    ) -> None:
-        self._proposer = proposer
-        self._reads = reads
-        self._live_state = live_state
-        self._settings = settings
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._due: set[JobId] = set()  # jobs that may have reached such a task
 
     def load(self) -> None:

@@ -9,8 +9,8 @@ import logging
 
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import format_id, format_task_id
-from flamenco_p2p.manager.live_state import Lease, LiveState
-from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import Lease
 from flamenco_p2p.manager.tasks.failures import Failures
 from flamenco_p2p.rules.jobs.stalled_tasks import (
     MIN_STALLED_MS,
@@ -21,8 +21,6 @@ from flamenco_p2p.rules.jobs.stalled_tasks import (
     suspicious_reason,
     usual_step_ms,
 )
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.task_history import TaskHistory
 from flamenco_p2p.wire.workers.running_tasks import RunningTask
 
 log = logging.getLogger(__name__)
@@ -30,17 +28,12 @@ log = logging.getLogger(__name__)
 STALL_CHECK_INTERVAL_MS = 30_000
 
 
-class TaskTimeouts:
+class TaskTimeouts(ManagerPart):
     """Checks running tasks."""
 
-    def __init__(
-        self, live_state: LiveState, reads: FarmReads, failures: Failures, settings: Settings
-    ) -> None:
-        self._live_state = live_state
-        self._reads = reads
-        self._history = TaskHistory(reads)
+    def __init__(self, context: ManagerContext, failures: Failures) -> None:
+        super().__init__(context)
         self._failures = failures
-        self._settings = settings
         self._stalls_checked_ms = 0
 
     async def check(self, now_ms: int) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 from msgspec import UNSET, Struct, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict
@@ -23,13 +22,12 @@ from flamenco_p2p.farm.job_decisions import (
 )
 from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.farm.jobs import FrameProgress, Task
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.farm.task_file_provider import ReturnCause
-from flamenco_p2p.files.artifacts.task_logs import TaskLogs
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.files.task_log_notes import assignment_note
-from flamenco_p2p.manager.live_state import Lease, LiveState
+from flamenco_p2p.manager.live_state import Lease
 from flamenco_p2p.manager.lookup import find_task
 from flamenco_p2p.manager.tasks.failures import Failures
 from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
@@ -37,7 +35,6 @@ from flamenco_p2p.manager.workers.trials import Trials
 from flamenco_p2p.rules.frames.video_inputs import is_automatic_preview
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.store.database import BATCHES, DEVICE_NEEDS, TASK_TIMES
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.jobs.completion_message import (
     add_times,
     completion_message,
@@ -86,30 +83,22 @@ class TaskUpdate(Struct, frozen=True, kw_only=True):
         return reported_completion(self.activity or "", self.times, self.memory_bytes, self.remarks)
 
 
-class TaskUpdates:
+class TaskUpdates(ManagerPart):
     """Handles task updates."""
 
     def __init__(
         self,
-        proposer: Proposer,
-        live_state: LiveState,
-        reads: FarmReads,
-        logs: TaskLogs,
-        bus: EventBus,
+        context: ManagerContext,
         file_availability: FileAvailability,
         capable_workers: CapableWorkers,
         failures: Failures,
         trials: Trials,
     ) -> None:
-        self._proposer = proposer
+        super().__init__(context)
         self._capable_workers = capable_workers
         self._failures = failures
         self._trials = trials
         self._file_availability = file_availability
-        self._live_state = live_state
-        self._reads = reads
-        self._logs = logs
-        self._bus = bus
 
     async def handle(
         self,

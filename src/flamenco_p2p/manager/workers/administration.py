@@ -14,23 +14,19 @@ from flamenco_p2p.farm.decisions import (
 )
 from flamenco_p2p.farm.errors import Conflict, Outdated, Unfitting, Unknown
 from flamenco_p2p.farm.ids import RequestId, TagId, WorkerId
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule, StatusRequest, Tag, Worker
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.workers.worker_status import can_be_requested
 
 
-class WorkerAdministration:
+class WorkerAdministration(ManagerPart):
     """Carries out requests about workers and tags."""
 
-    def __init__(
-        self, proposer: Proposer, live_state: LiveState, sleep_scheduler: SleepScheduler
-    ) -> None:
-        self._proposer = proposer
-        self._live_state = live_state
+    def __init__(self, context: ManagerContext, sleep_scheduler: SleepScheduler) -> None:
+        super().__init__(context)
         self._sleep_scheduler = sleep_scheduler
 
     def worker(self, worker_id: WorkerId) -> Worker:

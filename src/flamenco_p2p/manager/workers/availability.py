@@ -5,27 +5,20 @@ from __future__ import annotations
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import AvailabilityChanged, JobChanged, WorkerChanged
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
-from flamenco_p2p.manager.wake_ups import WakeUps
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.workers.job_ownership import is_own_job, submitter_name
-from flamenco_p2p.store.reads.farm import FarmReads
 
 
-class WorkerAvailability:
+class WorkerAvailability(ManagerPart):
     """Runs on every node; only the manager gets reports."""
 
-    def __init__(
-        self, live_state: LiveState, reads: FarmReads, bus: EventBus, wake_ups: WakeUps
-    ) -> None:
-        self._live_state = live_state
-        self._reads = reads
-        self._bus = bus
-        self._wake_ups = wake_ups
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._submitters: set[str] = set()
 
     async def load(self) -> None:

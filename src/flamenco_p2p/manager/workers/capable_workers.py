@@ -8,37 +8,31 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.lookup import find_task
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.manager.workers.trials import Trials
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
 from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.store.reads.failures import FailureReads
-from flamenco_p2p.store.reads.farm import FarmReads
 
 
-class CapableWorkers:
+class CapableWorkers(ManagerPart):
     """Finds them by what they can do, and by whether they are there."""
 
     def __init__(
         self,
-        reads: FarmReads,
-        live_state: LiveState,
+        context: ManagerContext,
         file_availability: FileAvailability,
         worker_availability: WorkerAvailability,
         trials: Trials,
-        settings: Settings,
     ) -> None:
-        self._reads = reads
-        self._failures = FailureReads(reads)
-        self._live_state = live_state
+        super().__init__(context)
+        self._failures = FailureReads(context.reads)
         self._file_availability = file_availability
         self._worker_availability = worker_availability
         self._trials = trials
-        self._settings = settings
 
     async def available(self, job: Job, task_type: str, commands: bytes = b"[]") -> set[WorkerId]:
         """Return the workers that are there for tasks of a type of a job, or with these commands.

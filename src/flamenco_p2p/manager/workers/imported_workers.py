@@ -13,20 +13,15 @@ from typing import Final
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import TagId, WorkerId
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule, Worker
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.context import ManagerPart
 
 NO_SECRET: Final = bytes(32)
 
 
-class ImportedWorkers:
+class ImportedWorkers(ManagerPart):
     """Adds placeholders, and hands them over."""
-
-    def __init__(self, proposer: Proposer, live_state: LiveState) -> None:
-        self._proposer = proposer
-        self._live_state = live_state
 
     async def add(
         self, worker: d.RegisterWorker, tags: tuple[TagId, ...], schedule: SleepSchedule | None

@@ -6,7 +6,6 @@ If it comes back after all, it joins again as a new one.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from flamenco_p2p.farm.cluster import NodeView
@@ -20,36 +19,22 @@ from flamenco_p2p.farm.decisions import (
 )
 from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.ids import NodeId, RequestId, WorkerId, format_id
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import list_some
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.rules.access.rows import parse_access
 from flamenco_p2p.rules.cluster.replaced_machines import replaced_machines
 from flamenco_p2p.rules.cluster.wrong_clocks import agreed_time_ms
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.files import FileReads
 
 TEMPORARY_SILENCE_MS = 600_000  # until then it may only be cut off, and still be paid for
 
 
-class Machines:
-    """`nodes`: all members, and whether they are up."""
+class Machines(ManagerPart):
+    """Forgets machines, and lets new ones take the place of old ones."""
 
-    def __init__(
-        self,
-        proposer: Proposer,
-        live_state: LiveState,
-        reads: FarmReads,
-        files: FileReads,
-        nodes: Callable[[], Sequence[NodeView]],
-    ) -> None:
-        self._proposer = proposer
-        self._live_state = live_state
-        self._reads = reads
-        self._files = files
-        self._nodes = nodes
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._settled: dict[NodeId | None, NodeId] = {}  # removed nodes whose copies are on
         self._doubles: set[WorkerId] = set()  # at the last check
         self._strangers: list[NodeView] = []  # at the last check

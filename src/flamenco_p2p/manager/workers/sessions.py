@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import hmac
 import logging
-from collections.abc import Callable
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.decisions import (
@@ -15,13 +14,10 @@ from flamenco_p2p.farm.decisions import (
     SignOnWorker,
 )
 from flamenco_p2p.farm.errors import NotAllowed
-from flamenco_p2p.farm.ids import NodeId, RequestId, WorkerId, parse_id
-from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.farm.ids import RequestId, WorkerId, parse_id
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
-from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.manager.wake_ups import WakeUps
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.workers.imported_workers import ImportedWorkers
 from flamenco_p2p.manager.workers.sleep_scheduler import SHUTDOWN_STATUSES, SleepScheduler
 from flamenco_p2p.rules.workers.worker_status import status_at_sign_on
@@ -40,25 +36,13 @@ def secret_digest(worker: WorkerId, secret: str) -> bytes:
     return hashlib.sha256(worker + secret.encode("utf-8", "surrogateescape")).digest()
 
 
-class WorkerSessions:
+class WorkerSessions(ManagerPart):
     """Handles what workers report of themselves."""
 
-    def __init__(
-        self,
-        proposer: Proposer,
-        live_state: LiveState,
-        sleep_scheduler: SleepScheduler,
-        wake_ups: WakeUps,
-        settings: Settings,
-        is_up: Callable[[NodeId], bool],
-    ) -> None:
-        self._is_up = is_up
-        self._proposer = proposer
-        self._live_state = live_state
+    def __init__(self, context: ManagerContext, sleep_scheduler: SleepScheduler) -> None:
+        super().__init__(context)
         self._sleep_scheduler = sleep_scheduler
-        self._wake_ups = wake_ups
-        self._settings = settings
-        self.imported = ImportedWorkers(proposer, live_state)
+        self.imported = ImportedWorkers(context)
 
     async def fail_silent_workers(self, now_ms: int) -> None:
         """Take their tasks from workers that have not reported for too long."""
@@ -131,7 +115,8 @@ class WorkerSessions:
         """
         worker, node = decision.worker, decision.node
         before = self._live_state.worker(worker).node
-        if node is not None and before not in (None, node) and self._is_up(before):
+        is_up = any(one.id == before and one.online for one in self._nodes())
+        if node not in (None, before) and is_up:
             raise NotAllowed(
                 "Another machine uses this worker's identity: its data folder was copied.",
                 remedy="Register as a new worker.",

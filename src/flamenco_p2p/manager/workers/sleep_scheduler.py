@@ -18,10 +18,9 @@ from flamenco_p2p.farm.decisions import RequestWorkerStatus
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import InactivePeriod
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule, StatusRequest, Worker
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.rules.workers.sleep_schedule import (
     SchedulePeriod,
     describe_current_period,
@@ -40,12 +39,11 @@ MAX_NIGHT: Final = timedelta(hours=22)
 SHUTDOWN_STATUSES: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.RESTART})
 
 
-class SleepScheduler:
+class SleepScheduler(ManagerPart):
     """Requests what schedules want, every second and when a worker signs on, reports or leaves."""
 
-    def __init__(self, proposer: Proposer, live_state: LiveState) -> None:
-        self._proposer = proposer
-        self._live_state = live_state
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
         self._zones: dict[str, tzinfo] = {}
         self._periods: dict[WorkerId, tuple[SleepSchedule, SchedulePeriod]] = {}
 

@@ -9,28 +9,24 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.events import JobChanged, WorkerChanged
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.rules.workers.trials import NO_STREAK, LosingStreak, losing_streak
 from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.store.reads.failures import FailureReads
-from flamenco_p2p.store.reads.farm import FarmReads
 
 CHECK_INTERVAL_MS = 5000
 
 
-class Trials:
+class Trials(ManagerPart):
     """The losing streaks of all workers, read again every few seconds after people change things.
 
     Until then a worker may have another try.
     """
 
-    def __init__(
-        self, reads: FarmReads, live_state: LiveState, availability: WorkerAvailability
-    ) -> None:
-        self._reads = reads
-        self._failures = FailureReads(reads)
-        self._live_state = live_state
+    def __init__(self, context: ManagerContext, availability: WorkerAvailability) -> None:
+        super().__init__(context)
+        self._failures = FailureReads(context.reads)
         self._availability = availability
         self._streaks: dict[WorkerId, LosingStreak] = {}
         self._restarted: set[WorkerId] = set()

@@ -6,21 +6,20 @@ The manager asks all members to call the machine, since only those on its networ
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable
 from typing import Final
 
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.cluster import NetworkCard, NodeView
+from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.events import WorkerChanged
 from flamenco_p2p.farm.ids import NodeId, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Takes, Worker
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable, job_sort_key
@@ -32,8 +31,6 @@ from flamenco_p2p.rules.workers.wake_on_lan import (
     may_be_woken,
     workers_to_wake,
 )
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.task_history import TaskHistory
 
 log = logging.getLogger(__name__)
 
@@ -41,38 +38,31 @@ ROUND_INTERVAL_S: Final = 5.0
 MAX_JOBS: Final = 20  # the others wait for these
 
 
-class MachineWaker:
+class MachineWaker(ManagerPart):
     """Calls sleeping machines while `is_managing`.
 
-    `nodes`: the members, and whether they are up. `cards_of`: the network cards of a node. `call`:
-    lets all members call the machines with these cards.
+    `cards_of`: the network cards of a node. `call`: lets all members call the machines with these
+    cards.
     """
 
     def __init__(
         self,
-        live_state: LiveState,
-        reads: FarmReads,
+        context: ManagerContext,
         file_availability: FileAvailability,
         sleep_scheduler: SleepScheduler,
         availability: WorkerAvailability,
-        nodes: Callable[[], Sequence[NodeView]],
         cards_of: Callable[[NodeId], tuple[NetworkCard, ...]],
         call: Callable[[tuple[NetworkCard, ...]], None],
-        settings: Settings,
         has_room: Callable[[Job], bool],
     ) -> None:
+        super().__init__(context)
         self._has_room = has_room
-        self._live_state = live_state
-        self._reads = reads
-        self._history = TaskHistory(reads)
         self._file_availability = file_availability
         self._sleep_scheduler = sleep_scheduler
         self._availability = availability
         self._reasons: dict[WorkerId, str] = {}  # what sleeping machines said before
-        self._nodes = nodes
         self._cards_of = cards_of
         self._call = call
-        self._settings = settings
         self._calls: dict[WorkerId, WakeCalls] = {}
         self._were_asleep: set[WorkerId] = set()
         self.is_managing = False

@@ -7,6 +7,7 @@ import json
 from collections.abc import AsyncIterator
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import Mock
 
 import aiohttp
 import pytest
@@ -109,9 +110,7 @@ async def node() -> AsyncIterator[Node]:
             manager=SimpleNamespace(
                 job_control=node.job_control,
                 settings=SimpleNamespace(has_provider=False),
-                machines=Machines(
-                    cast("Any", None), cast("Any", None), cast("Any", node), cast("Any", node), list
-                ),
+                machines=Machines(Mock(reads=node, files=node, nodes=list)),
             ),
             token=TOKEN,
             host="0.0.0.0",  # noqa: S104 -- as nodes do by default

@@ -23,7 +23,7 @@ async def test_nodes_that_are_connected_silent_or_permanent_keep_their_keys(
     farm.nodes.append(NodeView(id=nodes["on"], name="on", online=True, temporary=True))
     await farm.worker("silent", node=nodes["silent"])
     manager = farm.manager
-    keys = TemporaryKeys(farm.replica, manager.live_state, manager.settings, lambda: farm.nodes)
+    keys = TemporaryKeys(manager.context)
     for _ in range(ABSENT_ROUNDS):
         assert len(manager.settings.access.machines) == 4
         await keys.check()

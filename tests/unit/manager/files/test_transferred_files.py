@@ -325,12 +325,12 @@ async def test_a_re_rendered_frame_replaces_the_earlier_one_of_any_task(
         name="film", type="film", priority=50, settings=b'{"frames": "1-3"}', metadata={},
         submitter_platform="linux", checkout=CHECKOUT,
     )  # fmt: skip
-    intake = JobSubmitter(farm.replica, compiler, farm.reads, farm.manager.condition_changes)
+    intake = JobSubmitter(farm.manager.context, compiler, farm.manager.condition_changes)
     job = (await intake.submit(Submission(job=clock.fresh_job_id(), spec=spec))).id
     old, new = (OutputFile("2.png", sha * 32, 9) for sha in ("ab", "cd"))
     together = await renders(farm, worker, OutputFile("1.png", "ef" * 32, 9), old)
     video = await renders(farm, worker)
-    await Rerendering(farm.replica, compiler, farm.reads).render_frames(
+    await Rerendering(farm.manager.context, compiler).render_frames(
         job, "2", clock.fresh_request_id()
     )
     await compiler.close()

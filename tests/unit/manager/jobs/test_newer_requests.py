@@ -11,7 +11,7 @@ import asyncio
 import itertools
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
@@ -26,6 +26,7 @@ from flamenco_p2p.farm.statuses import JobStatus as J
 from flamenco_p2p.farm.statuses import TaskStatus as T
 from flamenco_p2p.farm.statuses import WorkerStatus as W
 from flamenco_p2p.farm.workers import SleepSchedule, StatusRequest
+from flamenco_p2p.manager.context import ManagerContext
 from flamenco_p2p.manager.jobs.control import JobControl
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
@@ -50,12 +51,15 @@ class Part:
         self.farm = farm
         self._reads = reads = FarmReads(farm.path)
         self.live_state = LiveState(reads, WakeUps())
-        self.job_control = JobControl(self, reads, FileReads(reads), self.live_state)
-        self.workers = WorkerAdministration(
-            self, self.live_state, SleepScheduler(self, self.live_state)
-        )
         self.settings = Settings(self, reads, platform="linux", own_storage="/jobs")
         self._bus = EventBus()
+        context = ManagerContext(
+            proposer=self, reads=reads, files=FileReads(reads), live_state=self.live_state,
+            settings=self.settings, nodes=list, wake_ups=WakeUps(), bus=self._bus,
+            logs=cast("Any", None),
+        )  # fmt: skip
+        self.job_control = JobControl(context)
+        self.workers = WorkerAdministration(context, SleepScheduler(context))
         self._bus.subscribe(self.live_state.on_event)
         self._bus.subscribe(self.settings.on_event)
 

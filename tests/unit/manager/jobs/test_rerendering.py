@@ -59,7 +59,7 @@ async def film(farm: SmallFarm, compiler: JobCompiler) -> JobId:
         name="film", type="film", priority=50, settings=msgspec.json.encode({"frames": "1-3"}),
         metadata={}, submitter_platform="linux",
     )  # fmt: skip
-    intake = JobSubmitter(farm.replica, compiler, farm.reads, farm.manager.condition_changes)
+    intake = JobSubmitter(farm.manager.context, compiler, farm.manager.condition_changes)
     job = await intake.submit(Submission(job=clock.fresh_job_id(), spec=spec))
     assert await finish_all(farm) == ["prepare", "render-1", "render-2", "render-3", "video"]
     return job.id
@@ -77,7 +77,8 @@ async def finish_all(farm: SmallFarm) -> list[str]:
 
 
 def rerendering(farm: SmallFarm, compiler: JobCompiler, bridge: Any = None) -> Rerendering:
-    return Rerendering(bridge or farm.replica, compiler, farm.reads)
+    context = msgspec.structs.replace(farm.manager.context, proposer=bridge or farm.replica)
+    return Rerendering(context, compiler)
 
 
 class InterferingProposer:

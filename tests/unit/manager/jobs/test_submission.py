@@ -64,7 +64,7 @@ def compiler() -> ScriptedCompiler:
 def submitter(farm: SmallFarm, compiler: ScriptedCompiler) -> JobSubmitter:
     """A `JobSubmitter` on a real farm."""
     return JobSubmitter(
-        farm.replica, cast(JobCompiler, compiler), farm.reads, farm.manager.condition_changes
+        farm.manager.context, cast(JobCompiler, compiler), farm.manager.condition_changes
     )
 
 

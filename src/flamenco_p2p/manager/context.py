@@ -1,0 +1,48 @@
+"""What the manager's parts have in common: the farm's state, and the ways to change it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from msgspec import Struct
+
+from flamenco_p2p.event_bus import EventBus
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.files.artifacts.task_logs import TaskLogs
+from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.manager.wake_ups import WakeUps
+from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.files import FileReads
+from flamenco_p2p.store.reads.task_history import TaskHistory
+
+
+class ManagerContext(Struct, frozen=True, kw_only=True):
+    """A node has one of each. `nodes`: all members, and whether they are up."""
+
+    proposer: Proposer
+    reads: FarmReads
+    files: FileReads
+    live_state: LiveState
+    settings: Settings
+    nodes: Callable[[], Sequence[NodeView]]
+    wake_ups: WakeUps
+    bus: EventBus
+    logs: TaskLogs
+
+
+class ManagerPart:
+    """A part that works with the context. Its constructor names the other parts that it needs."""
+
+    def __init__(self, context: ManagerContext) -> None:
+        self._proposer = context.proposer
+        self._reads = context.reads
+        self._files = context.files
+        self._history = TaskHistory(context.reads)
+        self._live_state = context.live_state
+        self._settings = context.settings
+        self._nodes = context.nodes
+        self._wake_ups = context.wake_ups
+        self._bus = context.bus
+        self._logs = context.logs
