@@ -42,6 +42,9 @@ CONDITIONS = FAIR_FAILURES
 LOCKING = FAIR_FAILURES
 """From this level on, all members can encrypt their lines."""
 
+ROW_VERSION_LEVELS: Final = (8, 9)
+"""The levels from which members know the second and the third version of rows that are merged."""
+
 EARLY_COLUMNS: Final[Mapping[int, Mapping[str, Mapping[str, str]]]] = {
     LAST_WRITE_WINS: {
         "tasks": {
@@ -122,9 +125,9 @@ def last_write_wins(db: sqlite3.Connection) -> bool:
     return level_of(db) >= LAST_WRITE_WINS
 
 
-def has_fair_failures(db: sqlite3.Connection) -> bool:
-    """Return whether the farm's tables have the level `FAIR_FAILURES`."""
-    return level_of(db) >= FAIR_FAILURES
+def known_row_version(db: sqlite3.Connection) -> int:
+    """Return the newest version of merged rows whose columns all members know."""
+    return 1 + sum(level_of(db) >= level for level in ROW_VERSION_LEVELS)
 
 
 def raise_level(db: sqlite3.Connection, level: int) -> None:

@@ -24,7 +24,7 @@ import msgspec
 from flamenco_p2p.farm.errors import InternalError, ProgramTooOld
 from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, TABLE_MERGES, Row, TableMerge
 from flamenco_p2p.store import stamps
-from flamenco_p2p.store.database import has_fair_failures, last_write_wins
+from flamenco_p2p.store.database import known_row_version
 
 VERSION: Final = 1
 MAX_BYTES: Final = 200 * 1024
@@ -110,7 +110,7 @@ def _changed_rows(db: sqlite3.Connection, known: int) -> Iterator[tuple[str, int
 
 def _rows(db: sqlite3.Connection, merge: TableMerge, known: int) -> Iterator[tuple[str, int, Row]]:
     # While the farm has members that do not know the newest columns, rows are sent without them.
-    version = merge.version_until(1 + last_write_wins(db) + has_fair_failures(db))
+    version = merge.version_until(known_row_version(db))
     columns, condition = ", ".join(merge.columns_in_version(version)), "mod > :known"
     if merge.table == "jobs":
         columns = columns.replace("complete,", "arrived <= :known,")
