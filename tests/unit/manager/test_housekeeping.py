@@ -137,7 +137,7 @@ async def test_a_task_whose_worker_asks_about_it_does_not_time_out(farm: SmallFa
     assert task is not None
     lease = farm.manager.live_state.leases_of(anna)[0]
     lease.last_report_ms -= 9 * MINUTE_MS
-    assert (await farm.manager.permissions.may_run(anna, task)).allowed
+    assert (await farm.manager.permissions.may_run(anna, task)).may_keep_running
     later = clock.now_ms() + 9 * MINUTE_MS
     farm.manager.live_state.mark_seen(anna, later)
     await farm.manager.housekeeping.run_once(later)

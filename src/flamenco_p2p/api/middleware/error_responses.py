@@ -22,7 +22,7 @@ from flamenco_p2p.api.request_context import (
 )
 from flamenco_p2p.farm.errors import FarmError, NotAllowed, TemporarilyUnavailable
 from flamenco_p2p.wire.farm_info import Error
-from flamenco_p2p.wire.jobs.tasks import MayKeepRunning
+from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING
 
 log = logging.getLogger(__name__)
 
@@ -69,9 +69,7 @@ def _unavailable_response(request: web.Request, error: TemporarilyUnavailable) -
             case RoutingPolicy.WORKER_POLL:
                 return empty_response()
             case RoutingPolicy.WORKER_KEEP_ALIVE:
-                return json_response(
-                    MayKeepRunning(may_keep_running=True, reason="", status_change_requested=False)
-                )
+                return json_response(KEEP_RUNNING)
             case RoutingPolicy.WORKER_REPORT:
                 if request.transport is not None:
                     request.transport.close()

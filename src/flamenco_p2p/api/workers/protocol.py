@@ -289,12 +289,7 @@ async def may_worker_run(request: web.Request, farm: Farm, worker: WorkerId) -> 
     """GET /api/v3/worker/task/{task_id}/may-i-run"""
     wait_s = requested_wait_s(request)
     permission = await farm.manager.permissions.may_run(worker, task_in_path(request), wait_s)
-    answer = wire.MayKeepRunning(
-        may_keep_running=permission.allowed,
-        reason=permission.reason,
-        status_change_requested=permission.status_change,
-    )
-    return _with_preference_applied(json_response(answer), wait_s)
+    return _with_preference_applied(json_response(permission), wait_s)
 
 
 @require_worker

@@ -2,21 +2,12 @@
 
 from __future__ import annotations
 
-from msgspec import Struct
-
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.frames.persistent_data import Comparisons
 from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
-
-
-class Permission(Struct, frozen=True):
-    """Whether a worker may go on with its task, and if not, why."""
-
-    allowed: bool
-    reason: str = ""
-    status_change: bool = False
+from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING, MayKeepRunning
 
 
 class Permissions(ManagerPart):
@@ -29,7 +20,9 @@ class Permissions(ManagerPart):
         self._second_attempts = second_attempts
         self._comparisons = comparisons
 
-    async def may_run(self, worker_id: WorkerId, task: TaskKey, wait_s: float = 0) -> Permission:
+    async def may_run(
+        self, worker_id: WorkerId, task: TaskKey, wait_s: float = 0
+    ) -> MayKeepRunning:
         """Return whether the worker may go on: "no" at once, "yes" after `wait_s` at the latest."""
         deadline = clock.steady_s() + wait_s
         with self._wake_ups.subscribe((worker_id,)) as waiter:
@@ -37,7 +30,7 @@ class Permissions(ManagerPart):
                 now_ms = clock.now_ms()
                 self._live_state.mark_seen(worker_id, now_ms)
                 permission = self._check_permission(worker_id, task)
-                if not permission.allowed:
+                if not permission.may_keep_running:
                     return permission
                 if (lease := self._live_state.lease_of(worker_id, task)) is not None:
                     lease.last_report_ms = now_ms
@@ -45,19 +38,19 @@ class Permissions(ManagerPart):
                 if remaining_s <= 0 or not await waiter.wait(remaining_s):
                     return permission
 
-    def _check_permission(self, worker_id: WorkerId, task: TaskKey) -> Permission:
+    def _check_permission(self, worker_id: WorkerId, task: TaskKey) -> MayKeepRunning:
         worker = self._live_state.worker(worker_id)
         if (requested := worker.requested) is not None and not requested.is_lazy:
-            return Permission(
-                allowed=False,
-                reason=f"worker is asked to be {requested.status}",
-                status_change=True,
+            reason = f"worker is asked to be {requested.status}"
+            return MayKeepRunning(
+                may_keep_running=False, reason=reason, status_change_requested=True
             )
         is_theirs = self._live_state.lease_of(worker_id, task) is not None
         is_theirs = is_theirs or self._comparisons.is_wanted(worker_id, task)
         if not is_theirs and not self._second_attempts.is_wanted(worker_id, task):
-            return Permission(
-                allowed=False, reason="the task no longer belongs to this worker: it was canceled, "
+            return MayKeepRunning(
+                may_keep_running=False, status_change_requested=False,
+                reason="the task no longer belongs to this worker: it was canceled, "
                 "requeued, deleted or given to another worker",
             )  # fmt: skip
-        return Permission(allowed=True)
+        return KEEP_RUNNING

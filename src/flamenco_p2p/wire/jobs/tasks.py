@@ -232,6 +232,11 @@ class MayKeepRunning(Struct, frozen=True, kw_only=True, rename="camel"):
     status_change_requested: bool
 
 
+KEEP_RUNNING: Final = MayKeepRunning(
+    may_keep_running=True, reason="", status_change_requested=False
+)
+
+
 def parse_task_update(body: bytes) -> TaskUpdate:
     """Return a worker's report. Raises `BadBody`, also for a status that workers cannot report."""
     update = decode(body, TaskUpdate, "task update")

@@ -201,11 +201,11 @@ async def test_an_idle_machine_renders_what_takes_too_long_elsewhere(
     again = await quick.begins()
     assert again is not None
     assert again.task == stuck.task
-    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).allowed
+    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
     assert await shown_work(farm, quick) == format_task_id(again.task)
     await quick.ends(again)
     assert not await shown_work(farm, quick)
-    assert not (await farm.manager.permissions.may_run(slow.worker, stuck.task)).allowed
+    assert not (await farm.manager.permissions.may_run(slow.worker, stuck.task)).may_keep_running
     assert set(await owners(farm, job, 6)) == {quick.worker}
     attempts = await TaskHistory(farm.reads).attempts(stuck.task)
     assert [(one.outcome, one.message) for one in attempts] == [
@@ -226,7 +226,7 @@ async def test_the_second_attempt_ends_when_the_first_one_is_faster(
     again = await quick.begins()
     assert again is not None
     await slow.ends(stuck)
-    assert not (await farm.manager.permissions.may_run(quick.worker, again.task)).allowed
+    assert not (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
     assert await quick.begins() is None
 
 
@@ -245,9 +245,9 @@ async def test_a_second_attempt_that_hangs_too_ends_after_two_minutes(
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert {one.code for one in reason.workers} == {WorkerCode.RUNNING}
     await second_attempts.check(now_ms + 100_000)
-    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).allowed
+    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
     await second_attempts.check(now_ms + 130_000)
-    assert not (await farm.manager.permissions.may_run(quick.worker, again.task)).allowed
+    assert not (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
 
 
 async def test_pictures_of_several_attempts_may_arrive_together(
@@ -275,8 +275,8 @@ async def test_a_canceled_job_ends_its_second_attempts(
     again = await good.begins()
     assert again is not None
     assert again.task.no == 3
-    assert (await farm.manager.permissions.may_run(good.worker, again.task)).allowed
+    assert (await farm.manager.permissions.may_run(good.worker, again.task)).may_keep_running
     await farm.manager.job_control.set_job_status(
         job, JobStatus.CANCELED, "", clock.fresh_request_id()
     )
-    assert not (await farm.manager.permissions.may_run(good.worker, again.task)).allowed
+    assert not (await farm.manager.permissions.may_run(good.worker, again.task)).may_keep_running

@@ -119,9 +119,9 @@ async def test_a_lazy_schedule_lets_a_running_task_finish(farm: SmallFarm, anna:
     may_run = farm.manager.permissions.may_run
     await schedule(farm, anna, -HOUR, HOUR, is_lazy=True)
     assert requested_status(farm, anna) is W.ASLEEP
-    assert (await may_run(anna, TaskKey(job, 1))).allowed
+    assert (await may_run(anna, TaskKey(job, 1))).may_keep_running
     await schedule(farm, anna, -HOUR, HOUR)
-    assert not (await may_run(anna, TaskKey(job, 1))).allowed
+    assert not (await may_run(anna, TaskKey(job, 1))).may_keep_running
 
 
 async def test_saving_an_inactive_schedule_wakes_nobody(farm: SmallFarm, anna: WorkerId) -> None:
