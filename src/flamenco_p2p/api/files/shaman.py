@@ -26,6 +26,7 @@ from flamenco_p2p.api.request_context import (
 )
 from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.store import ContentMismatch
 from flamenco_p2p.wire.files import shaman as wire
 from flamenco_p2p.wire.files.file_list_reader import FileListReader
@@ -46,11 +47,12 @@ async def checkout_requirements(request: web.Request) -> web.StreamResponse:
     """POST /api/v3/shaman/checkout/requirements"""
     _keep_upload(request)
     shaman = request.app[FARM].manager.shaman
-    requirements = await shaman.requirements()
+    await shaman.require_available()
+    seen: set[Blob] = set()
     reader = FileListReader(wire.ShamanRequirementsRequest, "list of files")
     missing: deque[wire.ShamanFileSpecWithStatus] = deque()
     async for files in _read_files(request, reader):
-        missing += await shaman.lacking(requirements, files)
+        missing += await shaman.lacking(files, seen)
     return await stream_json_list(request, "files", _encode_files(missing))
 
 

@@ -49,7 +49,7 @@ class ReadyTasks:
         self._reads = reads
         self._capable_workers = capable_workers
         self._queues: dict[JobId, Queue] = {}
-        self._held_back: frozenset[JobId] = frozenset()
+        self.held_back: frozenset[JobId] = frozenset()
 
     def load(self, jobs: Sequence[Job]) -> None:
         """Start over with these jobs."""
@@ -61,11 +61,7 @@ class ReadyTasks:
 
     def hold_back(self, jobs: Iterable[JobId]) -> None:
         """Give out no tasks of these jobs until the next call."""
-        self._held_back = frozenset(jobs)
-
-    def is_held_back(self, job: JobId) -> bool:
-        """Return whether a job's tasks are held back."""
-        return job in self._held_back
+        self.held_back = frozenset(jobs)
 
     async def take(self, worker: Worker) -> Candidate | None:
         """Take out the next task for this worker.
@@ -139,7 +135,7 @@ class ReadyTasks:
     def _queues_for(self, worker: Worker) -> Iterator[Queue]:
         for entry in self._fair_queue.jobs_for(worker.id):
             queue = self._queues.get(entry.id)
-            if queue is None or queue.job.tally.ready == 0 or entry.id in self._held_back:
+            if queue is None or queue.job.tally.ready == 0 or entry.id in self.held_back:
                 continue
             job = queue.job
             if allowed_task_types(job, worker) and self._capable_workers.takes(worker, job):

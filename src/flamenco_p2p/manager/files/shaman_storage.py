@@ -9,7 +9,7 @@ import asyncio
 import logging
 import threading
 from collections import deque
-from collections.abc import AsyncIterator, Awaitable, Callable, Container, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Container, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
@@ -80,32 +80,6 @@ class _Storage(NamedTuple):
     checkouts: Checkouts
 
 
-class Requirements:
-    """Finds which files of a job must be uploaded."""
-
-    def __init__(self, blobs: BlobStore) -> None:
-        self._blobs = blobs
-        self._seen: set[Blob] = set()
-
-    def lacking(self, files: Sequence[ShamanFileSpec]) -> list[ShamanFileSpecWithStatus]:
-        """Return those of the files that are not stored, each content once. Blocks."""
-        missing = []
-        for file in files:
-            validate_file_path(file.path)
-            blob = blob_of(file)
-            if blob in self._seen or self._blobs.touch(blob):
-                continue
-            self._seen.add(blob)
-            is_uploading = blob in self._blobs.incoming
-            status = ShamanFileStatus.UPLOADING if is_uploading else ShamanFileStatus.UNKNOWN
-            missing.append(
-                ShamanFileSpecWithStatus(
-                    sha=file.sha, size=file.size, path=file.path, status=status
-                )
-            )
-        return missing
-
-
 class ShamanStorage:
     """Stores job files. `own_blobs`: this node's store, used while no shared storage is set."""
 
@@ -159,23 +133,31 @@ class ShamanStorage:
 
     # --- uploads
 
-    async def requirements(self) -> Requirements:
-        """Return a `Requirements` for `lacking`. Raises `ShamanDisabled`, `StorageUnavailable`."""
-        return await self._in_thread(lambda storage: Requirements(storage.blobs))
+    async def require_available(self) -> None:
+        """Raise `ShamanDisabled` or `StorageUnavailable` unless files can be uploaded."""
+        await self._in_thread(lambda _: None)
 
     async def lacking(
-        self, requirements: Requirements, files: Sequence[ShamanFileSpec]
+        self, files: Sequence[ShamanFileSpec], seen: set[Blob]
     ) -> list[ShamanFileSpecWithStatus]:
-        """Return those of the files that must be uploaded."""
-        return await self._in_thread(lambda _: requirements.lacking(files))
+        """Return those of the files that must be uploaded, each content once; add it to `seen`."""
+
+        def find(blobs: BlobStore) -> Iterator[ShamanFileSpecWithStatus]:
+            for file in files:
+                validate_file_path(file.path)
+                if (blob := blob_of(file)) not in seen and not blobs.touch(blob):
+                    seen.add(blob)
+                    yield ShamanFileSpecWithStatus(
+                        sha=file.sha, size=file.size, path=file.path, status=_unstored(blobs, blob)
+                    )
+
+        return await self._in_thread(lambda storage: list(find(storage.blobs)))
 
     async def status(self, blob: Blob) -> ShamanFileStatus:
         """Return whether a file is stored, being uploaded or unknown."""
-        stored = await self._in_thread(lambda storage: storage.blobs.has(blob))
-        if stored:
+        if await self._in_thread(lambda storage: storage.blobs.has(blob)):
             return ShamanFileStatus.STORED
-        is_uploading = blob in self._storage().blobs.incoming
-        return ShamanFileStatus.UPLOADING if is_uploading else ShamanFileStatus.UNKNOWN
+        return _unstored(self._storage().blobs, blob)
 
     async def put(self, blob: Blob, body: AsyncIterator[bytes]) -> bool:
         """Store a file; return False if it was stored already. See `BlobStore.put`."""
@@ -338,6 +320,10 @@ class ShamanStorage:
 
         self._cleaned_storage = ""
         await self._in_thread(act)
+
+
+def _unstored(blobs: BlobStore, blob: Blob) -> ShamanFileStatus:
+    return ShamanFileStatus.UPLOADING if blob in blobs.incoming else ShamanFileStatus.UNKNOWN
 
 
 def blob_of(file: ShamanFileSpec) -> Blob:

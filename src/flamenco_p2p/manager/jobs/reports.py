@@ -143,7 +143,7 @@ class JobReports(ManagerPart):
             condition=waiting_jobs.full_reason(job) or self._fair_queue.limit_reason(job),
             is_held=job.id in waiting_jobs.held and not job.tally.active,
             farm_is_paused=self._settings.now.is_paused,
-            held_back=self._ready_tasks.is_held_back(job.id),
+            held_back=job.id in self._ready_tasks.held_back,
             missing_files_reason=self._file_availability.unavailable_reason(job),
             declined=self._file_availability.declined_by(job),
             in_use={

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from contextlib import asynccontextmanager, suppress
 
 from msgspec import Struct, structs
 
@@ -58,7 +58,10 @@ class JobSubmitter(ManagerPart):
 
     async def check(self, submission: Submission) -> None:
         """Compile a submission and discard the result. Raises what `submit` would."""
-        async with self._compile(submission, clock.now_ms()) as compiled:
+        request = compile_request(
+            submission.job, submission.spec, clock.now_ms(), submission.type_etag
+        )
+        async with self._compiler.compile(request) as compiled:
             await self._checked_conditions(submission, compiled)
             async for _ in compiled.slices:
                 pass  # reading the slices finds tasks that cannot be stored
@@ -97,7 +100,8 @@ class JobSubmitter(ManagerPart):
     async def _store(self, submission: Submission, created_ms: int) -> bool:
         """Compile and store a job; return False if another one has its output path."""
         job, submitted = submission.job, submission.spec
-        async with self._compile(submission, created_ms) as compiled:
+        request = compile_request(job, submitted, created_ms, submission.type_etag)
+        async with self._compiler.compile(request) as compiled:
             spec = _final_spec(submitted, compiled)
             conditions = await self._checked_conditions(submission, compiled)
             begin = BeginJob(job=job, spec=spec, created_ms=created_ms)
@@ -125,13 +129,6 @@ class JobSubmitter(ManagerPart):
         conditions = combine(submission.conditions, parse_conditions_change(compiled.conditions))
         await self._conditions.check(submission.job, conditions)
         return conditions
-
-    def _compile(
-        self, submission: Submission, created_ms: int
-    ) -> AbstractAsyncContextManager[CompiledJob]:
-        return self._compiler.compile(
-            compile_request(submission.job, submission.spec, created_ms, submission.type_etag)
-        )
 
     async def _store_tasks(self, job: JobId, compiled: CompiledJob) -> None:
         with single_error():
