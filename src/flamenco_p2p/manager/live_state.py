@@ -39,7 +39,7 @@ from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.store.reads.failures import FailureReads
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.queue import read_ended_unfinished
+from flamenco_p2p.store.reads.queue import QueueReads
 
 WORK_AVAILABLE = "work"
 FAILURES_SHOWN_MS: Final = 24 * 3600 * 1000
@@ -110,7 +110,7 @@ class LiveState:
         self.tags = {tag.id: tag for tag in await self._reads.tags()}
         self.jobs = {job.id: job for job in await self._reads.unfinished_jobs() if job.complete}
         self._failed = await FailureReads(self._reads).needing_attention()
-        self.waiting_jobs.load(self.jobs.values(), await read_ended_unfinished(self._reads))
+        self.waiting_jobs.load(self.jobs.values(), await QueueReads(self._reads).ended_unfinished())
         self._states.clear()
         for job in self.jobs.values():
             self._count_state(job, 1)

@@ -50,11 +50,7 @@ def hashes_conflict(one: bytes, other: bytes) -> bool:
     return one != other and one[:SCHEMA_HASH_BYTES] == other[:SCHEMA_HASH_BYTES]
 
 
-def _no_op() -> None:
-    """Do nothing between the rows."""
-
-
-def state_hash(db: sqlite3.Connection, pause: Callable[[], None] = _no_op) -> bytes:
+def state_hash(db: sqlite3.Connection, pause: Callable[[], None] = lambda: None) -> bytes:
     """Return the hash of all replicated rows: 4 bytes for the columns, 16 for the rows.
 
     `pause` is called after every few rows; what it raises ends the work.

@@ -22,7 +22,6 @@ from flamenco_p2p.api.workers.protocol import require_worker
 from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id, parse_task_id
 from flamenco_p2p.rules.frames.blender_arguments import frame_in_name, frames_of_task
-from flamenco_p2p.store.reads.batches import commands_of_tasks
 from flamenco_p2p.wire.files import thumbnails as wire
 
 MAX_NEWEST: Final = 1000
@@ -51,7 +50,7 @@ async def store_thumbnails(request: web.Request, farm: Farm, worker: WorkerId) -
     thumbnails = [
         (key, one) for one in body.thumbnails if (key := parse_task_id(one.task)) is not None
     ]
-    commands = await commands_of_tasks(farm.reads, {key for key, _ in thumbnails})
+    commands = await farm.reads.commands_of({key for key, _ in thumbnails})
     await _store(farm, worker, [one for one in thumbnails if one[0] in commands], commands)
     return empty_response(202)
 

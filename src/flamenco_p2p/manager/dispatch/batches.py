@@ -26,7 +26,6 @@ from flamenco_p2p.manager.tasks.pause_tasks import PAUSE
 from flamenco_p2p.rules.frames.batches import following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices
 from flamenco_p2p.store.database import BATCHES
-from flamenco_p2p.store.reads.batches import has_waiting_task, untried_tasks
 
 REPORT_S: Final = 2.0
 """So long a worker that has lost a task may still report the finished frames of its batch."""
@@ -103,7 +102,7 @@ class Batches(ManagerPart):
 
     async def _will_pause(self, job: JobId) -> bool:
         """Return whether a job's test frames are still to be approved; batches would hurry past."""
-        if job not in self._without_pause and not await has_waiting_task(self._reads, job, PAUSE):
+        if job not in self._without_pause and not await self._reads.has_waiting_task(job, PAUSE):
             self._without_pause = {job, *(self._without_pause & self._live_state.jobs.keys())}
         return job not in self._without_pause
 
@@ -111,11 +110,11 @@ class Batches(ManagerPart):
         self, first: Assignment, taken: list[Candidate], following: _Following
     ) -> tuple[BatchTask, ...]:
         keys = [first.task, *(one.task for one in taken)]
-        tasks = (await untried_tasks(self._reads, keys))[1:]
-        frames = following(first.commands, (task.commands for task in tasks))
+        tasks = (await self._reads.untried_commands(keys))[1:]
+        frames = following(first.commands, (commands for _, _, commands in tasks))
         return tuple(
-            BatchTask(task=task.no, attempt=clock.fresh_attempt_id(), epoch=task.epoch, frame=frame)
-            for task, frame in zip(tasks, frames, strict=False)
+            BatchTask(task=no, attempt=clock.fresh_attempt_id(), epoch=epoch, frame=frame)
+            for (no, epoch, _), frame in zip(tasks, frames, strict=False)
         )
 
     def release(self, first: TaskKey) -> None:

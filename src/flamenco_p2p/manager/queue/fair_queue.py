@@ -27,7 +27,7 @@ from flamenco_p2p.rules.queue.order import JobOrder, why_behind
 from flamenco_p2p.rules.queue.seats import QueuedJob
 from flamenco_p2p.rules.queue.shares import Ledger, account_name, account_of_job, parse_amounts
 from flamenco_p2p.rules.queue.waiting import limit_reason
-from flamenco_p2p.store.reads.queue import read_ledger
+from flamenco_p2p.store.reads.queue import QueueReads
 
 
 class FairQueue(ManagerPart):
@@ -69,7 +69,7 @@ class FairQueue(ManagerPart):
 
     async def _recount(self) -> None:
         self._must_recount = False
-        ledger = await read_ledger(self._reads, self._agreed, clock.now_ms())
+        ledger = await QueueReads(self._reads).ledger(self._agreed, clock.now_ms())
         self.order.use_ledger(ledger, clock.steady_s())
 
     def entry(self, job: Job) -> QueuedJob:

@@ -11,7 +11,7 @@ from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.queue.frame_gate import FrameGate
-from flamenco_p2p.store.reads.queue import read_frame_gate
+from flamenco_p2p.store.reads.queue import QueueReads
 
 Freed = tuple[JobId, Sequence[int] | None]
 """Tasks of a job that may be free now; None: any of them."""
@@ -41,7 +41,7 @@ class FrameLinks(ManagerPart):
     async def _read(self, job: JobId, awaited: JobId) -> None:
         missed = self._missed = []
         try:
-            gate = await read_frame_gate(self._reads, job, awaited)
+            gate = await QueueReads(self._reads).frame_gate(job, awaited)
         finally:
             self._missed = None
         self._gates.setdefault(awaited, {})[job] = gate

@@ -6,7 +6,7 @@ Choosing tasks and checking leases need no read (manager/live_state, manager/dis
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from enum import Enum, auto
 from typing import TypeVar
 
@@ -171,6 +171,33 @@ class FarmReads(Reader):
         return db.execute(FARM["get_request"], (request,)).fetchone() is not None
 
     # --- for the manager
+
+    @query
+    def untried_commands(
+        self, db: sqlite3.Connection, keys: Sequence[TaskKey]
+    ) -> list[tuple[int, int, bytes]]:
+        """Return number, epoch and commands of tasks that may be rendered together.
+
+        They end before the first one that does not wait, was failed, or needs results of others.
+        """
+        tasks = []
+        for key in keys:
+            if (row := db.execute(TASKS["untried"], key).fetchone()) is None:
+                break
+            tasks.append((key.no, *row))
+        return tasks
+
+    @query
+    def commands_of(
+        self, db: sqlite3.Connection, keys: Collection[TaskKey]
+    ) -> dict[TaskKey, bytes]:
+        """Return the commands of those of these tasks that exist."""
+        return {key: row[0] for key in keys for row in db.execute(TASKS["commands"], key)}
+
+    @query
+    def has_waiting_task(self, db: sqlite3.Connection, job: JobId, task_type: str) -> bool:
+        """Return whether a job has an unfinished task of a type. This may read all of its tasks."""
+        return bool(db.execute(TASKS["has_waiting"], (job, task_type)).fetchone()[0])
 
     @query
     def workers(self, db: sqlite3.Connection) -> list[Worker]:

@@ -18,16 +18,18 @@ from flamenco_p2p.rules.queue.shares import (
 )
 from flamenco_p2p.rules.queue.waiting import Unfinished
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.reader import Reads, query
 
 QUEUE = queries("queue")
 
 
-async def read_ledger(reads: FarmReads, agreed: Mapping[str, int], now_ms: int) -> Ledger:
-    """Return the standings that follow from the attempts of the last days."""
-    since_ms = now_ms - HISTORY_S * 1000
+class QueueReads(Reads):
+    """The past of the queue, and the links between its jobs."""
 
-    def question(db: sqlite3.Connection) -> Ledger:
+    @query
+    def ledger(self, db: sqlite3.Connection, agreed: Mapping[str, int], now_ms: int) -> Ledger:
+        """Return the standings that follow from the attempts of the last days."""
+        since_ms = now_ms - HISTORY_S * 1000
         past = []
         for job, person, project, priority in db.execute(QUEUE["jobs_at_work"], (since_ms,)):
             account = account_of(person, project, agreed)
@@ -38,23 +40,17 @@ async def read_ledger(reads: FarmReads, agreed: Mapping[str, int], now_ms: int) 
             ]
         return recount(past, agreed, now_ms / 1000)
 
-    return await reads.ask(question)
-
-
-async def read_ended_unfinished(reads: FarmReads) -> dict[JobId, Unfinished]:
-    """Return the failed and the canceled jobs."""
-    return await reads.ask(
-        lambda db: {
+    @query
+    def ended_unfinished(self, db: sqlite3.Connection) -> dict[JobId, Unfinished]:
+        """Return the failed and the canceled jobs."""
+        return {
             JobId(job): Unfinished.of(name, JobStatus(status), is_deleted=is_deleted)
             for job, name, status, is_deleted in db.execute(QUEUE["ended_unfinished"])
         }
-    )
 
-
-async def read_frame_gate(reads: FarmReads, job: JobId, awaited: JobId) -> FrameGate:
-    """Return which tasks of a job wait for which of another one."""
-
-    def question(db: sqlite3.Connection) -> FrameGate:
+    @query
+    def frame_gate(self, db: sqlite3.Connection, job: JobId, awaited: JobId) -> FrameGate:
+        """Return which tasks of a job wait for which of another one."""
         rows = db.execute(QUEUE["task_frames"], (job,))
         own = {no: task_frames(name, commands) for no, name, _, commands in rows}
         other, done = {}, []
@@ -62,5 +58,3 @@ async def read_frame_gate(reads: FarmReads, job: JobId, awaited: JobId) -> Frame
             other[no] = task_frames(name, commands)
             done += [no] * is_done
         return FrameGate(own, other, done)
-
-    return await reads.ask(question)
