@@ -10,14 +10,14 @@ import secrets
 
 from aiohttp import hdrs, web
 
-from flamenco_p2p.api.request_context import caller_of
+from flamenco_p2p.api.request_context import FARM, caller_of
 from flamenco_p2p.farm.access import Role
 from flamenco_p2p.farm.errors import NotAllowed
 
 
-def is_local_user(request: web.Request, token: str) -> bool:
+def is_local_user(request: web.Request) -> bool:
     """Return whether a request comes from this machine's user."""
-    return is_from_this_machine(request) and has_valid_token(request, token)
+    return is_from_this_machine(request) and has_valid_token(request)
 
 
 def is_from_this_machine(request: web.Request) -> bool:
@@ -30,16 +30,17 @@ def is_from_this_machine(request: web.Request) -> bool:
     return is_loopback(request.remote) or own_end[0] == request.remote
 
 
-def has_valid_token(request: web.Request, token: str) -> bool:
+def has_valid_token(request: web.Request) -> bool:
     """Return whether a request has the token in this node's data folder, from any machine."""
+    token = request.app[FARM].token
     # aiohttp keeps headers that are not UTF-8 in this way.
     authorization = request.headers.get(hdrs.AUTHORIZATION, "").encode(errors="surrogateescape")
     return bool(token and secrets.compare_digest(authorization, f"Bearer {token}".encode()))
 
 
-def require_local_user(request: web.Request, token: str) -> None:
+def require_local_user(request: web.Request) -> None:
     """Raise `NotAllowed` unless a request comes from this machine's user."""
-    if not is_local_user(request, token):
+    if not is_local_user(request):
         raise NotAllowed(
             "Only this machine's user may do that.",
             remedy="Run the `flamenco-p2p` command on the machine itself, as the user who runs "

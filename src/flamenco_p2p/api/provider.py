@@ -37,8 +37,7 @@ async def resume_provider(request: web.Request) -> None:
 async def claim_machine_request(request: web.Request) -> MachineRequest | None:
     """POST /api/p2p/v1/provider/requests"""
     claim = await read_record(request, RequestClaim, "claim")
-    due = await request.app[FARM].manager.provider.claim(claim.node)
-    return None if due is None else due
+    return await request.app[FARM].manager.provider.claim(claim.node)
 
 
 async def report_failed_call(request: web.Request) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import base64
 import ipaddress
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -42,7 +41,6 @@ from flamenco_p2p.transfers.transfer_service import TransferService
 from flamenco_p2p.wire.json import decode, encode
 
 if TYPE_CHECKING:
-    from flamenco_p2p.worker.programs import Programs
     from flamenco_p2p.worker.service import WorkerService
 
 T = TypeVar("T")
@@ -114,11 +112,6 @@ class Farm(Struct, frozen=True, kw_only=True):
     def name(self) -> str:
         """The farm's name for people."""
         return self.manager.settings.now.manager_name or self.farm_name
-
-    def programs(self) -> asyncio.Future[Programs] | None:
-        """Return the programs on this machine, once they are found; None if nothing searches."""
-        worker = self.worker()
-        return None if worker is None else worker.programs
 
 
 FARM: web.AppKey[Farm] = web.AppKey("farm", Farm)

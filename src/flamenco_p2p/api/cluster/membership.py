@@ -133,15 +133,14 @@ async def fetch_networks(_: web.Request) -> Networks:
 
 async def stop_node(request: web.Request) -> None:
     """POST /api/p2p/v1/node/stop"""
-    farm = request.app[FARM]
-    require_local_user(request, farm.token)
-    farm.stop()
+    require_local_user(request)
+    request.app[FARM].stop()
 
 
 async def leave_farm(request: web.Request) -> None:
     """POST /api/p2p/v1/node/leave"""
     farm = request.app[FARM]
-    require_local_user(request, farm.token)
+    require_local_user(request)
     if request.query.get("lose_results") != "true":
         await farm.manager.machines.require_no_results(farm.node_id)
     others = [one.url for one in farm.cluster.view().nodes if one.online and one.id != farm.node_id]

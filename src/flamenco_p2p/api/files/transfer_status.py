@@ -69,7 +69,7 @@ def _file_locations(farm: Farm, nodes: Iterable[NodeId]) -> list[Holder]:
 async def _output_folder(request: web.Request, checkout: Checkout) -> str | UnsetType:
     """Return the job's output folder, but only to the user of the machine that has it."""
     farm = request.app[FARM]
-    if not is_local_user(request, farm.token):
+    if not is_local_user(request):
         return UNSET
     folder = await asyncio.to_thread(farm.output_folders.folder, checkout.folder_id)
     return UNSET if folder is None else str(folder)
@@ -106,9 +106,8 @@ async def fetch_node_files(request: web.Request) -> NodeFiles:
 
 async def forget_lost_folder(request: web.Request) -> None:
     """DELETE /api/p2p/v1/jobs/{job_id}/lost-folder"""
-    farm = request.app[FARM]
-    require_local_user(request, farm.token)
-    await farm.transfers.delivery.forget_lost_folder(job_in_path(request))
+    require_local_user(request)
+    await request.app[FARM].transfers.delivery.forget_lost_folder(job_in_path(request))
 
 
 async def report_file_locations(request: web.Request) -> None:

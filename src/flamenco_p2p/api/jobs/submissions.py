@@ -82,7 +82,7 @@ async def abort_submission(request: web.Request) -> None:
 async def find_existing_output(request: web.Request) -> ExistingOutput:
     """POST /api/p2p/v1/existing-output"""
     farm = request.app[FARM]
-    require_local_user(request, farm.token)
+    require_local_user(request)
     wanted = await read_record(request, ExistingOutputWanted, "request")
     shared = farm.manager.settings.shared_folders
     mode = choose_transfer_mode(wanted.blendfile, shared, wanted.way).mode
@@ -92,6 +92,5 @@ async def find_existing_output(request: web.Request) -> ExistingOutput:
 
 
 def _local_submissions(request: web.Request) -> Submissions:
-    farm = request.app[FARM]
-    require_local_user(request, farm.token)
-    return farm.submissions
+    require_local_user(request)
+    return request.app[FARM].submissions

@@ -48,9 +48,10 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
     except web.HTTPException as error:
         if error.status < 400:
             raise
-        return error_response(
-            error.status, HTTP_ERROR_MESSAGES.get(error.status, error.reason), error
-        )
+        response = error_response(error.status, HTTP_ERROR_MESSAGES.get(error.status, error.reason))
+        if "Allow" in error.headers:
+            response.headers["Allow"] = error.headers["Allow"]
+        return response
     except Exception as error:
         if isinstance(error, ConnectionError) and client_disconnected(request):
             return empty_response()  # nobody receives it
@@ -81,11 +82,6 @@ def _unavailable_response(request: web.Request, error: TemporarilyUnavailable) -
     return response
 
 
-def error_response(
-    status: int, message: str, cause: web.HTTPException | None = None
-) -> web.Response:
-    """Return an error as JSON; `cause` may have headers such as `Allow`."""
-    response = json_response(Error(code=status, message=message), status=status)
-    if cause is not None and "Allow" in cause.headers:
-        response.headers["Allow"] = cause.headers["Allow"]
-    return response
+def error_response(status: int, message: str) -> web.Response:
+    """Return an error as JSON."""
+    return json_response(Error(code=status, message=message), status=status)

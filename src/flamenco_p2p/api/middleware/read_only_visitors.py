@@ -47,7 +47,7 @@ class ReadOnlyVisitors:
     @web.middleware
     async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Raise `NotAllowed` for changes by read-only visitors."""
-        if has_valid_token(request, self._farm.token):
+        if has_valid_token(request):
             context_of(request).client_address = "127.0.0.1"  # the token makes it a local client
         is_change = request.match_info.route.name in WRITE_OPERATIONS
         if is_change and not caller_of(request).checked and self.is_read_only(request):

@@ -93,7 +93,7 @@ class Gate:
     async def _identify(self, request: web.Request) -> Caller:
         lines, headers = self._lock.lines, request.headers
         key = lines.own.signer_of(headers.get(PROOF_HEADER, "")) if request.secure else b""
-        has_token = has_valid_token(request, self._farm.token)
+        has_token = has_valid_token(request)
         is_here = is_from_this_machine(request) and not is_proxied(request)
         if not lines.locked:  # the lock may come while the request runs
             if is_here and request.match_info.route.name == "lockFarm":  # others get a link

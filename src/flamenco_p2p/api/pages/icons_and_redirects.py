@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
@@ -58,12 +58,8 @@ def add_routes(router: web.UrlDispatcher) -> None:
     router.add_get("/app", redirect_flamenco_page)
     router.add_get("/app/{path:.*}", redirect_flamenco_page)
     extension_repository.add_routes(router)
-    router.add_get(
-        "/flamenco3-addon.zip", _redirect_handler(web.HTTPPermanentRedirect, "/flamenco-addon.zip")
-    )
-    router.add_get(
-        REFERENCE_PATH, _redirect_handler(web.HTTPPermanentRedirect, f"{REFERENCE_PATH}/")
-    )
+    router.add_get("/flamenco3-addon.zip", _moved_to("/flamenco-addon.zip"))
+    router.add_get(REFERENCE_PATH, _moved_to(f"{REFERENCE_PATH}/"))
     for name, kind in _ICONS.items():
         router.add_get(f"/{name}", _icon_handler(name, kind))
     router.add_get(ssdp.DESCRIPTION_PATH, device_description)
@@ -83,8 +79,8 @@ def _icon_handler(name: str, kind: str) -> Handler:
     return icon
 
 
-def _redirect_handler(redirect: Callable[[str], web.HTTPException], target: str) -> Handler:
+def _moved_to(target: str) -> Handler:
     async def moved(_: web.Request) -> web.StreamResponse:
-        raise redirect(target)
+        raise web.HTTPPermanentRedirect(target)
 
     return moved

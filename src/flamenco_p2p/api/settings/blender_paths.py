@@ -53,20 +53,20 @@ async def check_blender_exe_path(request: web.Request) -> BlenderPathCheckResult
         if path_to_check in ("", blender.path) or (
             path_to_check == COMMAND and blender.source is BlenderPathSource.PATH_ENVVAR
         ):
-            return _usable_result(path_to_check, blender.path, blender.source, blender.cause)
+            return _result(path_to_check, blender.path, blender.source, blender.cause)
     if not path_to_check:
-        return _unusable_result(path_to_check, BlenderPathSource.DEFAULT, NOT_FOUND)
+        return _result(path_to_check, "", BlenderPathSource.DEFAULT, NOT_FOUND)
     is_path = "/" in path_to_check or "\\" in path_to_check
     source = BlenderPathSource.INPUT_PATH if is_path else BlenderPathSource.PATH_ENVVAR
-    if not is_local_user(request, request.app[FARM].token):
-        return _unusable_result(path_to_check, source, NOT_ALLOWED_TO_RUN)
+    if not is_local_user(request):
+        return _result(path_to_check, "", source, NOT_ALLOWED_TO_RUN)
     path = await asyncio.to_thread(_program_at if is_path else shutil.which, path_to_check)
     if path is None:
-        return _unusable_result(path_to_check, source, "There is no such program.")
+        return _result(path_to_check, "", source, "There is no such program.")
     result = await probe_blender("configured", path)
     if isinstance(result, str):
-        return _unusable_result(path_to_check, source, result)
-    return _usable_result(path_to_check, path, source, _version_text(result))
+        return _result(path_to_check, "", source, result)
+    return _result(path_to_check, path, source, _version_text(result))
 
 
 async def path_in_body(request: web.Request) -> str:
@@ -78,17 +78,17 @@ async def path_in_body(request: web.Request) -> str:
 
 async def _available_blenders(request: web.Request) -> list[BlenderPathCheckResult]:
     """Return the Blenders that this node found; if there are none, search for its user."""
-    farm = request.app[FARM]
-    blenders = await _already_found(farm)
-    if not blenders and is_local_user(request, farm.token):
+    blenders = await _already_found(request.app[FARM])
+    if not blenders and is_local_user(request):
         blenders = (await find_programs()).blenders
     on_path = await asyncio.to_thread(shutil.which, COMMAND)
     return [_render_program(blender, on_path) for blender in blenders]
 
 
 async def _already_found(farm: Farm) -> Sequence[BlenderProgram]:
-    if (programs := farm.programs()) is None:
+    if (worker := farm.worker()) is None:
         return ()
+    programs = worker.programs
     # The search may still be running; this request must not cancel it.
     done, _ = await asyncio.wait([programs], timeout=SEARCH_TIMEOUT_S)
     return () if not done or programs.cancelled() else programs.result().blenders
@@ -98,13 +98,13 @@ def _render_program(program: BlenderProgram, on_path: str | None) -> BlenderPath
     path, version = program.path, _version_text(program)
     match program.kind:
         case "embedded":  # jobs that ask for `blender` use it
-            return _usable_result("", COMMAND, BlenderPathSource.DEFAULT, f"{version}, embedded")
+            return _result("", COMMAND, BlenderPathSource.DEFAULT, f"{version}, embedded")
         case "configured" | "copied":
-            return _usable_result(path, path, BlenderPathSource.INPUT_PATH, version)
+            return _result(path, path, BlenderPathSource.INPUT_PATH, version)
         case "installed" if path == on_path:
-            return _usable_result(COMMAND, path, BlenderPathSource.PATH_ENVVAR, version)
+            return _result(COMMAND, path, BlenderPathSource.PATH_ENVVAR, version)
         case "installed":
-            return _usable_result(path, path, BlenderPathSource.SYSTEM_LOCATION, version)
+            return _result(path, path, BlenderPathSource.SYSTEM_LOCATION, version)
 
 
 def _program_at(path: str) -> str | None:
@@ -122,17 +122,10 @@ def _version_text(program: BlenderProgram) -> str:
     return f"Blender {format_version(program.version)}"
 
 
-def _usable_result(
+def _result(
     requested: str, path: str, source: BlenderPathSource, cause: str
 ) -> BlenderPathCheckResult:
+    """Return what was found for a request; without a `path`, nothing can be used."""
     return BlenderPathCheckResult(
-        input=requested, path=path, source=source, is_usable=True, cause=cause
-    )
-
-
-def _unusable_result(
-    requested: str, source: BlenderPathSource, cause: str
-) -> BlenderPathCheckResult:
-    return BlenderPathCheckResult(
-        input=requested, path="", source=source, is_usable=False, cause=cause
+        input=requested, path=path, source=source, is_usable=bool(path), cause=cause
     )

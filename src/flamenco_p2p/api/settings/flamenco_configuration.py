@@ -10,7 +10,6 @@ from flamenco_p2p.api.local_user import is_local_user
 from flamenco_p2p.api.request_context import (
     FARM,
     STORAGE_CHECKS,
-    json_response,
     read_record,
     request_id,
 )
@@ -54,7 +53,7 @@ async def check_shared_storage_path(request: web.Request) -> PathCheckResult:
         return PathCheckResult(path=path, is_usable=False, cause=cause)
     settings = farm.manager.settings
     known = path in (settings.storage, settings.now.shared_storage_path)
-    if not known and not is_local_user(request, farm.token):
+    if not known and not is_local_user(request):
         return PathCheckResult(path=path, is_usable=False, cause=NOT_ALLOWED_TO_CHECK)
     cause = await request.app[STORAGE_CHECKS].why_unusable(settings.storage if known else path)
     return PathCheckResult(
@@ -73,14 +72,12 @@ async def save_setup_assistant_config(request: web.Request) -> None:
     await request.app[FARM].manager.settings.change(changes, request_id(request))
 
 
-async def get_configuration_file(request: web.Request) -> web.Response:
+async def get_configuration_file(request: web.Request) -> dict[str, Any]:
     """GET /api/v3/configuration/file"""
     farm = request.app[FARM]
     now = farm.manager.settings.now
-    return json_response(
-        render_configuration(
-            now, farm_name=farm.farm_name, machine=_node_specific_settings(request)
-        )
+    return render_configuration(
+        now, farm_name=farm.farm_name, machine=_node_specific_settings(request)
     )
 
 
@@ -107,16 +104,14 @@ def _node_specific_settings(request: web.Request) -> dict[str, str]:
     }
 
 
-async def get_variables(request: web.Request) -> web.Response:
+async def get_variables(request: web.Request) -> dict[str, ManagerVariable]:
     """GET /api/v3/configuration/variables/{audience}/{platform}"""
     audience, platform = request.match_info["audience"], request.match_info["platform"]
     visible = request.app[FARM].manager.settings.variables.values_for(audience, platform)
-    return json_response(
-        {
-            name: ManagerVariable(value=variable.value, is_twoway=variable.is_twoway)
-            for name, variable in visible.items()
-        }
-    )
+    return {
+        name: ManagerVariable(value=variable.value, is_twoway=variable.is_twoway)
+        for name, variable in visible.items()
+    }
 
 
 async def get_shared_storage(request: web.Request) -> SharedStorageLocation:
