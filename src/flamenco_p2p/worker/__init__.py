@@ -4,7 +4,7 @@ It is a client of its own node's HTTP API and speaks Flamenco's worker protocol,
 worker can take its place, and it can work for Flamenco's own manager. Long polls, attempts and
 verified outputs use optional fields and headers.
 
-- `service` runs the worker as a part of its node.
+- `service` runs the worker as a part of its node, with `options`.
 - `state_machine` makes all decisions; `protocol` has its events and instructions; `loop` carries
   them out, with `farm_requests` and `task_runner`.
 - `task_run` runs one task: `task_commands` its `commands` one after the other, each program in a

@@ -10,14 +10,12 @@ import asyncio
 import logging
 from collections.abc import Sequence
 from contextvars import ContextVar
-from pathlib import Path
 from typing import Any, Final
 
 from flamenco_p2p.client.worker_client import WorkerClient
-from flamenco_p2p.farm.task_file_provider import TaskFileProvider
 from flamenco_p2p.worker import protocol
 from flamenco_p2p.worker.farm_requests import FarmRequests
-from flamenco_p2p.worker.giving_way import Sensor
+from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.protocol import Event, State
 from flamenco_p2p.worker.registration import Registration
@@ -26,7 +24,6 @@ from flamenco_p2p.worker.tasks.task_runner import TaskRunner
 
 log = logging.getLogger(__name__)
 
-TASK_TYPES: Final = ("blender", "ffmpeg", "file-management", "misc")
 _ENDS_PREPARATION: Final = (
     protocol.NothingNew,
     protocol.StateRequested,
@@ -41,58 +38,14 @@ _CAUSE: Final = ContextVar("cause", default=0)
 class WorkerLoop:
     """One worker, from its start to its sign-off."""
 
-    def __init__(
-        self,
-        *,
-        client_url: str,
-        folder: Path,
-        name: str,
-        software: str,
-        programs: Programs,
-        task_types: Sequence[str] = TASK_TYPES,
-        node_id: bytes | None = None,
-        can_restart: bool = False,
-        once: bool = False,
-        oom_score_adjust: int | None = None,
-        file_provider: TaskFileProvider | None = None,
-        sensor: Sensor | None = None,
-        person: str = "",
-        started_by_hand: bool = False,
-    ) -> None:
-        """Create a worker that keeps its files in `folder`.
-
-        `file_provider`: None if this machine cannot download the files of jobs. `can_restart`:
-        another part of the program starts the worker again when it ends with `RESTART`. `once`: the
-        worker runs at most one task and ends. `oom_score_adjust`: how likely (0 to 1000) Linux ends
-        the task's programs when memory runs out; None: as likely as this program. `sensor`: looks
-        at who uses this machine; None: it renders whatever people do. `person`: see `GivingWay`.
-        """
-        self._farm = WorkerClient(client_url)
-        self._registration = Registration(
-            self._farm,
-            folder,
-            name=name,
-            software=software,
-            task_types=task_types,
-            node_id=node_id,
-            can_restart=can_restart,
-            can_fetch=file_provider is not None,
-        )
-        self._runner = TaskRunner(
-            self._farm,
-            folder,
-            self._post,
-            programs=programs,
-            oom_score_adjust=oom_score_adjust,
-            file_provider=file_provider,
-            sensor=sensor,
-            person=person,
-            started_by_hand=started_by_hand,
-        )
+    def __init__(self, options: WorkerOptions) -> None:
+        self._farm = WorkerClient(options.client_url)
+        self._registration = Registration(self._farm, options)
+        self._runner = TaskRunner(self._farm, options, self._post)
         self.giving_way, self.outbox = self._runner.giving_way, self._runner.outbox
         self.early_blender = self._runner.slot.resident_blender.early
         self.requests = FarmRequests(self._farm, self._registration, self._runner)
-        self._machine = WorkerStateMachine(once=once)
+        self._machine = WorkerStateMachine(once=options.once)
         self._events: asyncio.Queue[tuple[Event, int]] = asyncio.Queue()
         self._request_task: asyncio.Task[None] | None = None
         self._may_run_task: asyncio.Task[None] | None = None

@@ -6,8 +6,6 @@ import asyncio
 import logging
 import secrets
 import sys
-from collections.abc import Sequence
-from pathlib import Path
 from typing import Final
 
 import psutil
@@ -18,6 +16,7 @@ from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.wire.blender_versions import InstalledBlender
 from flamenco_p2p.worker.credentials import Credentials, load_credentials, save_credentials
+from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs, format_version
 
 log = logging.getLogger(__name__)
@@ -26,34 +25,18 @@ _PLATFORMS: Final = {"win32": "windows"}  # Flamenco's names; the others are the
 
 
 class Registration:
-    """What the farm has to know of a worker. `folder`: where its credentials are saved."""
+    """What the farm has to know of a worker."""
 
-    def __init__(
-        self,
-        farm: WorkerClient,
-        folder: Path,
-        *,
-        name: str,
-        software: str,
-        task_types: Sequence[str],
-        node_id: bytes | None,
-        can_restart: bool,
-        can_fetch: bool,
-    ) -> None:
+    def __init__(self, farm: WorkerClient, options: WorkerOptions) -> None:
         self._farm = farm
-        self._folder = folder
-        self._name = name
-        self._software = software
-        self.task_types = tuple(task_types)
-        self._node = None if node_id is None else format_id(node_id)
-        self._can_restart = can_restart
-        self._can_fetch = can_fetch
+        self._options = options
+        self.task_types = tuple(options.task_types)
         # The secret and the idempotency key of a registration without an answer yet.
         self._pending: tuple[str, str] | None = None
 
     async def load(self) -> bool:
         """Use the saved credentials; return whether there are any."""
-        credentials = await asyncio.to_thread(load_credentials, self._folder)
+        credentials = await asyncio.to_thread(load_credentials, self._options.folder)
         if credentials is not None:
             self._farm.speak_for(credentials.worker, credentials.secret)
         return credentials is not None
@@ -67,7 +50,7 @@ class Registration:
         )
         secret, key = self._pending
         answer = await self._farm.register(
-            name=self._name,
+            name=self._options.name,
             platform=_PLATFORMS.get(sys.platform, sys.platform),
             secret=secret,
             task_types=self.task_types,
@@ -76,7 +59,7 @@ class Registration:
         self._pending = None
         credentials = Credentials(answer.uuid, secret)
         try:
-            await asyncio.to_thread(save_credentials, self._folder, credentials)
+            await asyncio.to_thread(save_credentials, self._options.folder, credentials)
         except OSError as error:
             log.error(
                 "the credentials cannot be saved; the next start registers this worker again: %s",
@@ -88,10 +71,10 @@ class Registration:
         """Sign on; return the status that the farm wants the worker to have."""
         memory_mib = psutil.virtual_memory().total >> 20
         answer = await self._farm.sign_on(
-            name=self._name,
-            software=self._software,
+            name=self._options.name,
+            software=self._options.software,
             task_types=self.task_types,
-            can_restart=self._can_restart,
+            can_restart=self._options.can_restart,
             blenders=[
                 InstalledBlender(
                     version=format_version(one.version),
@@ -102,7 +85,7 @@ class Registration:
                 )
                 for one in programs.blenders
             ],
-            node=self._node,
-            can_fetch=self._can_fetch,
+            node=None if self._options.node_id is None else format_id(self._options.node_id),
+            can_fetch=self._options.file_provider is not None,
         )
         return answer.status_requested

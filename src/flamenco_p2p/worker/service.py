@@ -33,6 +33,7 @@ from flamenco_p2p.worker.commands.blender import early_command_line
 from flamenco_p2p.worker.commands.program_runner import with_task_rights
 from flamenco_p2p.worker.giving_way import UseSettings
 from flamenco_p2p.worker.loop import WorkerLoop
+from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs, find_programs
 from flamenco_p2p.worker.protocol import State
 
@@ -204,7 +205,7 @@ class WorkerService:
             return await self._run_worker()
         score = self.config.oom_score_adjust
         sensor = PresenceSensor()
-        self._worker = worker = WorkerLoop(
+        options = WorkerOptions(
             client_url=self._url,
             folder=self._folder,
             name=self.config.name,
@@ -220,6 +221,7 @@ class WorkerService:
             person=person,
             started_by_hand=self.config.started_by_hand,
         )
+        self._worker = worker = WorkerLoop(options)
         worker.giving_way.settings = use_settings(self.config)
         async with asyncio.TaskGroup() as together:
             asking = together.create_task(_ask_for_devices(programs, worker))

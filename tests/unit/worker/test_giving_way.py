@@ -16,6 +16,7 @@ from flamenco_p2p.farm.workers import UseSetting
 from flamenco_p2p.rules.workers.machine_use import Presence
 from flamenco_p2p.worker.giving_way import UseSettings
 from flamenco_p2p.worker.loop import WorkerLoop
+from flamenco_p2p.worker.options import WorkerOptions
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 from tests.unit.worker.test_loop import PROGRAMS, at_work
 
@@ -39,10 +40,11 @@ async def farm() -> AsyncIterator[FakeManager]:
 
 
 def worker(farm: FakeManager, folder: Path, person: Person) -> WorkerLoop:
-    return WorkerLoop(
+    options = WorkerOptions(
         client_url=farm.url, folder=folder, name="anna", software="1", programs=PROGRAMS,
         sensor=person, person="anna@desktop",
     )  # fmt: skip
+    return WorkerLoop(options)
 
 
 @asynccontextmanager

@@ -18,6 +18,7 @@ import pytest
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.credentials import Credentials, load_credentials, save_credentials
 from flamenco_p2p.worker.loop import WorkerLoop
+from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from flamenco_p2p.worker.protocol import State
 from tests.unit.worker.fake_manager import CUT, WORKER, FakeManager, serve_fake_manager
@@ -41,7 +42,7 @@ async def farm() -> AsyncIterator[FakeManager]:
 
 
 def worker(farm: FakeManager, folder: Path, **more: Any) -> WorkerLoop:
-    return WorkerLoop(
+    options = WorkerOptions(
         client_url=farm.url,
         folder=folder,
         name="anna",
@@ -50,6 +51,7 @@ def worker(farm: FakeManager, folder: Path, **more: Any) -> WorkerLoop:
         node_id=bytes(range(16)),
         **more,
     )
+    return WorkerLoop(options)
 
 
 @asynccontextmanager

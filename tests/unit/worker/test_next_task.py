@@ -15,6 +15,7 @@ from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import TaskKey, format_id, format_task_id
 from flamenco_p2p.farm.task_file_provider import ReportProgress, TaskFilesRequest, TaskFolders
 from flamenco_p2p.worker.loop import WorkerLoop
+from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.tasks import task_run
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
@@ -92,11 +93,11 @@ class Tasks:
 def worker(farm: FakeManager, folder: Path) -> tuple[WorkerLoop, SlowFileProvider]:
     provider = SlowFileProvider(folder / "work")
     provider.root.mkdir()
-    loop = WorkerLoop(
+    options = WorkerOptions(
         client_url=farm.url, folder=folder, name="anna", software="1", programs=Programs(),
         file_provider=provider,
     )  # fmt: skip
-    return loop, provider
+    return WorkerLoop(options), provider
 
 
 async def test_the_next_task_begins_before_the_present_one_has_ended(

@@ -7,7 +7,6 @@ import logging
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from functools import partial
-from pathlib import Path
 
 import psutil
 
@@ -15,14 +14,13 @@ from flamenco_p2p.background import background
 from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import steady_s
-from flamenco_p2p.farm.task_file_provider import TaskFileProvider
 from flamenco_p2p.worker import protocol
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
-from flamenco_p2p.worker.giving_way import GivingWay, Sensor
+from flamenco_p2p.worker.giving_way import GivingWay
 from flamenco_p2p.worker.keep_awake import KeepAwake
+from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.process_registry import ProcessRegistry
-from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.protocol import Event
 from flamenco_p2p.worker.tasks.prepared_task import PreparedTask
 from flamenco_p2p.worker.tasks.preview_uploads import PreviewUploader
@@ -37,31 +35,20 @@ class TaskRunner:
     """Runs tasks inside `running`. `programs`: those for the next task."""
 
     def __init__(
-        self,
-        farm: WorkerClient,
-        folder: Path,
-        post: Callable[[Event], None],
-        *,
-        programs: Programs,
-        oom_score_adjust: int | None,
-        file_provider: TaskFileProvider | None,
-        sensor: Sensor | None,
-        person: str,
-        started_by_hand: bool,
+        self, farm: WorkerClient, options: WorkerOptions, post: Callable[[Event], None]
     ) -> None:
-        """`post` takes events for the state machine. The other arguments: see `WorkerLoop`."""
+        """`post` takes events for the state machine."""
         self._farm = farm
+        self._options = options
         self._post = post
-        self.programs = programs
-        self._oom_score_adjust = oom_score_adjust
-        self._file_provider = file_provider
-        self.outbox = Outbox(folder / "outbox.sqlite", farm.task_update)
+        self.programs = options.programs
+        self.outbox = Outbox(options.folder / "outbox.sqlite", farm.task_update)
         self._previews = PreviewUploader(farm.output_produced, farm.keep_thumbnails)
-        self._children = ProcessRegistry(folder)
+        self._children = ProcessRegistry(options.folder)
         self._keep_awake = KeepAwake()
         self.giving_way = GivingWay(
-            farm, self._children, self._keep_awake, sensor, person=person,
-            started_by_hand=started_by_hand, close_idle=self._close_idle,
+            farm, self._children, self._keep_awake, options.sensor, person=options.person,
+            started_by_hand=options.started_by_hand, close_idle=self._close_idle,
         )  # fmt: skip
         self.slot = Slot(self._children)
         self.frames_at_once = FramesAtOnce(psutil.cpu_count() or 1)
@@ -98,7 +85,7 @@ class TaskRunner:
 
     def prepare(self, task: AssignedTask) -> None:
         """Begin the task that is reserved for this worker, if that is possible."""
-        if self._file_provider is not None and not self.prepared.is_running(task):
+        if self._options.file_provider is not None and not self.prepared.is_running(task):
             self.prepared.prepare(task)
 
     def cancel(self, *, keeps_results: bool) -> None:
@@ -168,8 +155,8 @@ class TaskRunner:
             commands_ended=commands_ended or (lambda: self._post(protocol.CommandsEnded())),
             programs_ended=lambda: self._handle_end_of_programs(task, slot, run),
             is_assigned=is_assigned,
-            oom_score_adjust=self._oom_score_adjust,
-            file_provider=self._file_provider,
+            oom_score_adjust=self._options.oom_score_adjust,
+            file_provider=self._options.file_provider,
         )
         return run
 

@@ -14,6 +14,7 @@ import pytest
 from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.loop import WorkerLoop
+from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.process_registry import ProcessRegistry
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.tasks import task_runner
@@ -39,9 +40,10 @@ async def farm() -> AsyncIterator[FakeManager]:
 @pytest.fixture
 def worker(farm: FakeManager, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> WorkerLoop:
     monkeypatch.setattr(task_runner, "FramesAtOnce", ThreeAtOnce)
-    return WorkerLoop(
+    options = WorkerOptions(
         client_url=farm.url, folder=tmp_path, name="anna", software="1", programs=Programs()
     )
+    return WorkerLoop(options)
 
 
 def task(number: int, pipe: Path) -> dict[str, Any]:
