@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import timedelta
 from http import HTTPStatus
@@ -21,12 +21,12 @@ from flamenco_p2p.farm.hooks import PROVIDER, Hook
 from flamenco_p2p.farm.text import end_sentence, normalize_name
 from flamenco_p2p.files.hook_commands import find_program, load_command
 from flamenco_p2p.integrations.chat import proxy_for
-from flamenco_p2p.integrations.hooks.service import HookContext
 from flamenco_p2p.integrations.notifier import DeliveryFailed
 from flamenco_p2p.rules.durations import format_duration
 from flamenco_p2p.rules.errors.certificate_errors import explain_certificate_error
 from flamenco_p2p.rules.hooks import MAX_PAUSE_S, MAX_REQUESTED_PAUSE_S, without_secrets
 from flamenco_p2p.wire.hooks import HookMessage
+from flamenco_p2p.wire.provider import MachineRequest
 from flamenco_p2p.worker import process
 
 ADDRESS_TIMEOUT_S: Final = 30
@@ -44,30 +44,26 @@ class NothingDone(DeliveryFailed):
     """The receiver has not got the message, or says that it has not acted on it."""
 
 
-def receiver_of(
-    name: str, hook: Hook, context: HookContext
-) -> Callable[[HookMessage], Awaitable[None]]:
-    """Return the function that sends a message of this hook."""
-
-    async def send(message: HookMessage) -> None:
-        if hook.address:
-            await post(hook, message.id, message)
-            return
-        variables = {
-            "FLAMENCO_P2P_MANAGER": message.farm, "FLAMENCO_EVENT": message.event,
-            "FLAMENCO_JOB": message.job.id,
-        }  # fmt: skip
-        await run_command(name, hook, context.data_dir, message, variables)
-
-    return send
+async def send(
+    name: str,
+    hook: Hook,
+    data_dir: Path,
+    message: HookMessage | MachineRequest,
+    variables: Mapping[str, str],
+) -> None:
+    """Send a message to the hook's address or command. Only a command gets the `variables`."""
+    if hook.address:
+        await _post(hook, message)
+    else:
+        await _run_command(name, hook, data_dir, message, variables)
 
 
-async def post(hook: Hook, id_: str, message: msgspec.Struct) -> None:
+async def _post(hook: Hook, message: HookMessage | MachineRequest) -> None:
     """Send a message to an address."""
     host, timeout_s = urlsplit(hook.address).hostname, hook.timeout_s or ADDRESS_TIMEOUT_S
     headers = {
         "Content-Type": "application/json", "User-Agent": f"flamenco-p2p/{__version__}",
-        "Idempotency-Key": id_,
+        "Idempotency-Key": message.id,
     }  # fmt: skip
     try:
         async with (
@@ -120,7 +116,7 @@ def _quoted(text: str) -> str:
     return normalize_name(" ".join(text.encode("utf-8", "replace").decode().split()))[:_MAX_QUOTED]
 
 
-async def run_command(
+async def _run_command(
     name: str, hook: Hook, data_dir: Path, message: msgspec.Struct, variables: Mapping[str, str]
 ) -> None:
     """Run a command with a message as its input."""

@@ -26,7 +26,7 @@ from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.farm.hooks import Happening, Hook, HookProgress
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.integrations.hooks.messages import Messages, ResultsPending
-from flamenco_p2p.integrations.hooks.receivers import receiver_of
+from flamenco_p2p.integrations.hooks.receivers import send
 from flamenco_p2p.integrations.hooks.service import HookContext
 from flamenco_p2p.integrations.notifier import DeliveryFailed
 from flamenco_p2p.rules import hooks as rules
@@ -79,7 +79,6 @@ class HookRunner:
         self._name = name
         self._context = context
         self._messages = Messages(name, hook, context)
-        self._receive = receiver_of(name, hook, context)
         self._wake = asyncio.Event()
         self._progress: HookProgress | None = None  # None: take the stored one
         self._saved: HookProgress | None = None
@@ -199,8 +198,12 @@ class HookRunner:
         tried = rules.with_tried(progress, event)
         if tried.jobs != progress.jobs or self._saved is None:
             progress = await self._save(tried)
+        variables = {
+            "FLAMENCO_P2P_MANAGER": message.farm, "FLAMENCO_EVENT": message.event,
+            "FLAMENCO_JOB": message.job.id,
+        }  # fmt: skip
         try:
-            await self._receive(message)
+            await send(self._name, self.hook, self._context.data_dir, message, variables)
         except DeliveryFailed as error:
             await self._record_failure(progress, event, tries, error)
             return

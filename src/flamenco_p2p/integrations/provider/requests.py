@@ -98,7 +98,7 @@ class ProviderCaller:
 
     async def _send(self, hook: Hook, request: MachineRequest) -> FailedCall | None:
         await asyncio.to_thread(import_module, "flamenco_p2p.integrations.hooks.receivers")
-        from flamenco_p2p.integrations.hooks.receivers import NothingDone, post, run_command
+        from flamenco_p2p.integrations.hooks.receivers import NothingDone, send
 
         variables = {
             "FLAMENCO_P2P_MANAGER": self._context.url(), "FLAMENCO_REQUEST": request.id,
@@ -106,10 +106,7 @@ class ProviderCaller:
             "FLAMENCO_DURATION": str(request.duration_s), "FLAMENCO_JOIN": ",".join(request.join),
         }  # fmt: skip
         try:
-            if hook.address:
-                await post(hook, request.id, request)
-            else:
-                await run_command(PROVIDER, hook, self._context.data_dir, request, variables)
+            await send(PROVIDER, hook, self._context.data_dir, request, variables)
         except DeliveryFailed as error:
             trouble = str(error)[:_MAX_TROUBLE]
             return FailedCall(trouble=trouble, started_none=isinstance(error, NothingDone))
