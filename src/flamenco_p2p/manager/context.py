@@ -15,6 +15,8 @@ from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads
+from flamenco_p2p.store.reads.lists import Lists
+from flamenco_p2p.store.reads.task_grid import TaskSummaries
 from flamenco_p2p.store.reads.task_history import TaskHistory
 
 
@@ -40,6 +42,8 @@ class ManagerPart:
         self._reads = context.reads
         self._files = context.files
         self._history = TaskHistory(context.reads)
+        self._lists = Lists(context.reads)
+        self._task_summaries = TaskSummaries(context.reads)
         self._live_state = context.live_state
         self._settings = context.settings
         self._nodes = context.nodes

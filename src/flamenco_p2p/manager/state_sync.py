@@ -15,10 +15,9 @@ from flamenco_p2p.farm.ids import JobId, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.manager.change_set import ChangeSet
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import Lease
-from flamenco_p2p.store.reads.lists import JobOrder, JobQuery, Lists
-from flamenco_p2p.store.reads.task_grid import TaskSummaries
+from flamenco_p2p.store.reads.lists import JobOrder, JobQuery
 from flamenco_p2p.wire.files.thumbnails import NewestStill, Still
 from flamenco_p2p.wire.jobs import jobs as wire_jobs
 from flamenco_p2p.wire.jobs.task_grid import TaskCell
@@ -34,11 +33,6 @@ MAX_TASK_SUMMARIES: Final = 2000
 
 class StateSync(ManagerPart):
     """Reads from this node's copy of the farm's data."""
-
-    def __init__(self, context: ManagerContext) -> None:
-        super().__init__(context)
-        self._lists = Lists(context.reads)
-        self._task_summaries = TaskSummaries(context.reads)
 
     def overview(self) -> tuple[str, dict[JobState, int]]:
         """Return what the farm does in a sentence, and how many unfinished jobs have each state."""

@@ -30,7 +30,6 @@ from flamenco_p2p.rules.jobs.scheduling import (
     is_schedulable,
     job_sort_key,
 )
-from flamenco_p2p.store.reads.task_grid import TaskSummaries
 
 log = logging.getLogger(__name__)
 
@@ -123,7 +122,7 @@ class Comparisons(ManagerPart):
         measured.was_idle |= is_idle
         # Frames that are far apart differ most, so they show best what Cycles fails to refresh.
         middle = TaskKey(measured.job.id, measured.job.tally.total // 2 + 1)
-        cells = await TaskSummaries(self._reads).by_number(middle.job, [*_FIRST_TASKS, middle.no])
+        cells = await self._task_summaries.by_number(middle.job, [*_FIRST_TASKS, middle.no])
         details = await self._reads.task(middle)
         if details is None or not cells or not cells[-1].frames or not cells[-1].steps_total:
             return None

@@ -45,7 +45,6 @@ from flamenco_p2p.rules.jobs.actions import (
 )
 from flamenco_p2p.store.database import DEVICE_NEEDS, OVERRIDES
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.lists import Lists
 
 MAX_ATTEMPTS = 3
 BATCH_SIZE = 500
@@ -103,7 +102,6 @@ class JobControl(ManagerPart):
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
-        self._lists = Lists(context.reads)
         self._requeue_lock = asyncio.Lock()
 
     async def job(self, job_id: JobId) -> Job:

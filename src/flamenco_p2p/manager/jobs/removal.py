@@ -8,7 +8,6 @@ from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_decisions import AbandonJob, RemoveJob, RequestDeletion
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
-from flamenco_p2p.store.reads.lists import Lists
 
 MAX_REMOVAL_S = 0.5
 INCOMPLETE_JOB_TIMEOUT_MS = 10 * 60 * 1000
@@ -51,7 +50,7 @@ class JobRemoval(ManagerPart):
             if not job.complete and now_ms - job.updated_ms > INCOMPLETE_JOB_TIMEOUT_MS:
                 await self._proposer.propose(AbandonJob(job=job.id))
         kept_since_ms = max(0, now_ms - self._settings.now.keep_deleted_ms)
-        for job_id in await Lists(self._reads).deleted_before(kept_since_ms << 16):
+        for job_id in await self._lists.deleted_before(kept_since_ms << 16):
             await self._proposer.propose(RequestDeletion(job=job_id))
 
     async def delete_logs(self) -> None:

@@ -22,7 +22,6 @@ from flamenco_p2p.rules.jobs.job_summary import was_stopped
 from flamenco_p2p.rules.jobs.one_blender import other_choice
 from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
 from flamenco_p2p.store.database import FAIR_FAILURES
-from flamenco_p2p.store.reads.task_grid import TaskSummaries
 
 _ACTIVITY: Final = "Repaired, to render what is missing"
 
@@ -40,7 +39,6 @@ class Repairs(ManagerPart):
 
     def __init__(self, context: ManagerContext, control: JobControl, reports: JobReports) -> None:
         super().__init__(context)
-        self._tasks = TaskSummaries(context.reads)
         self._control = control
         self._reports = reports
 
@@ -48,7 +46,7 @@ class Repairs(ManagerPart):
         """Return a job and its errors. Raises `Unknown`."""
         job, groups = await self._reports.error_groups(job_id)
         wanted = sorted({no for group in groups for no in tasks_to_describe(group)})
-        cells = await self._tasks.by_number(job_id, wanted)
+        cells = await self._task_summaries.by_number(job_id, wanted)
         failed = {cell.no: cell for cell in cells if cell.status is TaskStatus.FAILED}
         completed = {cell.no for cell in cells if cell.status is TaskStatus.COMPLETED}
         errors = []

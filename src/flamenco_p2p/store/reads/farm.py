@@ -184,7 +184,8 @@ class FarmReads(Reader):
         for key in keys:
             if (row := db.execute(TASKS["untried"], key).fetchone()) is None:
                 break
-            tasks.append((key.no, *row))
+            epoch, commands = row
+            tasks.append((key.no, epoch, commands))
         return tasks
 
     @query
