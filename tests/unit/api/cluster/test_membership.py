@@ -110,7 +110,7 @@ async def node() -> AsyncIterator[Node]:
             manager=SimpleNamespace(
                 job_control=node.job_control,
                 settings=SimpleNamespace(has_provider=False),
-                machines=Machines(Mock(reads=node, files=node, nodes=list)),
+                machines=Machines(Mock(reads=Mock(job=node.job), files=node, nodes=list)),
             ),
             token=TOKEN,
             host="0.0.0.0",  # noqa: S104 -- as nodes do by default

@@ -56,7 +56,7 @@ async def node(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Node]:
         Farm,
         SimpleNamespace(
             token=TOKEN,
-            programs=lambda: node.programs,
+            worker=lambda: node,
             cluster=SimpleNamespace(is_member_address=lambda _: False),
         ),
     )
