@@ -15,11 +15,9 @@ from flamenco_p2p.farm.ids import JobId, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.manager.change_set import ChangeSet
-from flamenco_p2p.manager.live_state import Lease, LiveState
-from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.lists import JobOrder, JobQuery, Lists
-from flamenco_p2p.store.reads.task_grid import TaskSummaries
+from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.manager.live_state import Lease
+from flamenco_p2p.store.reads.lists import JobOrder, JobQuery
 from flamenco_p2p.wire.files.thumbnails import NewestStill, Still
 from flamenco_p2p.wire.jobs import jobs as wire_jobs
 from flamenco_p2p.wire.jobs.task_grid import TaskCell
@@ -33,14 +31,8 @@ MAX_TASK_SUMMARIES: Final = 2000
 """If more tasks of a job have changed, the client loads them all again."""
 
 
-class StateSync:
+class StateSync(ManagerPart):
     """Reads from this node's copy of the farm's data."""
-
-    def __init__(self, reads: FarmReads, live_state: LiveState, settings: Settings) -> None:
-        self._live_state = live_state
-        self._settings = settings
-        self._lists = Lists(reads)
-        self._task_summaries = TaskSummaries(reads)
 
     def overview(self) -> tuple[str, dict[JobState, int]]:
         """Return what the farm does in a sentence, and how many unfinished jobs have each state."""

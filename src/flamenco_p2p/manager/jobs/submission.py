@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from contextlib import asynccontextmanager, suppress
 
 from msgspec import Struct, structs
 
@@ -25,13 +25,13 @@ from flamenco_p2p.farm.job_decisions import (
     SetConditions,
 )
 from flamenco_p2p.farm.jobs import Job, JobSpec
-from flamenco_p2p.farm.proposer import Applied, Proposer
+from flamenco_p2p.farm.proposer import Applied
 from flamenco_p2p.farm.text import normalize_name
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs import output_names
 from flamenco_p2p.manager.jobs.control import require_overrides_known
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
 from flamenco_p2p.rules.queue.waiting import combine
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.jobs.conditions import parse_conditions_change
 
 
@@ -44,26 +44,24 @@ class Submission(Struct, frozen=True, kw_only=True):
     conditions: ConditionsChange = NO_CHANGE
 
 
-class JobSubmitter:
+class JobSubmitter(ManagerPart):
     """Submits jobs."""
 
     def __init__(
-        self,
-        proposer: Proposer,
-        compiler: JobCompiler,
-        reads: FarmReads,
-        conditions: ConditionChanges,
+        self, context: ManagerContext, compiler: JobCompiler, conditions: ConditionChanges
     ) -> None:
+        super().__init__(context)
         self._conditions = conditions
-        self._proposer = proposer
         self._compiler = compiler
-        self._reads = reads
-        self._output_names = output_names.OutputNames(reads)
+        self._output_names = output_names.OutputNames(context.reads)
         self._being_submitted: dict[JobId, asyncio.Event] = {}
 
     async def check(self, submission: Submission) -> None:
         """Compile a submission and discard the result. Raises what `submit` would."""
-        async with self._compile(submission, clock.now_ms()) as compiled:
+        request = compile_request(
+            submission.job, submission.spec, clock.now_ms(), submission.type_etag
+        )
+        async with self._compiler.compile(request) as compiled:
             await self._checked_conditions(submission, compiled)
             async for _ in compiled.slices:
                 pass  # reading the slices finds tasks that cannot be stored
@@ -102,7 +100,8 @@ class JobSubmitter:
     async def _store(self, submission: Submission, created_ms: int) -> bool:
         """Compile and store a job; return False if another one has its output path."""
         job, submitted = submission.job, submission.spec
-        async with self._compile(submission, created_ms) as compiled:
+        request = compile_request(job, submitted, created_ms, submission.type_etag)
+        async with self._compiler.compile(request) as compiled:
             spec = _final_spec(submitted, compiled)
             conditions = await self._checked_conditions(submission, compiled)
             begin = BeginJob(job=job, spec=spec, created_ms=created_ms)
@@ -130,13 +129,6 @@ class JobSubmitter:
         conditions = combine(submission.conditions, parse_conditions_change(compiled.conditions))
         await self._conditions.check(submission.job, conditions)
         return conditions
-
-    def _compile(
-        self, submission: Submission, created_ms: int
-    ) -> AbstractAsyncContextManager[CompiledJob]:
-        return self._compiler.compile(
-            compile_request(submission.job, submission.spec, created_ms, submission.type_etag)
-        )
 
     async def _store_tasks(self, job: JobId, compiled: CompiledJob) -> None:
         with single_error():
