@@ -5,7 +5,9 @@ finished frame adds its number to the file `rendered` beside it.
 """
 
 import json
+import queue
 import sys
+import threading
 import time
 from pathlib import Path
 
@@ -33,7 +35,19 @@ def render(request: dict) -> None:
     say(f"{request['mark']} {json.dumps([count, time.perf_counter() - began_s, 0, 0])}")
 
 
+def read(requests: queue.SimpleQueue) -> None:
+    last = {}
+    for request in map(json.loads, sys.stdin):
+        if "mark" in request:
+            requests.put(last := request)
+        else:
+            last.update(request)
+    requests.put(None)
+
+
 if __name__ == "__main__":
     say("The file is open.")
-    for line in sys.stdin:
-        render(json.loads(line))
+    waiting = queue.SimpleQueue()
+    threading.Thread(target=read, args=(waiting,), daemon=True).start()
+    for one in iter(waiting.get, None):
+        render(one)

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 import subprocess
+import threading
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 from PIL import Image
 
+from flamenco_p2p.worker.blender.idle_cores import IdleCores
 from flamenco_p2p.worker.tasks import batch
 from tests.integration.studio import ONE_TRY, Studio, patiently, save_scenes, studio_in
 from tests.integration.terminal import LIMIT_S
@@ -34,6 +38,14 @@ text.write("import bpy, os\\n"
            "bpy.app.handlers.render_pre.append(lambda s, *_: s.frame_current == 2 and os._exit(1))")
 text.use_module = True
 """
+COUNTING = """
+text = bpy.data.texts.new("count.py")
+text.write("import bpy, os\\n"
+           "def count(*_): print(1, file=open(os.environ['SAVED_FRAMES'], 'a'))\\n"
+           "count.forgets_frames = True\\n"
+           "bpy.app.handlers.render_write.append(count)")
+text.use_module = True
+"""
 DRIVER = 'cube.driver_add("location", 0).driver.expression = "({} or 0) if frame == 17 else 0"'
 
 
@@ -44,6 +56,7 @@ def scenes(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "plain": "",
         "ends_at_17": DRIVER.format("__import__('os')._exit(1)"),
         "ends_at_2": HANDLER,
+        "counting": COUNTING,
         "long_at_17": DRIVER.format("__import__('time').sleep(0.4)"),
     }
     save_scenes({folder / f"{name}.blend": SCENE + more for name, more in changes.items()})
@@ -120,3 +133,44 @@ def test_a_long_frame_does_not_keep_its_batch(
     _, tasks = render(farm, scenes / "long_at_17.blend", tmp_path)
     assert {task["status"] for task in tasks.values()} == {"completed"}
     assert len(list(tmp_path.glob("farm/*/*/*.png"))) == FRAMES
+
+
+@pytest.mark.parametrize("interruption", ["pause", "cancel", "sleep", "stop"])
+def test_no_saved_frame_is_lost_when_batches_are_interrupted(
+    scenes: Path, tmp_path: Path, interruption: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The next batch begins before it is assigned; here, it is never assigned."""
+    shot, saved = shutil.copy(scenes / "counting.blend", tmp_path), tmp_path / "saved"
+    monkeypatch.setenv("SAVED_FRAMES", str(saved))
+    monkeypatch.setattr(IdleCores, "measure", lambda _: 0)  # one Blender, so frames are in order
+    monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
+    interrupted, report = threading.Event(), batch.Batch.report
+
+    async def report_late(self: batch.Batch, peak_bytes: int) -> None:
+        if not interrupted.is_set():  # until the next batch has frames
+            reporting.append(self)
+            await asyncio.to_thread(interrupted.wait, LIMIT_S)
+        await report(self, peak_bytes)
+
+    reporting: list[batch.Batch] = []
+    monkeypatch.setattr(batch.Batch, "report", report_late)
+    with studio_in(tmp_path / "node", worker=True) as farm, ExitStack() as in_any_case:
+        in_any_case.callback(interrupted.set)
+        farm.run("submit", shot, "--frames", "1-300", "--set", "fps=0", "--output", tmp_path)
+        patiently(lambda: reporting)
+        last = len(reporting[0]) + sum(task["status"] == "completed" for task in first_tasks(farm))
+        patiently(lambda: len(saved.read_text().split()) > last + 1)  # one more is finished
+        if interruption == "sleep":
+            farm.run("worker", farm.get("/worker-mgt/workers")["workers"][0]["id"], "sleep")
+        elif interruption != "stop":
+            farm.run(interruption, "counting")
+        interrupted.set()
+        if interruption != "stop":
+            patiently((next(tmp_path.glob("counting/*")) / f"{last + 1:06}.png").exists)
+    with studio_in(tmp_path / "node") as farm:
+        completed = [task["status"] for task in first_tasks(farm)].count("completed")
+    assert last < completed == len(saved.read_text().split())
+
+
+def first_tasks(farm: Studio) -> list[dict]:
+    return farm.tasks(farm.by_name()["counting"]["id"])

@@ -18,7 +18,7 @@ from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.blender.idle_cores import IdleCores
 from flamenco_p2p.worker.commands import blender
-from flamenco_p2p.worker.tasks import task_run
+from flamenco_p2p.worker.tasks import batch, task_run
 from tests import stand_in_blender
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, eventually
@@ -39,6 +39,7 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeInAThr
     monkeypatch.setattr(state_machine, "SHORT_TASK_S", 0.1)
     monkeypatch.setattr(state_machine, "FIRST_MAY_RUN_AFTER_S", 0.005)
     monkeypatch.setattr(task_run, "TURN_WITHIN_S", 0.12)
+    monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)  # for a busy machine
     monkeypatch.setattr(IdleCores, "measure", lambda _: 0)
     with NodeInAThread(tmp_path / "node", worker=True) as running:
         yield running
@@ -50,7 +51,7 @@ def submit(farm: Farm, token: str, folder: Path, seconds: dict[int, float]) -> s
     (folder / "scene").write_text(json.dumps(seconds))
     program = folder.with_name("blender")
     if not program.exists():
-        program.write_text(f'#!/bin/sh\nexec "{sys.executable}" -S "{stand_in_blender.__file__}"\n')
+        program.write_text(f'#!/bin/sh\nexec "{sys.executable}" -IS "{stand_in_blender.__file__}"\n')
         program.chmod(0o755)
     tasks = [
         {"type": "blender", "commands": [{"name": "blender-render", "parameters": {

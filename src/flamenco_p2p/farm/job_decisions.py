@@ -249,7 +249,7 @@ class CompleteWithResults(Decision, frozen=True, kw_only=True):
     """Do what `RecordResults` and `CompleteTask` do, also for the other tasks of a batch.
 
     These were not assigned, and each one is there once. They are left out if they have ended or
-    were requeued meanwhile.
+    were requeued meanwhile. With `reserved_epoch`, the same goes for the first task.
 
     Only farms at the level `store.database.BATCHES` know this decision.
     """
@@ -262,6 +262,7 @@ class CompleteWithResults(Decision, frozen=True, kw_only=True):
     files: tuple[OutputFile, ...]
     batch: tuple[TaskResult, ...] = ()
     completion: Completion | UnsetType = UNSET
+    reserved_epoch: int = 0
 
 
 class FailTask(Decision, frozen=True, kw_only=True):

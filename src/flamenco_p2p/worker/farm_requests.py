@@ -47,6 +47,8 @@ class FarmRequests:
             request, (protocol.SignOn, protocol.FlushOutbox, protocol.ReportState, protocol.SignOff)
         ):
             await self._runner.beside.finish()  # the farm would take these tasks from the worker
+        if not isinstance(request, protocol.AskMayRun):  # else it would get their frames again
+            await self._runner.prepared.until_dropped()
         try:
             return await self._perform(request)
         except FarmSaid as error:

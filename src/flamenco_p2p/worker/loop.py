@@ -112,7 +112,6 @@ class WorkerLoop:
                 self._runner.prepared.drop()
             if isinstance(event, protocol.StopRequested):
                 self._runner.beside.cancel()
-                self._runner.cancel(keeps_results=False)
             instructions = self._machine.handle(event)
             log.debug("event %d (from %d) %s -> %s", number, cause, event, instructions)
             for instruction in instructions:
@@ -131,7 +130,7 @@ class WorkerLoop:
             case protocol.PrepareTask(task):
                 self._runner.prepare(task)
             case protocol.CancelTask():
-                self._runner.cancel(keeps_results=True)
+                self._runner.cancel()
             case protocol.AskForNextTask():
                 self._tasks.create_task(self._send(instruction))
             case protocol.StopMayRunPolling():

@@ -14,7 +14,7 @@ from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
-from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.jobs import Assignment, Job
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
@@ -33,6 +33,9 @@ from flamenco_p2p.store.reads.farm import RejectionReason
 
 RESERVED_S: Final = 12.0
 """Workers renew a reservation long before, while they need it."""
+
+
+_MOST_UNASSIGNED: Final = 1000
 
 
 class Reservation(NamedTuple):
@@ -69,6 +72,7 @@ class Dispatch(ManagerPart):
         self._second_attempts = second_attempts
         self._choice_lock = asyncio.Lock()
         self._reserved: dict[WorkerId, Reservation] = {}
+        self._unassigned: dict[tuple[WorkerId, AttemptId | None], Assignment] = {}  # oldest first
 
     async def next_task(
         self,
@@ -92,6 +96,7 @@ class Dispatch(ManagerPart):
                     self._release(worker_id)
                     return worker.requested
                 leases = self._live_state.leases_of(worker_id)
+                has_begun_one = worker_id in self._reserved
                 missed = next((one for one in leases if one.task not in running), None)
                 if missed is not None:
                     task = await self._assign_again(worker, missed)
@@ -110,7 +115,8 @@ class Dispatch(ManagerPart):
                         or await self._second_attempts.next_task(worker, is_idle=True)
                         or await self._comparisons.begin(worker, is_idle=True)
                     )
-                if task is not None:
+                # A worker that does not get its reserved task must end it now.
+                if task is not None or (has_begun_one and worker_id not in self._reserved):
                     return task
                 remaining_s = deadline - clock.steady_s()
                 if remaining_s <= 0 or not await waiter.wait(remaining_s):
@@ -265,13 +271,23 @@ class Dispatch(ManagerPart):
 
     def _attempt(self, reserved: Assignment | None) -> AttemptId:
         """Return the reserved attempt; a new one if the worker has not prepared what it gets."""
-        if reserved is None:
+        job = None if reserved is None else self._live_state.jobs.get(reserved.task.job)
+        if reserved is None or (job is not None and _is_outdated(reserved, job)):
             return clock.fresh_attempt_id()
-        if (job := self._live_state.jobs.get(reserved.task.job)) is None:
-            return reserved.attempt
-        now = job.spec.overrides, job.spec.blender_of_frames
-        is_outdated = now != (reserved.overrides, reserved.blender)
-        return clock.fresh_attempt_id() if is_outdated else reserved.attempt
+        return reserved.attempt
+
+    async def reserved_epoch(
+        self, worker: WorkerId, task: TaskKey, attempt: AttemptId | None
+    ) -> int:
+        """Return the epoch of a task that was only reserved for a worker, if its frames count.
+
+        The worker may have rendered some before the job was paused, for example. 0: none count.
+        """
+        reserved = self._unassigned.get((worker, attempt))
+        if reserved is None or reserved.task != task:
+            return 0
+        job = await self._reads.job(task.job)
+        return 0 if job is None or _is_outdated(reserved, job) else reserved.epoch
 
     async def reserve_next(
         self, worker_id: WorkerId, present: TaskKey, batch: int = 1
@@ -322,6 +338,9 @@ class Dispatch(ManagerPart):
             held.expiry.cancel()
         expiry = asyncio.get_running_loop().call_later(RESERVED_S, self._release, worker)
         self._reserved[worker] = Reservation(chosen, assignment, present, expiry)
+        self._unassigned[worker, assignment.attempt] = structs.replace(assignment, batch=())
+        if len(self._unassigned) > _MOST_UNASSIGNED:
+            del self._unassigned[next(iter(self._unassigned))]
 
     async def _expected_assignment(self, worker: Worker, chosen: Candidate) -> Assignment | None:
         """Return the assignment that `next_task` would return, if the job's files are copied."""
@@ -356,6 +375,7 @@ class Dispatch(ManagerPart):
         )  # fmt: skip
         assignment = (await self._proposer.propose(decision)).assignment
         assert assignment is not None  # noqa: S101 -- an applied decision has one
+        self._unassigned.pop((worker, attempt), None)
         if (lease := self._live_state.lease_of(worker, task)) is not None:
             lease.last_report_ms = clock.now_ms()
         return assignment
@@ -369,3 +389,10 @@ class Dispatch(ManagerPart):
             assignment.task,
             lambda before: add_rendered_frames(assignment.name, commands, before),
         )
+
+
+def _is_outdated(reserved: Assignment, job: Job) -> bool:
+    return (job.spec.overrides, job.spec.blender_of_frames) != (
+        reserved.overrides,
+        reserved.blender,
+    )

@@ -57,6 +57,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True):
     log: str | None = None
     steps_done: int | None = None
     attempt: AttemptId | None = None
+    reserved_epoch: int = 0  # see `Dispatch.reserved_epoch`
     outputs: tuple[str, ...] = ()
     files: tuple[OutputFile, ...] = ()
     redelivered: bool = False
@@ -120,7 +121,7 @@ class TaskUpdates(ManagerPart):
             ended = update.status in (TaskStatus.COMPLETED, TaskStatus.FAILED)
             if not ended and not update.files:
                 task, _, _ = await find_task(self._reads, key)
-                if not _is_late_log(update, task, worker_id):
+                if not update.reserved_epoch and not _is_late_log(update, task, worker_id):
                     raise Conflict("This task is not assigned to this worker.")
                 await self._append_log(worker_id, key, update)
                 return
@@ -229,7 +230,7 @@ class TaskUpdates(ManagerPart):
                 CompleteWithResults(
                     job=key.job, task=key.no, worker=worker, attempt=update.attempt,
                     activity=update.message, files=update.files, batch=tuple(others.values()),
-                    completion=update.completion,
+                    completion=update.completion, reserved_epoch=update.reserved_epoch,
                 )
             )  # fmt: skip
             return

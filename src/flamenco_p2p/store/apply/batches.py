@@ -5,7 +5,7 @@ from __future__ import annotations
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.files import TaskResult
-from flamenco_p2p.farm.ids import TaskKey
+from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.store.apply.files import insert_results
 from flamenco_p2p.store.apply.tasks import complete_attempt
@@ -23,6 +23,9 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
     """
     first = work.task(TaskKey(decision.job, decision.task))
     row = work.db.execute(TASKS["attempt_start"], (*first.key, decision.attempt)).fetchone()
+    if row is None and decision.reserved_epoch:
+        _complete_reserved(work, first, decision)
+        return
     if row is None or row[0] != decision.worker:
         raise Conflict("This task was never given to this worker.")
     if first.job.spec.checkout is None:
@@ -35,13 +38,31 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
     if epoch == first.epoch and first.state is not TaskState.DONE:
         complete_attempt(work, first, decision.worker, decision.attempt, decision, ended_ms)
     for task, result in others:
-        begun = (result.attempt, work.mod, task.epoch, decision.worker, ended_ms)
-        work.db.execute(TASKS["insert_attempt"], (*task.key, *begun))
-        insert_results(work, task, result.attempt, result.files)
+        _complete_unassigned(work, task, decision.worker, result, ended_ms, ended_ms + each_ms)
         ended_ms += each_ms
-        complete_attempt(work, task, decision.worker, result.attempt, result, ended_ms)
     if epoch != first.epoch:
         raise Conflict("The task was requeued meanwhile; this result is of an earlier round.")
+
+
+def _complete_reserved(work: UnitOfWork, first: TaskRow, decision: jd.CompleteWithResults) -> None:
+    """Complete tasks of which none was assigned, so the farm does not know when they began."""
+    own = TaskResult(
+        task=first.no, attempt=decision.attempt, epoch=decision.reserved_epoch,
+        activity=decision.activity, files=decision.files, completion=decision.completion,
+    )  # fmt: skip
+    for result in (own, *decision.batch):
+        if found := _still_wanted(work, first, result):
+            _complete_unassigned(work, found[0], decision.worker, result, work.now_ms, work.now_ms)
+
+
+def _complete_unassigned(
+    work: UnitOfWork, task: TaskRow, worker: WorkerId, result: TaskResult, began_ms: int,
+    ended_ms: int,
+) -> None:  # fmt: skip
+    begun = (result.attempt, work.mod, task.epoch, worker, began_ms)
+    work.db.execute(TASKS["insert_attempt"], (*task.key, *begun))
+    insert_results(work, task, result.attempt, result.files)
+    complete_attempt(work, task, worker, result.attempt, result, ended_ms)
 
 
 def _still_wanted(

@@ -112,6 +112,10 @@ class OpenBlender:
         self._slowest_s = max(self._slowest_s, clock.steady_s() - began_s)
         return None
 
+    def end_batch(self) -> None:
+        """Let the batch that is being rendered end after its present frame."""
+        self._send(b'{"batch_limit_s": 0}\n')
+
     @property
     def is_called(self) -> bool:
         """Whether a `call` is not answered yet; perhaps it never is."""

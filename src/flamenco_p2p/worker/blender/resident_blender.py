@@ -50,6 +50,7 @@ class ResidentBlender:
         self.idle_cores = math.inf
         self.warnings_of_file: list[str] = []
         self._idle: OpenBlender | None = None
+        self.rendering: OpenBlender | None = None
         self._memory = FrameMemory()
         self._idle_cores = IdleCores()
         self._measuring: asyncio.Task[None] | None = None
@@ -80,12 +81,14 @@ class ResidentBlender:
             or self.early.take(setup)
             or OpenBlender(setup, self._handle_start, self._on_end)
         )
-        self.pid = blender.pid
+        self.pid, self.rendering = blender.pid, blender
         try:
             status = await blender.render(request, on_line)
         except BaseException:
             await blender.close()
             raise
+        finally:
+            self.rendering = None
         if status is not None:
             return status
         self._idle, self.cost = blender, blender.cost

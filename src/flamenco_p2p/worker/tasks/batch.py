@@ -34,6 +34,9 @@ from flamenco_p2p.worker.temporary_folder import keep_file
 LONG_FRAME_S: Final = 10.0
 """A frame that takes longer is broken off: it would keep the rest of its batch from others."""
 
+LAST_FRAME_S: Final = 1.0
+"""So long a batch that ends early waits for its present frame."""
+
 _MOST_REMARKS: Final = 32 * 1024  # characters; one report has them twice, and must fit a request
 
 
@@ -67,7 +70,7 @@ class Batch(CommandContext):
         self._finished: list[_Frame] = []
         self._begin_frame(None)
         self._limit = asyncio.Timeout(None)
-        self._is_rendering = False
+        self._is_rendering = self.is_ending = False
         self._command: Command | None = None
 
     def __len__(self) -> int:
@@ -94,11 +97,17 @@ class Batch(CommandContext):
             self._is_rendering = False
             self._reports.log_into(None)
 
-    def end_early(self) -> None:
-        """Render no more frames. At least one must be finished."""
-        if self._is_rendering and not self._limit.expired():
-            self._is_rendering = False
-            self._limit.reschedule(0)
+    def end_early(self) -> bool:
+        """Begin no more frames; return whether some are finished, or may still be.
+
+        Blender is asked to stop. If it were killed, a frame that it has just saved would be lost.
+        """
+        if self._is_rendering and not self.is_ending and not self._limit.expired():
+            self.is_ending = True
+            self._limit.reschedule(asyncio.get_running_loop().time() + LAST_FRAME_S)
+            if (blender := self.resident_blender.rendering) is not None:
+                blender.end_batch()
+        return self._is_rendering or bool(self._finished)
 
     def _begin_frame(self, task: BatchTask | None) -> None:
         self._present = _Frame(task)
@@ -115,7 +124,7 @@ class Batch(CommandContext):
         self._finished.append(self._present)
         following = self._task.batch[len(self._finished) - 1 :]
         self._begin_frame(following[0] if following else None)
-        if self._is_rendering and not self._limit.expired():
+        if self._is_rendering and not self.is_ending and not self._limit.expired():
             self._limit.reschedule(asyncio.get_running_loop().time() + LONG_FRAME_S)
 
     def pictures(self) -> list[FramePicture]:

@@ -70,7 +70,9 @@ class PreparedTask:
     def confirm(self, task: AssignedTask) -> tuple[TaskRun, asyncio.Task[None]] | None:
         """Continue the prepared task if it is the assigned one; else drop it and return None."""
         if self._prepared is None or not self.is_running(task):
-            self.drop()
+            # A report would complete this attempt with frames of other commands.
+            is_changed = self._prepared is not None and self._prepared[0].attempt == task.attempt
+            self.drop(keeps_results=not is_changed)
             return None
         log.info("task %s (%s), prepared before", task.name, task.uuid)
         _, run, running = self._prepared
@@ -78,15 +80,16 @@ class PreparedTask:
         run.confirm()
         return run, running
 
-    def drop(self) -> None:
-        """End the prepared task, if there is one."""
+    def drop(self, *, keeps_results: bool = True) -> None:
+        """End the prepared task, if there is one. `keeps_results`: report its finished frames."""
         if self._prepared is not None:
-            running, self._prepared = self._prepared[2], None
-            running.cancel()
+            (_, run, running), self._prepared = self._prepared, None
+            if not (keeps_results and run.give_up()):
+                running.cancel()
             self._dropped.add(running)
             running.add_done_callback(self._dropped.discard)
 
     async def until_dropped(self) -> None:
-        """Return once dropped tasks have deleted their folders: an attempt may begin anew."""
+        """Return once dropped tasks have reported, and deleted their folders for a new attempt."""
         if others := self._dropped - {asyncio.current_task()}:
             await asyncio.wait(others)

@@ -52,7 +52,7 @@ class TaskRun:
     """One attempt at a task: its commands, its batch or a comparison. `run` is called once.
 
     The commands may begin before the farm has assigned the task. But then all reports, also about
-    saved files, wait for `confirm`.
+    saved files, wait for `confirm` or `give_up`.
     `lacks_device`: the task failed, as this machine does not have a device that its scene needs.
     `cost`: what its last frame took of the machine, if that is known. `is_own`: the job belongs to
     the person at this machine.
@@ -90,10 +90,11 @@ class TaskRun:
         self._programs_ended = programs_ended
         self._is_prepared = not is_assigned
         self._times_begun = 1
-        self._assigned = asyncio.Event()
+        self.is_assigned = is_assigned
+        self._may_report = asyncio.Event()
         self._has_turn = asyncio.Event()
         if is_assigned:
-            self._assigned.set()
+            self._may_report.set()
             self._has_turn.set()
         self._task_files = TaskFiles.for_task(task, file_provider)
         self._file_provider = file_provider
@@ -120,11 +121,6 @@ class TaskRun:
     def frames_done(self) -> int:
         """How many tasks this run has rendered, if it went well."""
         return len(self._batch) if self._batch else 1
-
-    @property
-    def is_assigned(self) -> bool:
-        """Whether the farm has assigned the task."""
-        return self._assigned.is_set()
 
     @property
     def duration_s(self) -> float:
@@ -170,14 +166,19 @@ class TaskRun:
 
     def end_early(self) -> bool:
         """Render nothing more, but report what is finished; return False if nothing is."""
-        if self._batch:
-            self._batch.end_early()
-        return bool(self._batch) or self._has_succeeded
+        return (self._batch is not None and self._batch.end_early()) or self._has_succeeded
+
+    def give_up(self) -> bool:
+        """As `end_early`, for a task that the farm will not assign."""
+        if self.end_early():
+            self._may_report.set()
+        return self._may_report.is_set()
 
     def confirm(self) -> None:
         """Note that the farm has assigned the task."""
         self._stopwatch.confirm()
-        self._assigned.set()
+        self.is_assigned = True
+        self._may_report.set()
         self._has_turn.set()
 
     def allow_programs(self) -> None:
@@ -191,7 +192,8 @@ class TaskRun:
             if self.is_assigned:
                 await self._begin()
             why = await self._run_commands()
-            self._commands_ended()
+            if self.is_assigned:
+                self._commands_ended()
             await self._report_end(why)
             reported = True
             if self._batch:  # its files are deleted next
@@ -233,7 +235,7 @@ class TaskRun:
 
     async def _begin(self) -> None:
         """Report the start. Raises `TaskReassigned`."""
-        await self._assigned.wait()
+        await self._may_report.wait()
         self._times_begun = await self._commands.recall_outputs()
         if not self._is_prepared:  # else the farm has just assigned it
             await self._reports.started()
@@ -337,6 +339,8 @@ class TaskRun:
             await self._batch.prepare(self._report_activity)
             await self._wait_for_turn()
             await self._batch.render()
+            if self._batch.is_ending and not self._batch:
+                raise TaskReassigned
         return bool(self._batch)
 
     async def _wait_for_turn(self) -> None:

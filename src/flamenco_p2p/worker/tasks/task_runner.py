@@ -88,9 +88,9 @@ class TaskRunner:
         if self._options.file_provider is not None and not self.prepared.is_running(task):
             self.prepared.prepare(task)
 
-    def cancel(self, *, keeps_results: bool) -> None:
-        """End the present task. `keeps_results`: it may still report what is finished."""
-        if self._present is not None and keeps_results and self._present.end_early():
+    def cancel(self) -> None:
+        """End the present task. It still reports what is finished."""
+        if self._present is not None and self._present.end_early():
             return
         if self._running is not None:
             self._running.cancel()
@@ -179,7 +179,9 @@ class TaskRunner:
     async def _run_beside(
         self, task: AssignedTask, slot: Slot, commands_ended: Callable[[], object]
     ) -> bool:
-        return await self._run_and_report(self._task_run(task, slot, commands_ended=commands_ended))
+        run = self._task_run(task, slot, commands_ended=commands_ended)
+        self.beside.end_early[task.uuid] = run.end_early
+        return await self._run_and_report(run)
 
     async def _run_task(self, run: TaskRun) -> None:
         reported = False

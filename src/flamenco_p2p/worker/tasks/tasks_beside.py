@@ -46,6 +46,8 @@ class TasksBeside:
         self._slots: dict[int, Slot] = {}
         self._loops: dict[int, asyncio.Task[None]] = {}
         self._running: dict[str, asyncio.Task[bool]] = {}
+        self.end_early: dict[str, Callable[[], bool]] = {}
+        """`TaskRun.end_early` of the running tasks, once they have begun."""
 
     @property
     def running(self) -> tuple[str, ...]:
@@ -68,10 +70,14 @@ class TasksBeside:
         await self.close_idle()
 
     def cancel(self) -> None:
-        """End the present tasks."""
+        """End the present tasks. They still report what is finished."""
         self._own = None
-        for running in self._running.values():
-            running.cancel()
+        for task in self._running:
+            self._cancel(task)
+
+    def _cancel(self, task: str) -> None:
+        if task not in self.end_early or not self.end_early[task]():
+            self._running[task].cancel()
 
     async def close_idle(self) -> None:
         """Close the Blenders that no task uses."""
@@ -105,22 +111,23 @@ class TasksBeside:
             running = self._running[task.uuid] = together.create_task(
                 self._run_task(task, slot, lambda: watching.cancel())
             )
-            watching = together.create_task(self._watch(task, running))
+            watching = together.create_task(self._watch(task))
             try:
                 await asyncio.wait([running])
             finally:
                 del self._running[task.uuid]
+                self.end_early.pop(task.uuid, None)
                 watching.cancel()
         return not running.cancelled() and running.result()
 
-    async def _watch(self, task: AssignedTask, running: asyncio.Task[bool]) -> None:
+    async def _watch(self, task: AssignedTask) -> None:
         """Cancel a task when the farm says so."""
         while True:
             held = False
             with suppress(FarmError):
                 answer, held = await self._farm.may_i_run(task.uuid, wait_s=_WATCH_S)
                 if not answer.may_keep_running:
-                    running.cancel()
+                    self._cancel(task.uuid)
                     return
             if not held:
                 await asyncio.sleep(_PAUSE_S)

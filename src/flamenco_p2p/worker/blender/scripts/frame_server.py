@@ -2,7 +2,8 @@
 
 Requests come as JSON lines on stdin. Blender prints a frame's messages to stdout as always; after
 the last one comes the mark of the request, with "failed" or with what the frames took of the
-machine as JSON. A request may also call another script. When stdin ends, Blender ends.
+machine as JSON. A request may also call another script. A line without a mark changes the last
+request, while that is being rendered. When stdin ends, Blender ends.
 
 A frame must look as in `blender -a`, whichever frames this Blender has rendered before. If a
 simulation was not baked, or if scripts may remember earlier frames, the frames that were left out
@@ -111,11 +112,15 @@ def _read_requests() -> queue.SimpleQueue[dict[str, Any]]:
     requests: queue.SimpleQueue[dict[str, Any]] = queue.SimpleQueue()
 
     def read() -> None:
-        status = NO_REQUESTS_STATUS  # this Blender is started by a program that keeps stdin
-        for line in source:
-            status = 0
-            requests.put(json.loads(line))
-        os._exit(status)  # also while rendering: nobody waits for the frame any more
+        last: dict[str, Any] = {}
+        for request in map(json.loads, source):
+            if "mark" in request:
+                requests.put(last := request)
+            else:
+                last.update(request)
+        # Also while rendering: nobody waits for the frame any more. Without any request, this
+        # Blender was started by a program that keeps stdin for itself.
+        os._exit(0 if last else NO_REQUESTS_STATUS)
 
     threading.Thread(target=read, daemon=True).start()
     return requests
