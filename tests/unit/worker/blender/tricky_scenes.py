@@ -44,7 +44,7 @@ CHANGES_AFTER_EACH_FRAME = """
 import bpy
 
 def turn(scene, *_):
-    bpy.data.objects["Cube"].rotation_euler.z += 0.3
+    bpy.data.objects["Cube"].rotation_euler.z += scene.frame_current / 10
 
 bpy.app.handlers.render_post.append(turn)
 """

@@ -76,7 +76,15 @@ def play(
     for frame in frames:
         with _other_engine(scene, _NoPicture), suppress(RuntimeError):
             render_frame(scene, frame)
+        # Blender has gone back to the frame that it showed. An assignment would mark the scene.
+        scenes = bpy.data.scenes
+        shown = [one.frame_current for one in scenes]
+        scenes.foreach_set(
+            "frame_current", [frame if s == scene else s.frame_current for s in scenes]
+        )
         run_after_frame(scene)
+        if len(scenes) == len(shown):
+            scenes.foreach_set("frame_current", shown)
 
 
 def play_at_once(scene: Any, frame: int, render_frames: Callable[[Any, int, int], None]) -> int:
