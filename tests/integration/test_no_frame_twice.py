@@ -51,7 +51,9 @@ def submit(farm: Farm, token: str, folder: Path, seconds: dict[int, float]) -> s
     (folder / "scene").write_text(json.dumps(seconds))
     program = folder.with_name("blender")
     if not program.exists():
-        program.write_text(f'#!/bin/sh\nexec "{sys.executable}" -IS "{stand_in_blender.__file__}"\n')
+        program.write_text(
+            f'#!/bin/sh\nexec "{sys.executable}" -IS "{stand_in_blender.__file__}"\n'
+        )
         program.chmod(0o755)
     tasks = [
         {"type": "blender", "commands": [{"name": "blender-render", "parameters": {

@@ -28,7 +28,8 @@ NODE_ONLY = {"nacl", "sqlite3", "aiohttp.web_app", "flamenco_p2p.config", "flame
     [
         ("flamenco_p2p", {"asyncio", "msgspec", "flamenco_p2p.library", "flamenco_p2p.farm"}),
         ("flamenco_p2p.library.blocking", SELDOM_NEEDED | {"click", "rich", "flamenco_p2p.cli"}),
-        ("flamenco_p2p.cli", {"asyncio", "click", "ssl"}),  # they come after Blender's start
+        # These come after Blender's start.
+        ("flamenco_p2p.cli.early_announcement, flamenco_p2p.cli.hand_over", {"asyncio", "click"}),
         ("flamenco_p2p.cli.program", SELDOM_NEEDED | NODE_ONLY | {"aiohttp", "rich"}),
         ("flamenco_p2p.presence.sensor", {"dbus_fast", "flamenco_p2p.presence.linux"}),
         ("flamenco_p2p.cli.status", SELDOM_NEEDED | NODE_ONLY | {"rich"}),
@@ -102,3 +103,15 @@ def test_commands_are_listed_without_importing_them(
     )
     assert "submit" in result.stdout
     assert not {"aiohttp", "flamenco_p2p.cli.submission"} & set(result.stderr.split())
+
+
+def test_ctrl_c_during_the_imports_shows_no_traceback() -> None:
+    program = (
+        "import signal, sys; from flamenco_p2p.cli import main; "
+        "sys.addaudithook(lambda event, arguments: event == 'import' and arguments[0] == 'msgspec' "
+        "and signal.raise_signal(signal.SIGINT)); main()"
+    )
+    result = subprocess.run(
+        [sys.executable, "-c", program, "--help"], check=False, capture_output=True, text=True
+    )
+    assert (result.returncode, result.stderr) == (130, "")

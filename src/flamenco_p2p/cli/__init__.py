@@ -8,18 +8,23 @@ from __future__ import annotations
 
 import sys
 
-from flamenco_p2p.cli.early_announcement import announce_early
-from flamenco_p2p.cli.hand_over import data_dir_in, run_current_version
-from flamenco_p2p.presence.person import give_home
+EXIT_INTERRUPTED = 130
 
 
 def main(prog_name: str | None = None) -> None:
     """Run the program, or the newer version that its node has got from another machine."""
-    give_home()
-    arguments = sys.argv[1:]
-    data_dir = data_dir_in(arguments)
-    run_current_version(arguments, data_dir)
-    announce_early(arguments, data_dir)
-    from flamenco_p2p.cli.program import program  # slow to import: Blender starts meanwhile
+    try:  # people may press Ctrl+C during the imports
+        from flamenco_p2p.cli.early_announcement import announce_early
+        from flamenco_p2p.cli.hand_over import data_dir_in, run_current_version
+        from flamenco_p2p.presence.person import give_home
 
-    program(prog_name=prog_name)
+        give_home()
+        arguments = sys.argv[1:]
+        data_dir = data_dir_in(arguments)
+        run_current_version(arguments, data_dir)
+        announce_early(arguments, data_dir)
+        from flamenco_p2p.cli.program import program  # slow: Blender starts meanwhile
+
+        program(prog_name=prog_name)
+    except KeyboardInterrupt:
+        sys.exit(EXIT_INTERRUPTED)

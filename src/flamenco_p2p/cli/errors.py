@@ -12,13 +12,13 @@ from typing import Any, Final
 
 import click
 
+from flamenco_p2p.cli import EXIT_INTERRUPTED
 from flamenco_p2p.cli.output import escape_controls, print_note
 from flamenco_p2p.cli.target import target_node_in
 from flamenco_p2p.farm.errors import FarmError
 
 EXIT_WRONG_INPUT: Final = 2
 EXIT_INTERNAL_ERROR: Final = 70  # `EX_SOFTWARE`
-EXIT_INTERRUPTED: Final = 130
 GC_THRESHOLD: Final = (200_000, 20, 50)
 TRACEBACK_FILE: Final = "last-failure.txt"
 _OTHER_NAMES: Final = {

@@ -78,7 +78,8 @@ class NodeNotRunning(Refused):
     def __init__(self, data_dir: Path) -> None:
         super().__init__(
             f"The node with the data folder {data_dir} is not running.",
-            remedy="Start it with `flamenco-p2p`, or use another node: --manager URL.",
+            remedy="Start it with `flamenco-p2p` and the same --data-dir, or use another node: "
+            "--manager URL.",
         )
 
 

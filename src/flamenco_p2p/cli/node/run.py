@@ -21,7 +21,8 @@ from msgspec.structs import replace
 from flamenco_p2p import __version__, clock, networks
 from flamenco_p2p.autostart.windows import continue_without_window
 from flamenco_p2p.background import background
-from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, EXIT_INTERRUPTED, find_farm_error
+from flamenco_p2p.cli import EXIT_INTERRUPTED
+from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, find_farm_error
 from flamenco_p2p.cli.node import supervisor
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
 from flamenco_p2p.cli.node.farm_line import farm_line

@@ -8,7 +8,7 @@ import click
 import msgspec
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.errors import EXIT_INTERRUPTED
+from flamenco_p2p.cli import EXIT_INTERRUPTED
 from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.jobs.progress_display import Display, display

@@ -11,6 +11,7 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.manager.dispatch import assignments
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
@@ -101,3 +102,24 @@ async def test_a_reservation_lasts_while_the_worker_renews_it(
             assert reserved.task == TaskKey(job, 2)
             await asyncio.sleep(0.02)
     assert waiting.result() is None
+
+
+@pytest.mark.parametrize("is_changed", [False, True])
+async def test_a_frame_of_a_reserved_task_counts_after_a_pause_unless_the_job_was_changed(
+    farm: SmallFarm, is_changed: bool
+) -> None:
+    job = await farm.job(Task(), Task(), Task(), checkout=CHECKOUT)
+    anna, dispatch = await farm.worker("anna", node=HOME), farm.manager.dispatch
+    first = await farm.gets(anna)
+    reserved = await dispatch.reserve_next(anna, first)
+    await farm.completes(anna, first)
+    await farm.manager.job_control.set_job_status(
+        job, JobStatus.PAUSED, "", clock.fresh_request_id()
+    )
+    if is_changed:
+        await farm.manager.job_control.set_overrides(job, {"samples": 1}, clock.fresh_request_id())
+    async with asyncio.timeout(LONG_S):
+        assert await dispatch.next_task(anna, 3600) is None, "so that the worker ends that task"
+    epoch = await dispatch.reserved_epoch(anna, reserved.task, reserved.attempt)
+    assert epoch == (0 if is_changed else reserved.epoch)
+    assert not await dispatch.reserved_epoch(anna, TaskKey(job, 3), reserved.attempt)
