@@ -57,7 +57,7 @@ export class Selection {
   move(steps, range) {
     const keys = this.#keys();
     const at = keys.indexOf(this.active);
-    const key = keys[Math.min(Math.max(0, at < 0 ? 0 : at + steps), keys.length - 1)];
+    const key = keys[Math.min(Math.max(0, at + steps), keys.length - 1)];
     if (key !== undefined) this.select(key, { range });
   }
 
