@@ -106,7 +106,7 @@ def test_a_frame_of_others_waits_while_somebody_types_and_then_goes_on(
     tmp_path: Path, desktop: Display, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # With the lowest priority, the frame would never end while other programs use all cores.
-    monkeypatch.setattr(process, "_give_way", lambda _: None)
+    monkeypatch.setattr(process, "give_way", lambda _: None)
     scene, begun, gate = (tmp_path / name for name in ("shot.blend", "begun", "gate"))
     save_scene(scene, before_each_frame(WORKS_UNTIL.format(begun=str(begun), gate=str(gate))))
     settings = {"worker": True, "use": "idle", "away_after": "4s"}

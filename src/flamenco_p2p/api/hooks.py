@@ -4,11 +4,7 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from flamenco_p2p.api.request_context import (
-    FARM,
-    read_record,
-    request_id,
-)
+from flamenco_p2p.api.request_context import FARM, read_record, request_id
 from flamenco_p2p.farm.hooks import Hook
 from flamenco_p2p.wire.hooks import HookList, HookReport
 

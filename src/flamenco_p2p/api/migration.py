@@ -5,12 +5,7 @@ from __future__ import annotations
 from aiohttp import web
 
 from flamenco_p2p.api.operations.query_parameters import parse_number
-from flamenco_p2p.api.request_context import (
-    FARM,
-    job_in_path,
-    read_id,
-    read_record,
-)
+from flamenco_p2p.api.request_context import FARM, job_in_path, read_id, read_record
 from flamenco_p2p.farm.decisions import RegisterWorker
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import TagId, WorkerId, format_id, parse_id

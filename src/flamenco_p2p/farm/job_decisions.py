@@ -262,7 +262,7 @@ class CompleteWithResults(Decision, frozen=True, kw_only=True):
     files: tuple[OutputFile, ...]
     batch: tuple[TaskResult, ...] = ()
     completion: Completion | UnsetType = UNSET
-    reserved_epoch: int = 0
+    reserved_epoch: int | UnsetType = UNSET
 
 
 class FailTask(Decision, frozen=True, kw_only=True):

@@ -14,15 +14,8 @@ from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.rules.files.head_start import ExpectedJob
 from flamenco_p2p.store.local.digest_cache import DigestCache
-from flamenco_p2p.submit.awaited_jobs import (
-    find_awaited_jobs,
-)
-from flamenco_p2p.submit.file_upload import (
-    FileUpload,
-    OnStored,
-    UploadTarget,
-    ignore_blobs,
-)
+from flamenco_p2p.submit.awaited_jobs import find_awaited_jobs
+from flamenco_p2p.submit.file_upload import FileUpload, OnStored, UploadTarget, ignore_blobs
 from flamenco_p2p.submit.progress import Progress
 
 CallScript = Callable[[Path, str, Sequence[object]], Awaitable[None]]

@@ -11,10 +11,7 @@ import msgspec
 from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.temporary_folder import temporary_folder
-from flamenco_p2p.rules.files.transfer_mode import (
-    TransferChoice,
-    choose_transfer_mode,
-)
+from flamenco_p2p.rules.files.transfer_mode import TransferChoice, choose_transfer_mode
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
@@ -23,11 +20,7 @@ from flamenco_p2p.submit.output_folder import output_problems
 from flamenco_p2p.submit.profile_files import brings_addons, profile_files, profile_problems
 from flamenco_p2p.submit.progress import Progress
 from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
-from flamenco_p2p.wire.jobs.submissions import (
-    Preflight,
-    PreflightWanted,
-    SubmissionWanted,
-)
+from flamenco_p2p.wire.jobs.submissions import Preflight, PreflightWanted, SubmissionWanted
 
 
 async def preflight(request: PreflightWanted, context: SubmissionContext) -> Preflight:

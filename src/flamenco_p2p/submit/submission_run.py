@@ -50,12 +50,7 @@ from flamenco_p2p.submit.preparation import EarlyScan
 from flamenco_p2p.submit.progress import Progress, Speed
 from flamenco_p2p.submit.scene_output import add_scene_output
 from flamenco_p2p.wire.jobs.jobs import MAX_WARNINGS
-from flamenco_p2p.wire.jobs.submissions import (
-    State,
-    Submission,
-    SubmissionError,
-    SubmissionWanted,
-)
+from flamenco_p2p.wire.jobs.submissions import State, Submission, SubmissionError, SubmissionWanted
 from flamenco_p2p.wire.json import BadBody
 
 log = logging.getLogger(__name__)

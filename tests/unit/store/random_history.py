@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 from hypothesis import strategies as st
-from msgspec import structs
+from msgspec import UNSET, structs
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
@@ -339,9 +339,12 @@ class RandomHistory:
             )
             for no in (made.task + 1, made.task + 2)
         )  # fmt: skip
+        is_reserved = number % 3 == 0  # and never assigned
         return jd.CompleteWithResults(
-            job=made.job, task=made.task, worker=made.worker, attempt=made.attempt,
+            job=made.job, task=made.task, worker=made.worker,
+            attempt=AttemptId(self._farm.fresh()) if is_reserved else made.attempt,
             activity="first of a batch", files=made.files, batch=others,
+            reserved_epoch=1 + number % 2 if is_reserved else UNSET,
         )  # fmt: skip
 
     def _second_attempt(self, a: int, b: int, c: int) -> Any:

@@ -23,10 +23,7 @@ from flamenco_p2p.api.local_user import is_from_this_machine
 from flamenco_p2p.api.request_context import FARM, json_response
 from flamenco_p2p.api.response_cache import cached_json_response
 from flamenco_p2p.data_folder import read_start_command
-from flamenco_p2p.farm.errors import (
-    InternalError,
-    NotAllowed,
-)
+from flamenco_p2p.farm.errors import InternalError, NotAllowed
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.installation import setup_files
 from flamenco_p2p.wire.json import encode

@@ -11,13 +11,7 @@ from aiohttp import web
 
 from flamenco_p2p import clock, networks
 from flamenco_p2p.api.local_user import require_local_user
-from flamenco_p2p.api.request_context import (
-    FARM,
-    Farm,
-    read_id,
-    read_record,
-    request_id,
-)
+from flamenco_p2p.api.request_context import FARM, Farm, read_id, read_record, request_id
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, NodeView
 from flamenco_p2p.farm.errors import FarmError

@@ -6,11 +6,7 @@ from typing import Final
 
 from aiohttp import web
 
-from flamenco_p2p.api.request_context import (
-    FARM,
-    read_record,
-    request_id,
-)
+from flamenco_p2p.api.request_context import FARM, read_record, request_id
 from flamenco_p2p.api.response_cache import cached_json_response
 from flamenco_p2p.farm.software import FarmUpdate, UpdateRequest
 from flamenco_p2p.wire.json import encode

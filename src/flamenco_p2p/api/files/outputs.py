@@ -14,12 +14,7 @@ from urllib.parse import quote
 from aiohttp import hdrs, web
 
 from flamenco_p2p.api.operations.query_parameters import parse_number, read_limit
-from flamenco_p2p.api.request_context import (
-    FARM,
-    Farm,
-    job_in_path,
-    task_in_path_or_404,
-)
+from flamenco_p2p.api.request_context import FARM, Farm, job_in_path, task_in_path_or_404
 from flamenco_p2p.api.streaming import blob_response, disconnect, requested_range
 from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob

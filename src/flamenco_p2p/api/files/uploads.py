@@ -6,12 +6,7 @@ import asyncio
 
 from aiohttp import web
 
-from flamenco_p2p.api.request_context import (
-    FARM,
-    blob_in_path,
-    iter_body,
-    read_record,
-)
+from flamenco_p2p.api.request_context import FARM, blob_in_path, iter_body, read_record
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.transfers.disk_cache import DiskCache, DiskShareFull

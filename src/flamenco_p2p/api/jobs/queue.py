@@ -7,12 +7,7 @@ from typing import Final
 from aiohttp import web
 
 from flamenco_p2p.api.operations.query_parameters import parse_number
-from flamenco_p2p.api.request_context import (
-    FARM,
-    job_in_path,
-    read_json,
-    request_id,
-)
+from flamenco_p2p.api.request_context import FARM, job_in_path, read_json, request_id
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.wire.jobs.conditions import parse_conditions_change
 from flamenco_p2p.wire.jobs.priority_outlook import JobOutlook, render_outlook

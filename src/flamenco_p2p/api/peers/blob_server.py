@@ -14,12 +14,7 @@ from aiohttp import hdrs, web
 from flamenco_p2p.api.operations.query_parameters import parse_number
 from flamenco_p2p.api.peers.transport import require_peer
 from flamenco_p2p.api.request_context import FARM, blob_in_path, read_body
-from flamenco_p2p.api.streaming import (
-    blob_response,
-    disconnect,
-    requested_range,
-    send_chunks,
-)
+from flamenco_p2p.api.streaming import blob_response, disconnect, requested_range, send_chunks
 from flamenco_p2p.cancellable_threads import run_cancellable
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.files import Blob

@@ -10,11 +10,7 @@ from typing import Any
 from aiohttp import web
 from msgspec import UNSET, convert, to_builtins
 
-from flamenco_p2p.api.request_context import (
-    FARM,
-    read_record,
-    request_id,
-)
+from flamenco_p2p.api.request_context import FARM, read_record, request_id
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS, FarmSettings, setting_value

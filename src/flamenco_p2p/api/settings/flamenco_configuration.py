@@ -7,12 +7,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from flamenco_p2p.api.local_user import is_local_user
-from flamenco_p2p.api.request_context import (
-    FARM,
-    STORAGE_CHECKS,
-    read_record,
-    request_id,
-)
+from flamenco_p2p.api.request_context import FARM, STORAGE_CHECKS, read_record, request_id
 from flamenco_p2p.api.settings.blender_paths import path_in_body
 from flamenco_p2p.rules.settings.flamenco_configuration import (
     changed_settings,

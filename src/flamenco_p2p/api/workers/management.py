@@ -7,13 +7,7 @@ from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.operations.query_parameters import WorkerQuery, read_worker_query
-from flamenco_p2p.api.request_context import (
-    FARM,
-    context_of,
-    read_id,
-    read_json,
-    request_id,
-)
+from flamenco_p2p.api.request_context import FARM, context_of, read_id, read_json, request_id
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.workers import StatusRequest, Worker

@@ -5,12 +5,7 @@ from __future__ import annotations
 from aiohttp import web
 from msgspec import UNSET
 
-from flamenco_p2p.api.request_context import (
-    FARM,
-    read_id,
-    read_json,
-    request_id,
-)
+from flamenco_p2p.api.request_context import FARM, read_id, read_json, request_id
 from flamenco_p2p.farm.ids import TagId
 from flamenco_p2p.farm.workers import Tag
 from flamenco_p2p.wire.workers.tags import WorkerTag, WorkerTagList, parse_tag, render_tag

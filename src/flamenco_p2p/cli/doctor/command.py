@@ -11,17 +11,8 @@ from dataclasses import asdict, replace
 import click
 
 from flamenco_p2p import __version__
-from flamenco_p2p.cli.doctor.machine_facts import (
-    inspect_machine,
-    macos_version,
-    may_stay_awake,
-)
-from flamenco_p2p.cli.doctor.peers import (
-    ANSWER_TIMEOUT_S,
-    port_of,
-    probe_peers,
-    query_own_node,
-)
+from flamenco_p2p.cli.doctor.machine_facts import inspect_machine, macos_version, may_stay_awake
+from flamenco_p2p.cli.doctor.peers import ANSWER_TIMEOUT_S, port_of, probe_peers, query_own_node
 from flamenco_p2p.cli.farm_requests import as_json_option
 from flamenco_p2p.cli.hints import with_command
 from flamenco_p2p.cli.output import print_json, print_line, print_note

@@ -15,13 +15,7 @@ import click
 from flamenco_p2p.cli.farm_requests import farm_options, yes_option
 from flamenco_p2p.cli.migration import manager_folder
 from flamenco_p2p.cli.migration.plan import NewJob, Plan, Planner, job_steps
-from flamenco_p2p.cli.output import (
-    ProgressNotes,
-    can_ask,
-    confirm,
-    print_json,
-    print_line,
-)
+from flamenco_p2p.cli.output import ProgressNotes, can_ask, confirm, print_json, print_line
 from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient

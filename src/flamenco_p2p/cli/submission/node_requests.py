@@ -24,10 +24,7 @@ from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.farm.errors import Refused, single_error
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library import submission as steps
-from flamenco_p2p.library.node_submission import (
-    run_preflight,
-    submit_scene,
-)
+from flamenco_p2p.library.node_submission import run_preflight, submit_scene
 from flamenco_p2p.library.submission import (
     lacks_only_files,
     load_submitted,

@@ -20,12 +20,7 @@ from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.config import DEFAULT_FARM_NAME
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.decisions import is_removed
-from flamenco_p2p.farm.events import (
-    FarmIdAdded,
-    LevelRaised,
-    NodeChanged,
-    TrustedNetworkAdded,
-)
+from flamenco_p2p.farm.events import FarmIdAdded, LevelRaised, NodeChanged, TrustedNetworkAdded
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.networks import NearbyNetworks
 from flamenco_p2p.raft import effects as e

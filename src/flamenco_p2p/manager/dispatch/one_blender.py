@@ -17,10 +17,7 @@ from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
 from flamenco_p2p.rules.jobs.one_blender import can_go_on, is_settled, next_choice
-from flamenco_p2p.rules.jobs.scheduling import (
-    can_render,
-    is_schedulable,
-)
+from flamenco_p2p.rules.jobs.scheduling import can_render, is_schedulable
 from flamenco_p2p.rules.settings.flamenco_configuration import PLATFORMS
 from flamenco_p2p.store.database import FAIR_FAILURES
 

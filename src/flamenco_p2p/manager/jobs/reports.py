@@ -4,13 +4,7 @@ from __future__ import annotations
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_reports import (
-    ErrorGroup,
-    JobGroup,
-    MachineTime,
-    Reason,
-    RenderingReport,
-)
+from flamenco_p2p.farm.job_reports import ErrorGroup, JobGroup, MachineTime, Reason, RenderingReport
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.workers import Worker
@@ -26,10 +20,7 @@ from flamenco_p2p.rules.errors.groups import group_errors
 from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.machine_time import rendering_report
 from flamenco_p2p.rules.jobs.one_blender import version_remark
-from flamenco_p2p.rules.jobs.waiting_reasons import (
-    job_waiting_reasons,
-    task_waiting_reasons,
-)
+from flamenco_p2p.rules.jobs.waiting_reasons import job_waiting_reasons, task_waiting_reasons
 from flamenco_p2p.rules.jobs.worker_eligibility import FarmContext
 from flamenco_p2p.rules.workers.wake_on_lan import WAKES_WHEN_NEEDED
 from flamenco_p2p.store.reads.lists import Lists

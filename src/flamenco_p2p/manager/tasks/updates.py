@@ -230,7 +230,7 @@ class TaskUpdates(ManagerPart):
                 CompleteWithResults(
                     job=key.job, task=key.no, worker=worker, attempt=update.attempt,
                     activity=update.message, files=update.files, batch=tuple(others.values()),
-                    completion=update.completion, reserved_epoch=update.reserved_epoch,
+                    completion=update.completion, reserved_epoch=update.reserved_epoch or UNSET,
                 )
             )  # fmt: skip
             return

@@ -9,12 +9,7 @@ from collections import deque
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import (
-    JobRemoved,
-    TaskLeaseChanged,
-    ThumbnailStored,
-    WorkerChanged,
-)
+from flamenco_p2p.farm.events import JobRemoved, TaskLeaseChanged, ThumbnailStored, WorkerChanged
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import InactivePeriod
 from flamenco_p2p.farm.statuses import WorkerStatus

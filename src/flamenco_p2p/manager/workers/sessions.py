@@ -7,12 +7,7 @@ import hmac
 import logging
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.decisions import (
-    RegisterWorker,
-    SetWorkerStatus,
-    SignOffWorker,
-    SignOnWorker,
-)
+from flamenco_p2p.farm.decisions import RegisterWorker, SetWorkerStatus, SignOffWorker, SignOnWorker
 from flamenco_p2p.farm.errors import NotAllowed
 from flamenco_p2p.farm.ids import RequestId, WorkerId, parse_id
 from flamenco_p2p.farm.statuses import WorkerStatus

@@ -12,11 +12,7 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
-from flamenco_p2p.rules.frames.frame_ranges import (
-    InvalidFrames,
-    format_frames,
-    parse_frames,
-)
+from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, format_frames, parse_frames
 
 _DEFAULT_FRAME_DIGITS: Final = 4  # appended by Blender to a name without "#"
 _MAX_PLAIN_DIGITS: Final = 10  # numbers with fewer digits need no further check

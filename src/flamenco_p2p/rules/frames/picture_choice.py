@@ -10,12 +10,7 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import Final, NamedTuple
 
-from flamenco_p2p.rules.frames.frame_faults import (
-    FrameLook,
-    band_differences,
-    find_fault,
-    is_black,
-)
+from flamenco_p2p.rules.frames.frame_faults import FrameLook, band_differences, find_fault, is_black
 
 _NOISE: Final = 3.0  # of 255: graphics cards and processors differ by less
 _FEW: Final = 0.0001  # of all pixels: a scene itself may have some that are no numbers

@@ -47,7 +47,7 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
 def _complete_reserved(work: UnitOfWork, first: TaskRow, decision: jd.CompleteWithResults) -> None:
     """Complete tasks of which none was assigned, so the farm does not know when they began."""
     own = TaskResult(
-        task=first.no, attempt=decision.attempt, epoch=decision.reserved_epoch,
+        task=first.no, attempt=decision.attempt, epoch=decision.reserved_epoch or 0,
         activity=decision.activity, files=decision.files, completion=decision.completion,
     )  # fmt: skip
     for result in (own, *decision.batch):

@@ -25,12 +25,7 @@ from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag, Worker
 from flamenco_p2p.rules.jobs.job_status import SCHEDULABLE
-from flamenco_p2p.store.database import (
-    last_write_wins,
-    level_of,
-    newest_level,
-    queries,
-)
+from flamenco_p2p.store.database import last_write_wins, level_of, newest_level, queries
 from flamenco_p2p.store.reads.reader import Reader, query
 from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
 

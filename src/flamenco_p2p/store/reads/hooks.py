@@ -9,13 +9,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from flamenco_p2p.farm.hooks import (
-    PROGRESS_PREFIX,
-    Happening,
-    HookEvent,
-    HookProgress,
-    Position,
-)
+from flamenco_p2p.farm.hooks import PROGRESS_PREFIX, Happening, HookEvent, HookProgress, Position
 from flamenco_p2p.rules.hooks import Lineage, after_index
 from flamenco_p2p.store.applied_state import load_metadata, meta_value
 from flamenco_p2p.store.database import queries

@@ -8,14 +8,7 @@ from collections.abc import Mapping
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.queue.frame_gate import FrameGate, task_frames
-from flamenco_p2p.rules.queue.shares import (
-    HISTORY_S,
-    SLOT_S,
-    Ledger,
-    PastWork,
-    account_of,
-    recount,
-)
+from flamenco_p2p.rules.queue.shares import HISTORY_S, SLOT_S, Ledger, PastWork, account_of, recount
 from flamenco_p2p.rules.queue.waiting import Unfinished
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.reader import Reads, query

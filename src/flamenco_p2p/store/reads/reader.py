@@ -13,11 +13,7 @@ from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.store.database import (
-    is_damage,
-    is_invalid_row,
-    open_reader,
-)
+from flamenco_p2p.store.database import is_damage, is_invalid_row, open_reader
 from flamenco_p2p.store.reader_lock import ReaderLock
 
 READING_THREADS = 2

@@ -26,9 +26,7 @@ from flamenco_p2p.rules.jobs.task_status import task_status
 from flamenco_p2p.rules.jobs.waiting_reasons import Dependency, TaskFacts
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.reader import Reads, query
-from flamenco_p2p.wire.jobs.completion_message import (
-    stored_completion,
-)
+from flamenco_p2p.wire.jobs.completion_message import stored_completion
 
 HISTORY = queries("history")
 

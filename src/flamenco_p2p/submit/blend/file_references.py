@@ -12,12 +12,7 @@ from typing import Any, Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
-from flamenco_p2p.submit.blend.data_blocks import (
-    Blend,
-    DataBlock,
-    array_items,
-    list_items,
-)
+from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, array_items, list_items
 from flamenco_p2p.submit.blend.findings import (
     FileReference,
     Finding,

@@ -8,11 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
-from flamenco_p2p.submit.blend.data_blocks import (
-    Blend,
-    DataBlock,
-    TextSlot,
-)
+from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, TextSlot
 
 
 class ReferenceKind(StrEnum):

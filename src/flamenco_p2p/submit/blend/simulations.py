@@ -8,11 +8,7 @@ from typing import Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
-from flamenco_p2p.submit.blend.data_blocks import (
-    Blend,
-    array_items,
-    list_items,
-)
+from flamenco_p2p.submit.blend.data_blocks import Blend, array_items, list_items
 from flamenco_p2p.submit.blend.findings import (
     FileReference,
     Finding,

@@ -19,9 +19,7 @@ from flamenco_p2p.worker.commands import CommandContext, CommandFailed, run_comm
 from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture, PreviewUploader
-from flamenco_p2p.worker.tasks.task_files import (
-    with_artists_paths,
-)
+from flamenco_p2p.worker.tasks.task_files import with_artists_paths
 from flamenco_p2p.worker.tasks.task_reports import TaskReports
 from flamenco_p2p.worker.temporary_folder import keep_file
 

@@ -71,10 +71,10 @@ async def test_sleep_is_reported_before_the_machine_sleeps() -> None:
 
 
 async def test_shutdown_is_delayed_until_the_callback_returns() -> None:
-    child_processes: list[int] = []
+    before, child_processes = await asyncio.to_thread(_children), set[int]()
 
     async def on_shutdown() -> None:
-        child_processes.extend(await asyncio.to_thread(_children))
+        child_processes.update(await asyncio.to_thread(_children) - before)
 
     async with asyncio.timeout(TIMEOUT_S):
         assert (
@@ -82,11 +82,11 @@ async def test_shutdown_is_delayed_until_the_callback_returns() -> None:
             == "shutdown"
         )
     assert len(child_processes) == 1
-    assert not await asyncio.to_thread(_children)
+    assert await asyncio.to_thread(_children) <= before
 
 
-def _children() -> list[int]:
-    return [child.pid for child in psutil.Process().children()]
+def _children() -> set[int]:
+    return {child.pid for child in psutil.Process().children()}
 
 
 async def test_sleep_is_reported_again_after_waking(

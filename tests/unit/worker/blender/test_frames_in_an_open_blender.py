@@ -101,7 +101,8 @@ async def read_early(
 ) -> dict[str, Any]:
     """Let that Blender read a scene, at another size than that of the file."""
     request = {
-        "job_name": "shot", "scene": "", "blendfile": str(file), "settings": [], "given": {},
+        "job_name": "shot", "scene": "", "blendfile": str(file), "given": {},
+        "settings": [{"key": "last", "type": "int32", "eval": "C.scene.frame_end"}],
         "overrides": {"size": "import bpy; bpy.context.scene.render.resolution_x = 8"},
         "core": str(ADDON_CORE), "scene_output": False,
     }  # fmt: skip
@@ -458,7 +459,7 @@ async def test_a_blender_that_started_before_its_file_was_known_renders_what_a_n
 ) -> None:
     file = scenes / name / "scene.blend"
     await start_early(program, context)
-    assert (await read_early(program, context, file, tmp_path))["scene"]["frame_end"] == 40
+    assert (await read_early(program, context, file, tmp_path))["values"] == {"last": 40}
     await run_command("blender-render", render(file, tmp_path / "early", 7), context)
     assert context.output().count("The file is open.") == 1
     assert context.output().count("Read blend") <= 1
