@@ -35,6 +35,16 @@ def spoil(scene, *_):
 spoil.forgets_frames = True
 bpy.app.handlers.render_init.append(spoil)
 """
+TAKES_A_SECOND = """
+import bpy
+text = bpy.data.texts.new("wait.py")
+text.write("import bpy, time\\n"
+           "def wait(*_): time.sleep(1.1)\\n"
+           "wait.forgets_frames = True\\n"
+           "bpy.app.handlers.render_pre.append(wait)")
+text.use_module = True
+bpy.ops.wm.save_as_mainfile(filepath={path!r})
+"""
 
 
 @pytest.fixture(scope="module")
@@ -105,7 +115,11 @@ def test_black_frames_of_one_machine_are_replaced(
     farm: Farm, broken: Path, small_scene: Path
 ) -> None:
     broken.write_text("black")
-    job = submit(farm, small_scene)
+    # In batches, the broken machine could get all last frames, which looks like a fade to black.
+    scene = farm.folder / "slow.blend"
+    argv = ["blender", "-b", small_scene, "--python-expr", TAKES_A_SECOND.format(path=str(scene))]
+    subprocess.run(argv, check=True, capture_output=True, timeout=LIMIT_S)
+    job = submit(farm, scene)
     for worker in ("anna", "berta"):
         render_only_on(farm, worker, job, status="completed", count=3)
     farm.run("worker", "anna", "wake")
