@@ -3,7 +3,8 @@
 Both render the same frames of the same file, in turns, and each one begins every other round: so
 a machine that becomes slower, or that others use, slows down both. The ratio is that of the
 medians; the spread is the lowest and the highest ratio of a single round. With a wide spread, use
-more rounds (`--repeats`).
+more rounds (`--repeats`). *Not rendering* is steadier: each time without the render times that
+Blender has written into the frames. It only means something while one frame is rendered at a time.
 
 Each time runs from the start of the command until the last frame is in its folder. Each job has a
 file of its own. After a job, a Blender waits for the next one; `first-submit` closes it before.
@@ -16,12 +17,13 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import re
 import shutil
 import statistics
 import sys
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, closing
 from pathlib import Path
 from typing import NamedTuple
@@ -34,6 +36,7 @@ from tests.bench.many_workers import farm_of
 from tests.bench.own_node import OwnNode, on_core
 
 SCENES = Path(__file__).with_name("render_scenes.py")
+RENDER_TIME = re.compile(rb"RenderTime\0(\d\d):(\d\d\.\d\d)")
 WAIT_S = 3600.0
 QUIET_S = 3.0  # after a job, a worker starts a Blender for the next one
 
@@ -65,7 +68,23 @@ CASES = {
     FIRST_SUBMIT: Case("plain", 0.1, 1, "+0.25 s"),
 }
 
-Measurement = Callable[[int], Awaitable[float]]  # from the number of the round to seconds
+
+class Time(NamedTuple):
+    """Seconds until the last frame, and those of them in which no frame was rendered."""
+
+    whole_s: float
+    not_rendering_s: float
+
+    @classmethod
+    def of(cls, whole_s: float, frames: Iterable[Path]) -> Time:
+        """Return the time of these frames."""
+        stamps = (RENDER_TIME.search(frame.read_bytes()) for frame in frames)
+        return cls(
+            whole_s, whole_s - sum(60 * int(one[1]) + float(one[2]) for one in stamps if one)
+        )
+
+
+Measurement = Callable[[int], Awaitable[Time]]  # from the number of the round
 
 
 async def run(*argv: object) -> None:
@@ -81,8 +100,8 @@ async def run(*argv: object) -> None:
 
 async def in_turns(
     name: str, repeats: int, alone: Measurement, farm: Measurement, console: Console
-) -> tuple[list[float], list[float]]:
-    """Measure both; return the seconds of each round."""
+) -> tuple[list[Time], list[Time]]:
+    """Measure both; return the times of each round."""
     alone_s, farm_s = [], []
     for number in range(repeats):
         if number % 2:
@@ -90,13 +109,17 @@ async def in_turns(
         alone_s.append(await alone(number))
         if not number % 2:
             farm_s.append(await farm(number))
-        console.print(f"{name}: {alone_s[-1]:.2f} s, {farm_s[-1]:.2f} s")
+        console.print(f"{name}: {alone_s[-1].whole_s:.2f} s, {farm_s[-1].whole_s:.2f} s")
     return alone_s, farm_s
 
 
-def table_row(name: str, case: Case, alone_s: list[float], farm_s: list[float]) -> Sequence[str]:
+def table_row(name: str, case: Case, alone: list[Time], farm: list[Time]) -> Sequence[str]:
     """Return the medians and their ratio; or their difference, if that is the goal."""
     is_difference = case.goal.startswith("+")
+    (alone_s, alone_rest_s), (farm_s, farm_rest_s) = (
+        zip(*alone, strict=True),
+        zip(*farm, strict=True),
+    )
     one, other = statistics.median(alone_s), statistics.median(farm_s)
 
     def compared(alone: float, farm: float) -> float:
@@ -106,16 +129,18 @@ def table_row(name: str, case: Case, alone_s: list[float], farm_s: list[float]) 
     rounds = [*map(compared, alone_s, farm_s)]
     spread = f"{text.format(min(rounds))} to {text.format(max(rounds))}"
     times = f"{one:.2f} s", f"{other:.2f} s", text.format(compared(one, other))
-    return name, str(case.frames), *times, spread, case.goal
+    rest = ", ".join(f"{statistics.median(each):.2f} s" for each in (alone_rest_s, farm_rest_s))
+    return name, str(case.frames), *times, spread, case.goal, "" if case.is_pinned else rest
 
 
 def with_blender(file: Path, frames: int, prefix: Sequence[str]) -> Measurement:
     """Return a measurement: render frames with `blender -a`."""
 
-    async def measure(number: int) -> float:
+    async def measure(number: int) -> Time:
         output, began_s = file.with_name(f"alone{number}"), time.time()
         await run(*prefix, "blender", "-b", file, "-o", output / "####", "-e", frames, "-a")
-        return max(path.stat().st_mtime for path in output.iterdir()) - began_s
+        ended_s = max(path.stat().st_mtime for path in output.iterdir())
+        return Time.of(ended_s - began_s, output.iterdir())
 
     return measure
 
@@ -124,7 +149,7 @@ def on_farm(file: Path, case: Case, nodes: Sequence[OwnNode], *, is_first: bool)
     """Return a measurement: submit a new copy of a file to the first node."""
     frames = case.frames
 
-    async def measure(number: int) -> float:
+    async def measure(number: int) -> Time:
         copy = Path(shutil.copy(file, file.with_name(f"farm{number}.blend")))
         output, program = copy.with_suffix(""), Path(sys.executable).with_name("flamenco-p2p")
         if is_first:
@@ -139,7 +164,7 @@ def on_farm(file: Path, case: Case, nodes: Sequence[OwnNode], *, is_first: bool)
         delivered = [path.stat().st_ctime for path in output.rglob("*.png")]  # of their renaming
         if len(delivered) != frames:
             raise RuntimeError(f"{len(delivered)} of {frames} frames are in {output}.")
-        return max(delivered) - began_s
+        return Time.of(max(delivered) - began_s, output.rglob("*.png"))
 
     return measure
 
@@ -190,6 +215,7 @@ async def compare(names: list[str], options: argparse.Namespace, console: Consol
     """Print a table with both times for each case."""
     table = Table(
         *("scene", "frames", "Blender alone", "farm", "ratio or difference", "spread", "goal"),
+        "not rendering",
         box=None,
     )
     for name in names:
@@ -206,7 +232,7 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, default=1)
     parser.add_argument("--frames", type=int, help="of each scene; default: as many as are useful")
     options = parser.parse_args()
-    asyncio.run(compare(options.cases or [*CASES], options, Console(width=100)))
+    asyncio.run(compare(options.cases or [*CASES], options, Console(width=120)))
 
 
 if __name__ == "__main__":
