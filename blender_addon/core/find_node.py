@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import json
 import os
-import sys
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from .machine_id import folder_name, machine_id
+from .node_search import read_address, read_token, usual_folders
 
 PROGRAM = "flamenco-p2p"
 ORIGIN = Path(__file__).with_name("origin.json")  # in the add-on that a node has handed out
@@ -35,8 +34,7 @@ class Node:
 def own_node(environ: Mapping[str, str] = os.environ) -> Node | None:
     """Return this machine's node if it runs, or ran until it was killed. Reads small files."""
     for folder in data_folders(environ):
-        url, token = _read(folder / "address"), _read(folder / "token")
-        if url and token:
+        if (url := read_address(folder)) and (token := read_token(folder)):
             return Node(url.rstrip("/"), token)
     return None
 
@@ -69,31 +67,7 @@ def data_folders(environ: Mapping[str, str] = os.environ) -> Iterator[Path]:
         return
     if installed_by := origin().get("data_dir"):
         yield Path(installed_by)
-    machine = folder_name(machine_id())
-    for place in _base_folders(environ):
-        yield place / machine
-    if sys.platform != "win32":
-        yield Path(f"/var/tmp/{PROGRAM}-{os.getuid()}-{machine}")  # noqa: S108 -- the node's fallback folder
-
-
-def _base_folders(environ: Mapping[str, str]) -> Iterator[Path]:
-    home = Path.home()
-    if sys.platform == "win32":
-        local = Path(environ.get("LOCALAPPDATA") or home / "AppData" / "Local") / PROGRAM
-        yield from (local, local / "Cache")
-    elif sys.platform == "darwin":
-        yield home / "Library" / "Application Support" / PROGRAM
-        yield home / "Library" / "Caches" / PROGRAM
-    else:
-        # In a Flatpak, Blender has other folders than the node.
-        for name, usual in (
-            ("XDG_DATA_HOME", ".local/share"),
-            ("XDG_STATE_HOME", ".local/state"),
-            ("XDG_CACHE_HOME", ".cache"),
-        ):
-            if chosen := environ.get(name):
-                yield Path(chosen) / PROGRAM
-            yield home / usual / PROGRAM
+    yield from usual_folders(environ)
 
 
 def _read(path: Path) -> str:

@@ -1,5 +1,5 @@
 """In the packed add-on, this file is the program's module of the same name."""
 
-from flamenco_p2p.machine_id import folder_name, machine_id
+from flamenco_p2p.node_search import read_address, read_token, usual_folders
 
-__all__ = ["folder_name", "machine_id"]
+__all__ = ["read_address", "read_token", "usual_folders"]

@@ -29,7 +29,7 @@ FOLDER: Final = "flamenco_p2p_addon"
 ORIGIN_FILE: Final = "core/origin.json"
 _SHARED: Final = {
     "core/frame_grammar.py": "rules/frames/frame_grammar.py",
-    "core/machine_id.py": "machine_id.py",
+    "core/node_search.py": "node_search.py",
     "core/output_mark.py": "files/output_mark.py",
     "ui/range_merging.py": "worker/blender/scripts/range_merging.py",
 }

@@ -28,16 +28,22 @@ from flamenco_p2p import disk
 from flamenco_p2p.disk import flush, lock, replace, unlock, write_atomically
 from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
-from flamenco_p2p.machine_id import folder_name, machine_id
 from flamenco_p2p.network_cards import is_same_computer, unique_addresses
+from flamenco_p2p.node_search import (
+    ADDRESS_FILE,
+    OWN_FOLDER,
+    TOKEN_BYTES,
+    TOKEN_FILE,
+    folder_name,
+    machine_id,
+    read_token,
+)
 from flamenco_p2p.rules.files.network_filesystems import (
     Mount,
     has_stable_inodes,
     network_filesystem,
 )
 
-ADDRESS_FILE = "address"
-TOKEN_FILE = "token"  # noqa: S105 -- the file's name, not the token
 PROGRAM_FILE = "program"
 OPTIONS_FILE = "start-options.json"  # exists while a node runs
 WORKER_FILE = "worker/credentials.json"
@@ -48,8 +54,6 @@ WRITE_FAILED_MARK = "write-failed"  # makes the next start check the databases
 FORMAT = 1
 """The version of all files in the folder except the databases, which have their own. If the format
 of any file changes, increase this number and convert older folders in `_check_format`."""
-OWN_FOLDER = "flamenco-p2p"
-_TOKEN_BYTES = 32
 _PRIVATE_KEY_BYTES = 32  # of Ed25519
 
 
@@ -204,7 +208,7 @@ class DataFolder:
         path = self.path / TOKEN_FILE
         if (token := read_token(self.path)) is not None and _is_private(path):
             return token
-        token = secrets.token_hex(_TOKEN_BYTES)
+        token = secrets.token_hex(TOKEN_BYTES)
         write_atomically(path, token.encode(), private=True)
         return token
 
@@ -272,14 +276,6 @@ class DataFolder:
         unlock(self._lock)
 
 
-def read_address(folder: Path) -> str | None:
-    """Return the address of the node with this data folder; None if it does not run."""
-    try:
-        return (folder / ADDRESS_FILE).read_text(encoding="utf-8").strip() or None
-    except OSError:
-        return None
-
-
 def read_node_id(folder: Path) -> str:
     """Return the id of the node with this data folder; "" if it cannot be read."""
     try:
@@ -309,15 +305,6 @@ def _read_words(path: Path) -> tuple[str, ...]:
         return msgspec.json.decode(path.read_bytes(), type=tuple[str, ...])
     except (OSError, msgspec.DecodeError):
         return ()
-
-
-def read_token(folder: Path) -> str | None:
-    """Return the token of the node with this data folder; None if it cannot be read."""
-    try:
-        text = (folder / TOKEN_FILE).read_text(encoding="ascii").strip()
-        return text if len(bytes.fromhex(text)) == _TOKEN_BYTES else None
-    except (OSError, ValueError):
-        return None
 
 
 def _read_node_file(path: Path) -> NodeFile | None:

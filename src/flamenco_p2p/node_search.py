@@ -1,4 +1,4 @@
-"""The system's id of this machine, and the name of its data folder.
+"""How programs find this machine's node: the places of its data folder, its address and token.
 
 Blender's add-on contains this file, so it only uses the standard library of Python 3.10.
 """
@@ -6,10 +6,63 @@ Blender's add-on contains this file, so it only uses the standard library of Pyt
 from __future__ import annotations
 
 import hashlib
+import os
 import platform
 import sys
 import uuid
+from collections.abc import Iterator, Mapping
 from pathlib import Path
+
+OWN_FOLDER = "flamenco-p2p"
+ADDRESS_FILE = "address"
+TOKEN_FILE = "token"  # noqa: S105 -- the file's name, not the token
+TOKEN_BYTES = 32
+
+
+def read_address(folder: Path) -> str | None:
+    """Return the address of the node with this data folder; None if it does not run."""
+    try:
+        return (folder / ADDRESS_FILE).read_text(encoding="utf-8").strip() or None
+    except (OSError, ValueError):
+        return None
+
+
+def read_token(folder: Path) -> str | None:
+    """Return the token of the node with this data folder; None if it cannot be read."""
+    try:
+        text = (folder / TOKEN_FILE).read_text(encoding="ascii").strip()
+        return text if len(bytes.fromhex(text)) == TOKEN_BYTES else None
+    except (OSError, ValueError):
+        return None
+
+
+def usual_folders(environ: Mapping[str, str]) -> Iterator[Path]:
+    """Yield the data folders that a node may choose by itself, the likeliest first."""
+    machine = folder_name(machine_id())
+    for place in _base_folders(environ):
+        yield place / machine
+    if sys.platform != "win32":
+        yield Path(f"/var/tmp/{OWN_FOLDER}-{os.getuid()}-{machine}")  # noqa: S108 -- see `data_folder`
+
+
+def _base_folders(environ: Mapping[str, str]) -> Iterator[Path]:
+    home = Path.home()
+    if sys.platform == "win32":
+        local = Path(environ.get("LOCALAPPDATA") or home / "AppData" / "Local") / OWN_FOLDER
+        yield from (local, local / "Cache")
+    elif sys.platform == "darwin":
+        yield home / "Library" / "Application Support" / OWN_FOLDER
+        yield home / "Library" / "Caches" / OWN_FOLDER
+    else:
+        # In a Flatpak, Blender has other folders than the node.
+        for name, usual in (
+            ("XDG_DATA_HOME", ".local/share"),
+            ("XDG_STATE_HOME", ".local/state"),
+            ("XDG_CACHE_HOME", ".cache"),
+        ):
+            if chosen := environ.get(name):
+                yield Path(chosen) / OWN_FOLDER
+            yield home / usual / OWN_FOLDER
 
 
 def machine_id() -> str:

@@ -16,8 +16,8 @@ import pytest
 
 from flamenco_p2p import updates
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.data_folder import read_address
 from flamenco_p2p.node import RunningNode
+from flamenco_p2p.node_search import read_address
 from flamenco_p2p.own_wheel import wheel_contents
 from flamenco_p2p.software import copies
 from tests.integration.api.requests import eventually

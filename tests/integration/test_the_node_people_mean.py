@@ -9,8 +9,9 @@ import pytest
 
 from flamenco_p2p.cli.lookup import connected_node
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.data_folder import ADDRESS_FILE, DataFolder
+from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.library.target import NodeNotRunning, TargetNode
+from flamenco_p2p.node_search import ADDRESS_FILE
 from tests.integration.nodes import node
 
 

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.data_folder import read_address
+from flamenco_p2p.node_search import read_address
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, command, environment
 

@@ -22,10 +22,9 @@ from flamenco_p2p.data_folder import (
     DataFolder,
     Identity,
     default_folder,
-    read_address,
-    read_token,
 )
 from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
+from flamenco_p2p.node_search import read_address, read_token
 from flamenco_p2p.rules.files.network_filesystems import Mount
 from flamenco_p2p.worker.credentials import Credentials, load_credentials, save_credentials
 

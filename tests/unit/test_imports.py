@@ -29,7 +29,10 @@ NODE_ONLY = {"nacl", "sqlite3", "aiohttp.web_app", "flamenco_p2p.config", "flame
         ("flamenco_p2p", {"asyncio", "msgspec", "flamenco_p2p.library", "flamenco_p2p.farm"}),
         ("flamenco_p2p.library.blocking", SELDOM_NEEDED | {"click", "rich", "flamenco_p2p.cli"}),
         # These come after Blender's start.
-        ("flamenco_p2p.cli.early_announcement, flamenco_p2p.cli.hand_over", {"asyncio", "click"}),
+        (
+            "flamenco_p2p.cli.early_announcement, flamenco_p2p.presence.person",
+            {"msgspec", "logging", "psutil", "tempfile"},
+        ),
         ("flamenco_p2p.cli.program", SELDOM_NEEDED | NODE_ONLY | {"aiohttp", "rich"}),
         ("flamenco_p2p.presence.sensor", {"dbus_fast", "flamenco_p2p.presence.linux"}),
         ("flamenco_p2p.cli.status", SELDOM_NEEDED | NODE_ONLY | {"rich"}),

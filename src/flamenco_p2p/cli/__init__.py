@@ -14,16 +14,17 @@ EXIT_INTERRUPTED = 130
 def main(prog_name: str | None = None) -> None:
     """Run the program, or the newer version that its node has got from another machine."""
     try:  # people may press Ctrl+C during the imports
-        from flamenco_p2p.cli.early_announcement import announce_early
-        from flamenco_p2p.cli.hand_over import data_dir_in, run_current_version
+        from flamenco_p2p.cli.early_announcement import announce_early, data_dir_in
         from flamenco_p2p.presence.person import give_home
 
         give_home()
         arguments = sys.argv[1:]
         data_dir = data_dir_in(arguments)
+        announce_early(arguments, data_dir)  # Blender starts during the other imports
+        from flamenco_p2p.cli.hand_over import run_current_version
+
         run_current_version(arguments, data_dir)
-        announce_early(arguments, data_dir)
-        from flamenco_p2p.cli.program import program  # slow: Blender starts meanwhile
+        from flamenco_p2p.cli.program import program
 
         program(prog_name=prog_name)
     except KeyboardInterrupt:

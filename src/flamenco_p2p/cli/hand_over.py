@@ -7,21 +7,20 @@ import signal
 import subprocess
 import sys
 from collections.abc import Sequence
-from itertools import pairwise
 from pathlib import Path
 
 from flamenco_p2p.data_folder import default_folder
 
-_OPTION = "--data-dir"
 
-
-def run_current_version(arguments: Sequence[str], data_dir: Path) -> None:
+def run_current_version(arguments: Sequence[str], named: Path | None) -> None:
     """Run the command with the node's current version and exit; return if this is that version.
 
     The arguments are not parsed yet, as that version may have other commands and options.
+    `named`: the data folder, if it is not the default one.
     """
     if "uninstall" in arguments:  # it deletes that version
         return
+    data_dir = named or default_folder()
     if not (data_dir / "updates").is_dir():
         return
     from flamenco_p2p import updates  # only few machines need it, and commands start fast
@@ -37,12 +36,3 @@ def run_current_version(arguments: Sequence[str], data_dir: Path) -> None:
         signal.signal(signal.SIGINT, lambda *_: None)  # the other program gets Ctrl+C, too
         sys.exit(subprocess.call(argv, env=variables))  # noqa: S603 -- this program
     os.execve(argv[0], argv, variables)  # noqa: S606 -- this program
-
-
-def data_dir_in(arguments: Sequence[str]) -> Path:
-    """Return the data folder that the arguments or the environment name, or the default one."""
-    named = os.environ.get("FLAMENCO_P2P_DATA_DIR", "")
-    for before, word in pairwise(("", *arguments)):
-        if before == _OPTION or word.startswith(f"{_OPTION}="):
-            named = word.removeprefix(f"{_OPTION}=")
-    return Path(named).absolute() if named else default_folder()

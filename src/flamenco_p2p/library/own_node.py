@@ -5,15 +5,14 @@ Importing one takes as long as a third of Blender's start, for which the node is
 
 from __future__ import annotations
 
+import json
 import socket
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
-import msgspec
-
-from flamenco_p2p.data_folder import read_address, read_token
+from flamenco_p2p.node_search import read_address, read_token
 
 _LIMIT_S: Final = 1.0
 
@@ -27,7 +26,7 @@ def expect_submission(data_dir: Path, blendfile: Path, **more: object) -> bool:
         return False
     with suppress(OSError, ValueError):
         url, body = urlsplit(address), {"blendfile": str(blendfile.absolute()), **more}
-        content = msgspec.json.encode(body)
+        content = json.dumps(body, ensure_ascii=False).encode()
         head = (
             f"POST /api/p2p/v1/expected-submissions HTTP/1.0\r\nHost: {url.netloc}\r\n"
             f"Authorization: Bearer {token}\r\nContent-Type: application/json\r\n"

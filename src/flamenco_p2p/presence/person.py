@@ -6,7 +6,6 @@ import getpass
 import os
 import socket
 import sys
-import tempfile
 from contextlib import suppress
 from pathlib import Path
 
@@ -34,6 +33,8 @@ def give_home() -> None:
 
 def _temporary_home() -> str:
     """Return a folder that stays the same, unless somebody else has taken its place."""
+    import tempfile  # rarely needed, and every command would wait for it
+
     with suppress(OSError):
         folder = Path(tempfile.gettempdir(), f"flamenco-p2p-{os.getuid()}")
         folder.mkdir(mode=0o700, exist_ok=True)

@@ -12,7 +12,7 @@ import pytest
 
 from blender_addon.core import find_node
 from blender_addon.core.find_node import Node, data_folders, own_node, recorded_program
-from flamenco_p2p import data_folder
+from flamenco_p2p import data_folder, node_search
 from flamenco_p2p.addon_archive import FOLDER, ORIGIN_FILE, addon_archive
 from flamenco_p2p.data_folder import DataFolder, default_folder
 
@@ -32,7 +32,7 @@ def test_the_add_on_and_the_node_use_the_same_data_folder(
 def test_the_folder_is_found_without_machine_id_and_network_card(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(find_node, "machine_id", lambda: "")
+    monkeypatch.setattr(node_search, "machine_id", lambda: "")
     monkeypatch.setattr(data_folder, "machine_id", lambda: "")
     monkeypatch.setattr(uuid, "getnode", lambda: uuid._random_getnode())
     assert default_folder(mounts=[]) in data_folders()

@@ -9,8 +9,8 @@ import pytest
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.data_folder import read_token
 from flamenco_p2p.farm.errors import NodeRestarting
+from flamenco_p2p.node_search import read_token
 from tests.integration.locked.farms import call, locked_farm, until
 
 

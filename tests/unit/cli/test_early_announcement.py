@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.cli.early_announcement import announce_early
+from flamenco_p2p.data_folder import default_folder
 from flamenco_p2p.library import own_node
 
 TOKEN = "5e" * 32
@@ -44,6 +45,17 @@ def test_the_scene_is_announced_with_its_whole_path(
 ) -> None:
     announce_early(["submit", "--set", "library=other.blend", name, "--wait"], tmp_path)
     assert announced == [{"blendfile": str(tmp_path / name), "only_blender": True}]
+
+
+def test_the_node_in_the_default_folder_is_found(
+    announced: list[object], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    default_folder([]).parent.mkdir(parents=True)
+    default_folder([]).symlink_to(tmp_path)
+    announce_early(["submit", "shot.blend"], None)
+    assert len(announced) == 1
 
 
 @pytest.mark.parametrize(

@@ -23,9 +23,9 @@ from flamenco_p2p import clock
 from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.data_folder import ADDRESS_FILE, read_address
 from flamenco_p2p.farm.errors import FarmError, InternalError
 from flamenco_p2p.installation import program_command
+from flamenco_p2p.node_search import ADDRESS_FILE, read_address
 
 NODE_COUNT: Final = 3
 START_TIMEOUT_S: Final = 30.0

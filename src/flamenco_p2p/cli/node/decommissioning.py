@@ -25,9 +25,10 @@ from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import PEERS_FILE
-from flamenco_p2p.data_folder import LOCK_FILE, NODE_FILE, DataFolder, read_address, read_token
+from flamenco_p2p.data_folder import LOCK_FILE, NODE_FILE, DataFolder
 from flamenco_p2p.farm.errors import Conflict, FarmError, InternalError, Refused
 from flamenco_p2p.installation import program_command
+from flamenco_p2p.node_search import read_address, read_token
 
 _START_TIMEOUT_S: Final = 30.0
 _STOP_TIMEOUT_S: Final = 60.0

@@ -31,10 +31,11 @@ from flamenco_p2p.cli.node.temporary_start import check_temporary
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
 from flamenco_p2p.config import ALL_INTERFACES, Config, load_config, write_template
-from flamenco_p2p.data_folder import DataFolder, read_address
+from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.farm.errors import Conflict, FarmError, NodeRestarting, Refused
 from flamenco_p2p.farm.software import UpdateOrder
 from flamenco_p2p.installation import installation, program_command
+from flamenco_p2p.node_search import read_address
 from flamenco_p2p.rules.cluster.temporary_nodes import distinct_name, why_alone
 from flamenco_p2p.rules.durations import describe_duration, parse_duration
 from flamenco_p2p.system_errors import is_disk_full

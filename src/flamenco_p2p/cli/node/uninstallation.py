@@ -17,12 +17,13 @@ from typing import Final
 from flamenco_p2p.autostart import switch
 from flamenco_p2p.bundled_files import standalone_folder
 from flamenco_p2p.cli.node.own_files import is_own
-from flamenco_p2p.data_folder import NODE_FILE, OWN_FOLDER, DataFolder, cache_folder, default_folder
+from flamenco_p2p.data_folder import NODE_FILE, DataFolder, cache_folder, default_folder
 from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.files.blobs.blob_linker import delete_folder
 from flamenco_p2p.files.blobs.checkouts import Checkouts
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.installation import installation
+from flamenco_p2p.node_search import OWN_FOLDER
 
 _LOCK: Final = "lock"
 _CACHES: Final = ("blenders", "devices", "python")

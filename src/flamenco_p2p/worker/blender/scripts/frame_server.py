@@ -28,6 +28,7 @@ import traceback
 import types
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from typing import Any
 
@@ -158,8 +159,12 @@ def _silence(descriptor: int = 1) -> Iterator[None]:
 
 @functools.cache
 def _script(name: str) -> dict[str, Any]:
-    """Return what another script in this folder defines."""
-    return runpy.run_path(str(Path(__file__).with_name(f"{name}.py")))
+    """Return what another script in this folder defines. Its compiled code is kept, if possible."""
+    path = str(Path(__file__).with_name(f"{name}.py"))
+    script = types.ModuleType(name)
+    script.__file__ = path
+    SourceFileLoader(name, path).exec_module(script)
+    return vars(script)
 
 
 class _Session:
