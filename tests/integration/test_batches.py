@@ -165,8 +165,8 @@ def test_no_saved_frame_is_lost_when_batches_are_interrupted(
         elif interruption != "stop":
             farm.run(interruption, "counting")
         interrupted.set()
-        if interruption != "stop":
-            patiently((next(tmp_path.glob("counting/*")) / f"{last + 1:06}.png").exists)
+        if interruption != "stop":  # a batch may have run out of time, and left a gap
+            patiently(lambda: len([*tmp_path.glob("counting/*/*.png")]) > last)
     with studio_in(tmp_path / "node") as farm:
         completed = [task["status"] for task in first_tasks(farm)].count("completed")
     assert last < completed == len(saved.read_text().split())
