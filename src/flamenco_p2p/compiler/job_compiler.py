@@ -82,6 +82,7 @@ class JobCompiler:
         self._closed = False
         self._logged_warnings: set[tuple[str, str]] = set()  # by fingerprint and text
         self._scripts_over_limit: dict[str, ScriptFailed] = {}  # by fingerprint
+        self._described: dict[str, tuple[str, JobType]] = {}  # with its fingerprint, by name
 
     async def job_types(self) -> list[JobType]:
         """Return every valid job type, sorted by name. Errors in others are logged once."""
@@ -129,6 +130,7 @@ class JobCompiler:
                     remedy = answer.remedy or _remedy_for(answer.problem)
                     raise ScriptFailed(answer.problem, remedy=remedy)
                 case EtagDiffers():
+                    self._described.pop(request.type, None)  # it may depend on the date
                     raise Outdated(
                         f"The job type {request.type!r} has changed since this job was prepared.",
                         remedy="Refresh the list of job types and submit again.",
@@ -161,6 +163,8 @@ class JobCompiler:
     async def _describe(self, name: str, fingerprint: str) -> JobType:
         if (known := self._scripts_over_limit.get(fingerprint)) is not None:
             raise ScriptFailed(known.problem, remedy=known.remedy)
+        if (described := self._described.get(name)) is not None and described[0] == fingerprint:
+            return described[1]
         async with self._child() as child:
             try:
                 answer = await child.ask(Describe(name), work_s=self._limits.describe_time_s)
@@ -171,6 +175,7 @@ class JobCompiler:
             case JobType():
                 for warning in answer.warnings:
                     self._warn_once(fingerprint, f"Job type {name}: {warning}")
+                self._described[name] = fingerprint, answer
                 return answer
             case Failed():
                 failure = ScriptFailed(answer.problem, remedy=answer.remedy)

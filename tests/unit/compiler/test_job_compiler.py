@@ -220,3 +220,14 @@ async def test_the_first_folder_wins(tmp_path: Path) -> None:
     compiler = JobCompiler([tmp_path, SHIPPED], limits=SMALL)
     assert (await compiler.job_type("echo-sleep-test")).label == "Sound"
     await compiler.close()
+
+
+async def test_a_job_type_is_described_again_only_if_its_etag_was_refused(
+    compiler: JobCompiler, tmp_path: Path
+) -> None:
+    (tmp_path / "dice.js").write_text(SOUND.replace('"Sound"', "`${Math.random()}`"))
+    first = await compiler.job_type("dice")
+    assert await compiler.job_type("dice") == first
+    with pytest.raises(Outdated):
+        await names_of_tasks(compiler, "dice", type_etag=first.etag)
+    assert await compiler.job_type("dice") != first
