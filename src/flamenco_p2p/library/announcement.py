@@ -19,7 +19,7 @@ from flamenco_p2p.submit.job_settings import AskNode
 from flamenco_p2p.wire.jobs.submissions import SceneQuestion, WantedWay
 
 _READING_LIMIT_S: Final = 5.0
-"""The node's Blender has a low priority, so on a busy machine another one is quicker."""
+"""The node's Blender may have a low priority, so on a busy machine another one is quicker."""
 
 _LARGEST_BYTES: Final = 200 * 1024**2
 """A larger file may not open within that time, and two Blenders would then hold it."""

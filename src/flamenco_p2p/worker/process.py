@@ -59,17 +59,21 @@ async def run(
     env: Mapping[str, str] | None = None,
     on_stdin: Callable[[asyncio.WriteTransport], None] | None = None,
     on_output: Callable[[bytes], None] | None = None,
+    keeps_priority: bool = False,
 ) -> int:
     """Run `argv` and return its exit status (-N: ended by signal N).
 
     `on_line` gets stdout and stderr together, without line ends. If it raises, or if the caller is
     cancelled, the whole process group is ended first. `on_end` is called once all processes are
     gone. `on_stdin` gets the program's stdin, which is empty otherwise. `on_output` gets the output
-    in place of `on_line`, without the cost of splitting it. Raises `CannotStart`.
+    in place of `on_line`, without the cost of splitting it. `keeps_priority`: until the caller
+    uses `lower_priority`. Raises `CannotStart`.
     """
     async with temporary_folder() as variables:
         env = {**(os.environ if env is None else env), **variables}
         child = await _start(argv, cwd, env, has_stdin=on_stdin is not None)
+        if not keeps_priority:
+            lower_priority(child.pid)
         on_start(child.pid)
         if on_stdin is not None:
             on_stdin(cast(asyncio.WriteTransport, child.transport.get_pipe_transport(0)))
@@ -241,7 +245,6 @@ async def _start(
         )
     except (OSError, ValueError) as error:
         raise CannotStart(_start_error_text(argv[0], error)) from error
-    _lower_priority(child.pid)
     return child
 
 
@@ -300,7 +303,7 @@ if sys.platform == "win32":
             | subprocess.BELOW_NORMAL_PRIORITY_CLASS
         }
 
-    def _lower_priority(pid: int) -> None:
+    def lower_priority(pid: int) -> None:
         """Do nothing: `_own_group` sets the priority at the start."""
 
     def give_way(pid: int) -> None:
@@ -339,16 +342,16 @@ else:
     def _own_group() -> dict[str, Any]:
         return {"start_new_session": True}
 
-    def _lower_priority(pid: int, increment: int = NICE_INCREMENT) -> None:
+    def lower_priority(pid: int, increment: int = NICE_INCREMENT) -> None:
         """Lower the priority of the process group; programs that it starts inherit this."""
         nice = min(os.getpriority(os.PRIO_PROCESS, 0) + increment, LOWEST_NICE_INCREMENT)
         with suppress(OSError):  # the program has already ended
-            os.setpriority(os.PRIO_PGRP, pid, nice)
+            os.setpriority(os.PRIO_PGRP, pid, max(nice, os.getpriority(os.PRIO_PROCESS, pid)))
         _ = asyncio.get_running_loop().run_in_executor(None, _lower_session_priority, pid)
 
     def give_way(pid: int) -> None:
         """Let a program of `run` use only what no other program wants, from now on."""
-        _lower_priority(pid, LOWEST_NICE_INCREMENT)
+        lower_priority(pid, LOWEST_NICE_INCREMENT)
 
     def _lower_session_priority(pid: int) -> None:
         """Do the same for the session, as Linux may share the processor among sessions first."""

@@ -63,7 +63,7 @@ class EarlyBlender:
             and not setup.variables
         )
 
-    async def start(self, argv: Sequence[str]) -> None:
+    async def start(self, argv: Sequence[str], *, is_awaited: bool = True) -> None:
         """Start a Blender with `Setup.without_file`; keep one that was started in the same way."""
         setup = Setup(tuple(argv), without_file=tuple(argv))
         async with self._starting:
@@ -72,7 +72,7 @@ class EarlyBlender:
                 if await asyncio.to_thread(free_memory_share) < ENOUGH_MEMORY:
                     return
                 self._blender = OpenBlender(setup, self._on_start, self._on_end)
-                self._blender.start()
+                self._blender.start(is_awaited=is_awaited)
             self._stop_closing()
             # It outlives the caller, and nothing waits for it.
             self._closing = asyncio.create_task(self._close_unused())  # noqa: TID251
@@ -86,7 +86,7 @@ class EarlyBlender:
         if self._spare:
             await asyncio.sleep(SPARE_AFTER_S)
             argv, self._spare = self._spare, ()
-            await self.start(argv)
+            await self.start(argv, is_awaited=False)
 
     def take(self, setup: Setup) -> OpenBlender | None:
         """Return the Blender for this setup, if there is one; it then belongs to the caller."""

@@ -61,14 +61,21 @@ class OpenBlender:
         self._slowest_s = 0.0
         self._call_mark = ""
         self._call_ended = asyncio.Event()
+        self._is_awaited = False
 
     @property
     def is_running(self) -> bool:
         """Whether Blender can take another request."""
         return self._process is not None and not self._process.done()
 
-    def start(self) -> None:
-        """Start Blender, unless that was done before. `render` does this, too."""
+    def start(self, *, is_awaited: bool = False) -> None:
+        """Start Blender, unless that was done before. `render` does this, too.
+
+        `is_awaited`: a person waits for its start, so its priority is only lowered when it renders.
+        """
+        if self._is_awaited and self.pid:
+            process.lower_priority(self.pid)
+        self._is_awaited = is_awaited
         if self._process is None:
             # `render` or `close` takes the task's result.
             self._process = asyncio.create_task(self._run())  # noqa: TID251
@@ -145,10 +152,13 @@ class OpenBlender:
             on_end=self._on_end,
             on_stdin=self._handle_stdin,
             env=os.environ | dict(self.setup.variables),
+            keeps_priority=True,
         )
 
     def _handle_start(self, pid: int) -> None:
         self.pid = pid
+        if not self._is_awaited:
+            process.lower_priority(pid)
         self._on_start(pid)
 
     def _handle_stdin(self, stdin: asyncio.WriteTransport) -> None:
