@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from msgspec import Struct
+
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.task_file_provider import TaskFolders
@@ -18,11 +20,22 @@ class CommandFailed(Exception):
     """The command has failed. The text becomes the task's activity and goes into its log."""
 
 
+class TaskSetup(Struct, frozen=True, kw_only=True):
+    """What all contexts of a task share."""
+
+    programs: Programs
+    slot: Slot
+    card: int | None  # the slot's, when the task began
+    required_blender: BlenderRequirement | None  # None: unknown
+    device_need: DeviceNeed
+    oom_score_adjust: int | None  # see `oom_score`
+    measured: Callable[[FrameCost | None], None]  # takes what a frame has cost; None: unknown
+
+
 class CommandContext:
     """The running task, for its commands. Paths are absolute.
 
-    This class ignores all that commands report. A subclass begins as a copy of such a context, and
-    takes what it needs.
+    This class ignores all that commands report. A subclass takes what it needs.
     """
 
     folders: TaskFolders | None = None
@@ -36,29 +49,13 @@ class CommandContext:
     frame_finished: Callable[[Sequence[str]], None] | None = None
     """In a batch: takes the files of each frame, below the output folder; else None."""
 
-    def __init__(
-        self,
-        programs: Programs,
-        slot: Slot,
-        stopwatch: TaskStopwatch,
-        *,
-        required_blender: BlenderRequirement | None,
-        device_need: DeviceNeed,
-        oom_score_adjust: int | None,
-        measured: Callable[[FrameCost | None], None],
-    ) -> None:
-        """`required_blender`: None: unknown. `oom_score_adjust`: see `oom_score`.
-
-        `measured` remembers what a frame took of the machine; None: that is not known.
-        """
-        self.programs = programs
-        self.resident_blender, self.card = slot.resident_blender, slot.card
-        self.on_start, self.on_end = slot.add, slot.remove  # for each program, with its process id
+    def __init__(self, setup: TaskSetup, stopwatch: TaskStopwatch) -> None:
+        self.programs, self.required_blender = setup.programs, setup.required_blender
+        self.device_need, self.card = setup.device_need, setup.card
+        self.oom_score_adjust, self.measured = setup.oom_score_adjust, setup.measured
+        self.resident_blender = setup.slot.resident_blender
+        self.on_start, self.on_end = setup.slot.add, setup.slot.remove  # with a process id
         self.stopwatch = stopwatch
-        self.required_blender = required_blender
-        self.device_need = device_need
-        self.oom_score_adjust = oom_score_adjust
-        self.measured = measured
 
     async def log(self, line: str) -> None:
         """Add a line, without line end, to the task's log."""

@@ -23,7 +23,7 @@ from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
-from flamenco_p2p.worker.commands.context import CommandContext
+from flamenco_p2p.worker.commands.context import CommandContext, TaskSetup
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture
 from flamenco_p2p.worker.tasks.task_files import TaskFiles, with_artists_paths
@@ -59,10 +59,10 @@ class Batch(CommandContext):
     """One attempt at a batch. Its frames are short, so it reports no progress."""
 
     def __init__(
-        self, context: CommandContext, task: AssignedTask, reports: TaskReports, files: TaskFiles
+        self, setup: TaskSetup, task: AssignedTask, reports: TaskReports, files: TaskFiles
     ) -> None:
         """All arguments are those of the first task."""
-        vars(self).update(vars(context))
+        super().__init__(setup, TaskStopwatch())
         self.frame_finished = self._finish_frame
         self.task_files = files.for_batch()
         self._task = task

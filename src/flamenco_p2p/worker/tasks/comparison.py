@@ -18,7 +18,7 @@ from flamenco_p2p.rules.frames.overrides import apply_overrides
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.worker.blender.pixel_digests import pixel_digests
 from flamenco_p2p.worker.commands import CommandFailed, run_command
-from flamenco_p2p.worker.commands.context import CommandContext
+from flamenco_p2p.worker.commands.context import CommandContext, TaskSetup
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
 log = logging.getLogger(__name__)
@@ -36,10 +36,10 @@ class Finding(NamedTuple):
 class Comparison(CommandContext):
     """One comparison. Nobody sees its frames, and all files in its output folder count."""
 
-    def __init__(self, context: CommandContext, folders: TaskFolders | None) -> None:
-        """`context`: of the task whose commands are used. `folders`: with its files laid out."""
-        vars(self).update(vars(context))
-        self.folders, self.stopwatch = folders, TaskStopwatch()
+    def __init__(self, setup: TaskSetup, folders: TaskFolders | None) -> None:
+        """`setup`: of the task whose commands are used. `folders`: with its files laid out."""
+        super().__init__(setup, TaskStopwatch())
+        self.folders = folders
         self.measured = lambda _: None  # the job's frames cost something else
         self._frames_s: list[float] = []
 

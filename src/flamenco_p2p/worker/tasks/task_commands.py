@@ -16,11 +16,13 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.commands import CommandContext, CommandFailed, run_command
+from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture, PreviewUploader
 from flamenco_p2p.worker.tasks.task_files import with_artists_paths
 from flamenco_p2p.worker.tasks.task_reports import TaskReports
+from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 from flamenco_p2p.worker.temporary_folder import keep_file
 
 log = logging.getLogger(__name__)
@@ -39,13 +41,14 @@ class TaskCommands(CommandContext):
 
     def __init__(
         self,
-        context: CommandContext,
+        setup: TaskSetup,
+        stopwatch: TaskStopwatch,
         task: AssignedTask,
         reports: TaskReports,
         outbox: Outbox,
         previews: PreviewUploader,
     ) -> None:
-        vars(self).update(vars(context))
+        super().__init__(setup, stopwatch)
         self.from_scratch = task.from_scratch
         self.has_begun = asyncio.Event()
         self.background = asyncio.TaskGroup()

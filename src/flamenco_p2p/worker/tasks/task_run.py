@@ -15,7 +15,7 @@ from flamenco_p2p.farm.task_file_provider import TaskFileProvider
 from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.frames_at_once import FrameCost
-from flamenco_p2p.worker.commands import CommandContext
+from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.memory_use import MemoryMonitor, memory_bytes
 from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.programs import Programs
@@ -99,23 +99,25 @@ class TaskRun:
         self._task_files = TaskFiles.for_task(task, file_provider)
         self._file_provider = file_provider
         self._reports = TaskReports(task.uuid, task.attempt, outbox.send, outbox.send_or_drop)
-        self._context = CommandContext(
-            programs,
-            slot,
-            self._stopwatch,
+        self._setup = TaskSetup(
+            programs=programs,
+            slot=slot,
+            card=slot.card,
             required_blender=required_blender(task.blender),
             device_need=task.device,
             oom_score_adjust=oom_score_adjust,
             measured=self._add_cost,
         )
-        self._commands = TaskCommands(self._context, task, self._reports, outbox, previews)
+        self._commands = TaskCommands(
+            self._setup, self._stopwatch, task, self._reports, outbox, previews
+        )
         self._begun = self._commands.has_begun
         self._began_s = steady_s()
         self._finding = Finding("Nothing was compared.")
         self._batch: Batch | None = None
         self._is_range = any(image_part(one.parameters) for one in task.commands)
         if task.batch and self._task_files is not None and not self._is_range:
-            self._batch = Batch(self._context, task, self._reports, self._task_files)
+            self._batch = Batch(self._setup, task, self._reports, self._task_files)
 
     @property
     def frames_done(self) -> int:
@@ -266,7 +268,7 @@ class TaskRun:
             why = why or await self._save_results()
             if why is not None:
                 await asyncio.to_thread(require_whole_program, why)
-                excuse = self._context.programs.more.excuse
+                excuse = self._setup.programs.more.excuse
                 if excuse and (sentence := await excuse(why)):
                     raise FilesUnavailable(sentence)
                 if self._task_files is not None:
@@ -328,7 +330,7 @@ class TaskRun:
             return str(error)
         await self._wait_for_turn()
         if frames := self._task.compared_frames:
-            comparison = Comparison(self._context, self._commands.folders)
+            comparison = Comparison(self._setup, self._commands.folders)
             self._finding = await comparison.run(commands, *frames)
             return None
         return await self._commands.run(commands)

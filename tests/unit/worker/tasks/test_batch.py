@@ -10,23 +10,23 @@ from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED
 from flamenco_p2p.rules.frames.batches import MOST_FRAMES
 from flamenco_p2p.wire.jobs.tasks import BatchTask
-from flamenco_p2p.worker.commands import CommandContext, CommandFailed
+from flamenco_p2p.worker.commands import CommandFailed
+from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.tasks.batch import Batch
 from flamenco_p2p.worker.tasks.task_reports import TaskReports
-from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
 
 async def test_a_batch_with_many_remarks_ends_while_its_report_fits_into_a_request() -> None:
-    context = CommandContext(
-        Programs(), Mock(), TaskStopwatch(), required_blender=None, device_need=NO_DEVICE_NEED,
-        oom_score_adjust=None, measured=Mock(),
+    setup = TaskSetup(
+        programs=Programs(), slot=Mock(), card=None, required_blender=None,
+        device_need=NO_DEVICE_NEED, oom_score_adjust=None, measured=Mock(),
     )  # fmt: skip
     others = [
         BatchTask(task=no, attempt="a", epoch=1, frame=no) for no in range(2, MOST_FRAMES + 1)
     ]
     task, send = AssignedTask("task-1", "job-1", "render", [], batch=others), AsyncMock()
-    batch = Batch(context, task, TaskReports("task-1", None, send, send), Mock())
+    batch = Batch(setup, task, TaskReports("task-1", None, send, send), Mock())
 
     async def render() -> None:
         assert batch.frame_finished is not None
