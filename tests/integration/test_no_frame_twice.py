@@ -16,9 +16,10 @@ import pytest
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.worker import state_machine
+from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.blender.idle_cores import IdleCores
 from flamenco_p2p.worker.commands import blender
-from flamenco_p2p.worker.tasks import batch, task_run
+from flamenco_p2p.worker.tasks import batch, task_run, task_runner
 from tests import stand_in_blender
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, eventually
@@ -105,3 +106,44 @@ def test_no_frame_is_rendered_twice_or_thrown_away(node: NodeInAThread, tmp_path
         rendered = Counter(map(int, (folder / "rendered").read_text().split()))
         assert {frame for frame in frames if rendered[frame] != 1} <= disturbed, (seed, rendered)
     farm.close()
+
+
+class TwoLongBatches(FramesAtOnce):
+    """A rule that wants two batches at once from the start."""
+
+    def begin(self, job: str) -> None:
+        self.count, self.batch = 2, 50
+
+
+def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    beside: list[task_run.TaskRun] = []
+
+    class Watched(task_runner.TasksBeside):
+        def _cancel(self, task: str) -> None:
+            beside.append(self._running[task][0])
+            super()._cancel(task)
+
+    monkeypatch.setattr(task_runner, "FramesAtOnce", TwoLongBatches)
+    monkeypatch.setattr(task_runner, "TasksBeside", Watched)
+    monkeypatch.setattr(blender, "BATCH_S", LIMIT_S)
+    monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
+    folder, seconds = tmp_path / "job", dict.fromkeys(range(1, 201), LONG_S)
+
+    def rendered() -> list[int]:
+        return sorted(map(int, (folder / "rendered").read_text().split()))
+
+    def completed() -> list[int]:
+        return [no for no, status in enumerate(farm.statuses(job), 1) if status == "completed"]
+
+    with NodeInAThread(tmp_path / "node", worker=True) as node:
+        farm, token = Farm(node.url), (tmp_path / "node" / "token").read_text().strip()
+        job = submit(farm, token, folder, seconds)
+        eventually((folder / "rendered").exists, LIMIT_S)
+        eventually(lambda: {2, 3} <= {*rendered()}, LIMIT_S)  # the worker's own task is frame 1
+        farm.set_job(job, "canceled")
+        eventually(lambda: beside and beside[0].programs_have_ended, LIMIT_S)
+        eventually(lambda: completed() == rendered(), LIMIT_S)
+        assert 1 < beside[0].frames_done < 50
+        farm.close()

@@ -52,7 +52,9 @@ class TaskRunner:
         )  # fmt: skip
         self.slot = Slot(self._children)
         self.frames_at_once = FramesAtOnce(psutil.cpu_count() or 1)
-        self.beside = TasksBeside(farm, self._children, self.frames_at_once, self._run_beside)
+        self.beside = TasksBeside(
+            farm, self._children, self.frames_at_once, self._task_run, self._run_and_report
+        )
         self.prepared = PreparedTask(self._prepare)
         self._present: TaskRun | None = None
         self._running: asyncio.Task[None] | None = None
@@ -139,8 +141,8 @@ class TaskRunner:
         self,
         task: AssignedTask,
         slot: Slot,
-        *,
         commands_ended: Callable[[], object] | None = None,
+        *,
         is_assigned: bool = True,
     ) -> TaskRun:
         self.frames_at_once.begin(task.job)
@@ -175,13 +177,6 @@ class TaskRunner:
         if slot is self.slot:
             self.prepared.allow_programs()
             self._post(protocol.ProgramsEnded(task.uuid))
-
-    async def _run_beside(
-        self, task: AssignedTask, slot: Slot, commands_ended: Callable[[], object]
-    ) -> bool:
-        run = self._task_run(task, slot, commands_ended=commands_ended)
-        self.beside.end_early[task.uuid] = run.end_early
-        return await self._run_and_report(run)
 
     async def _run_task(self, run: TaskRun) -> None:
         reported = False

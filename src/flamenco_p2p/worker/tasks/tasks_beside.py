@@ -17,6 +17,7 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.process_registry import ProcessRegistry
 from flamenco_p2p.worker.tasks.slot import Slot
+from flamenco_p2p.worker.tasks.task_run import TaskRun
 
 log = logging.getLogger(__name__)
 
@@ -32,22 +33,22 @@ class TasksBeside:
         farm: WorkerClient,
         registry: ProcessRegistry,
         frames_at_once: FramesAtOnce,
-        run_task: Callable[[AssignedTask, Slot, Callable[[], object]], Coroutine[Any, Any, bool]],
+        new_run: Callable[[AssignedTask, Slot, Callable[[], object]], TaskRun],
+        run_task: Callable[[TaskRun], Coroutine[Any, Any, bool]],
     ) -> None:
-        """`run_task` calls its last argument before it reports the task's end.
+        """A run calls the last argument of `new_run` before it reports the task's end.
 
-        It returns whether the farm knows the result, or will.
+        `run_task` returns whether the farm knows the result, or will.
         """
         self._farm = farm
         self._registry = registry
         self._frames_at_once = frames_at_once
+        self._new_run = new_run
         self._run_task = run_task
         self._own: AssignedTask | None = None
         self._slots: dict[int, Slot] = {}
         self._loops: dict[int, asyncio.Task[None]] = {}
-        self._running: dict[str, asyncio.Task[bool]] = {}
-        self.end_early: dict[str, Callable[[], bool]] = {}
-        """`TaskRun.end_early` of the running tasks, once they have begun."""
+        self._running: dict[str, tuple[TaskRun, asyncio.Task[bool]]] = {}
 
     @property
     def running(self) -> tuple[str, ...]:
@@ -76,8 +77,9 @@ class TasksBeside:
             self._cancel(task)
 
     def _cancel(self, task: str) -> None:
-        if task not in self.end_early or not self.end_early[task]():
-            self._running[task].cancel()
+        run, running = self._running[task]
+        if not run.end_early():
+            running.cancel()
 
     async def close_idle(self) -> None:
         """Close the Blenders that no task uses."""
@@ -108,15 +110,14 @@ class TasksBeside:
     async def _run(self, task: AssignedTask, slot: Slot) -> bool:
         log.info("task %s (%s), beside others", task.name, task.uuid)
         async with asyncio.TaskGroup() as together:
-            running = self._running[task.uuid] = together.create_task(
-                self._run_task(task, slot, lambda: watching.cancel())
-            )
+            run = self._new_run(task, slot, lambda: watching.cancel())
+            running = together.create_task(self._run_task(run))
+            self._running[task.uuid] = run, running
             watching = together.create_task(self._watch(task))
             try:
                 await asyncio.wait([running])
             finally:
                 del self._running[task.uuid]
-                self.end_early.pop(task.uuid, None)
                 watching.cancel()
         return not running.cancelled() and running.result()
 

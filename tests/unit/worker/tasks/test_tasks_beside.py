@@ -7,6 +7,7 @@ import os
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import psutil
 import pytest
@@ -133,21 +134,19 @@ async def test_a_worker_sleeps_after_the_end_of_its_present_tasks(
 
 async def test_a_task_that_arrives_while_the_worker_stops_does_not_begin(tmp_path: Path) -> None:
     answer: asyncio.Future[AssignedTask] = asyncio.get_running_loop().create_future()
-    begun: list[str] = []
+    new_run = Mock()
 
     class SlowFarm:
-        async def task_beside(self, _task: str) -> AssignedTask:
+        async def task_beside(self, _task: str, _batch: int) -> AssignedTask:
             return await answer
 
-    async def run(task: AssignedTask, *_: object) -> bool:
-        begun.append(task.uuid)
-        return False
-
     rule = ThreeAtOnce(2)
-    beside = TasksBeside(SlowFarm(), ProcessRegistry(tmp_path), rule, run)
+    beside = TasksBeside(
+        SlowFarm(), ProcessRegistry(tmp_path), rule, new_run, AsyncMock(return_value=False)
+    )
     beside.begin(AssignedTask("task-1", "job-1", "a task"))
     await asyncio.sleep(0)  # now it asks
     beside.cancel()
     answer.set_result(AssignedTask("task-2", "job-1", "a task"))
     await beside.finish()
-    assert begun == []
+    new_run.assert_not_called()
