@@ -18,10 +18,10 @@ from flamenco_p2p.cluster.membership.applicant import Applicant
 from flamenco_p2p.cluster.membership.lock_state import LockState
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.snapshots.server import SnapshotServer
+from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.access import Caller, Role
-from flamenco_p2p.farm.cluster import Cluster
 from flamenco_p2p.farm.errors import NotAllowed, Refused, TooLarge, Unknown
 from flamenco_p2p.farm.files import Blob, parse_blob
 from flamenco_p2p.farm.ids import JobId, NodeId, RequestId, TaskKey, parse_id, parse_task_id
@@ -89,7 +89,7 @@ class Farm(Struct, frozen=True, kw_only=True):
     platform: str
     host: str
     host_names: frozenset[str]
-    cluster: Cluster
+    cluster: ClusterStatus
     peers: PeerServices
     token: str
     leave: Callable[[Callable[[], Awaitable[None]]], Awaitable[None]]

@@ -56,7 +56,11 @@ class ClusterStatus:
         self._changed = asyncio.Event()
 
     async def wait_started(self) -> None:
-        """See `Cluster.wait_started`."""
+        """Wait until this node has joined the farm after its start; a few seconds at most.
+
+        Until then its copy of the farm's data may lack changes that its own log has. Raises
+        `TemporarilyUnavailable` if the copy is still too old to be useful.
+        """
         if self._started.is_set():
             return
         within_s = RECOVERY_WAIT_S if self._replica.is_replaying_log else START_WAIT_S
@@ -65,7 +69,11 @@ class ClusterStatus:
         self._started.set()
 
     async def wait_own_tables(self) -> None:
-        """See `Cluster.wait_own_tables`."""
+        """Wait until this node's tables are those of the farm that it belongs to.
+
+        For a moment they are not, while the node joins another farm. Raises
+        `TemporarilyUnavailable` after some seconds.
+        """
         try:
             async with asyncio.timeout(RECOVERY_WAIT_S):
                 while not self._replica.has_own_generation:
@@ -81,7 +89,7 @@ class ClusterStatus:
     # --- the manager
 
     def manager(self) -> Manager | None:
-        """See `Cluster.manager`."""
+        """Return the manager if it can be reached, else None."""
         status = self._replica.status
         if status.role is MemberRole.LEADER:
             ready = self.is_manager and status.accepts_proposals
@@ -105,7 +113,11 @@ class ClusterStatus:
     async def wait_for_manager(
         self, timeout_s: float | None, but: Manager | None = None
     ) -> Manager | None:
-        """See `Cluster.wait_for_manager`."""
+        """Return the manager as soon as there is another one than `but`; None after the time-out.
+
+        `but`: a manager that has just failed to answer. If it still is the manager, it is returned
+        once it has sent a sign of life.
+        """
         began_s = clock.steady_s()
         try:
             async with asyncio.timeout(timeout_s):
@@ -120,7 +132,7 @@ class ClusterStatus:
             return None
 
     async def wait_for_change(self, manager: Manager | None, timeout_s: float) -> None:
-        """See `Cluster.wait_for_change`."""
+        """Wait until `manager()` returns something else, or until the time-out."""
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 while self.manager() == manager:
@@ -138,22 +150,22 @@ class ClusterStatus:
         await clock.wait_for(self._changed, within_s)
 
     def is_member_address(self, address: str) -> bool:
-        """See `Cluster.is_member_address`."""
+        """Return whether a connected member of the farm has this IP address."""
         transport = self._membership.transport
         return any(transport.is_peer(node, address) for node in transport.connected())
 
     # --- this node's copy of the data
 
     async def wait_applied(self, index: int, timeout_s: float) -> bool:
-        """See `Cluster.wait_applied`."""
+        """Wait until this node has applied the log up to an index; return whether it has."""
         return await self._replica.wait_applied(index, timeout_s)
 
     async def read_index(self, timeout_s: float) -> int | None:
-        """See `Cluster.read_index`; only the manager can say."""
+        """Return an index with all changes acknowledged so far; None except on the manager."""
         return await self._replica.read_index(timeout_s)
 
     def is_fresh(self) -> bool:
-        """See `Cluster.is_fresh`."""
+        """Return whether this node's data is at most 200 ms old, or there is no manager."""
         status = self._replica.status
         if status.role is MemberRole.NON_MEMBER:
             return False
@@ -166,13 +178,13 @@ class ClusterStatus:
         )
 
     def applied_index(self) -> int:
-        """See `Cluster.applied_index`."""
+        """Return the index of the last log entry that this node has applied."""
         return self._replica.applied_index
 
     # --- the whole cluster
 
     def view(self) -> ClusterView:
-        """See `Cluster.view`."""
+        """Return the state of the farm."""
         status = self._replica.status
         farm_info = self._membership.farm_info
         manager = self.manager()

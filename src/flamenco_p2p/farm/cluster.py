@@ -1,8 +1,8 @@
-"""The farm's nodes as people and the API see them, and the interface to the cluster."""
+"""The farm's nodes as people and the API see them."""
 
 from __future__ import annotations
 
-from typing import Literal, Protocol
+from typing import Literal
 
 from msgspec import Struct
 
@@ -85,65 +85,3 @@ class Manager(Struct, frozen=True):
     id: NodeId
     url: str
     here: bool
-
-
-class Cluster(Protocol):
-    """What the API needs from the cluster."""
-
-    def manager(self) -> Manager | None:
-        """Return the manager if it can be reached, else None."""
-        ...
-
-    async def wait_started(self) -> None:
-        """Wait until this node has joined the farm after its start; a few seconds at most.
-
-        Until then its copy of the farm's data may lack changes that its own log has. Raises
-        `TemporarilyUnavailable` if the copy is still too old to be useful.
-        """
-        ...
-
-    async def wait_own_tables(self) -> None:
-        """Wait until this node's tables are those of the farm that it belongs to.
-
-        For a moment they are not, while the node joins another farm. Raises
-        `TemporarilyUnavailable` after some seconds.
-        """
-        ...
-
-    async def wait_for_manager(
-        self, timeout_s: float | None, but: Manager | None = None
-    ) -> Manager | None:
-        """Return the manager as soon as there is another one than `but`; None after the time-out.
-
-        `but`: a manager that has just failed to answer. If it still is the manager, it is returned
-        once it has sent a sign of life.
-        """
-        ...
-
-    async def wait_for_change(self, manager: Manager | None, timeout_s: float) -> None:
-        """Wait until `manager()` returns something else, or until the time-out."""
-        ...
-
-    def is_member_address(self, address: str) -> bool:
-        """Return whether a connected member of the farm has this IP address."""
-        ...
-
-    async def wait_applied(self, index: int, timeout_s: float) -> bool:
-        """Wait until this node has applied the log up to an index; return whether it has."""
-        ...
-
-    async def read_index(self, timeout_s: float) -> int | None:
-        """Return an index that includes all changes acknowledged so far; None if it is unknown."""
-        ...
-
-    def is_fresh(self) -> bool:
-        """Return whether this node's data is at most 200 ms old, or there is no manager."""
-        ...
-
-    def applied_index(self) -> int:
-        """Return the index of the last log entry that this node has applied."""
-        ...
-
-    def view(self) -> ClusterView:
-        """Return the state of the farm."""
-        ...

@@ -9,17 +9,17 @@ from __future__ import annotations
 from typing import Final
 
 from flamenco_p2p.api.operations.query_parameters import parse_number
-from flamenco_p2p.farm.cluster import Cluster
+from flamenco_p2p.cluster.status import ClusterStatus
 
 LOG_POSITION_HEADER: Final = "X-Farm-Known"
 
 
-def format_log_position(cluster: Cluster, index: int) -> str:
+def format_log_position(cluster: ClusterStatus, index: int) -> str:
     """Return the text for an index in the log."""
     return f"{cluster.view().generation.hex()}-{index}"
 
 
-def parse_log_position(cluster: Cluster, text: str) -> int | None:
+def parse_log_position(cluster: ClusterStatus, text: str) -> int | None:
     """Return the index; None if the text is invalid or from another generation."""
     generation, _, index = text.rpartition("-")
     return parse_number(index) if generation == cluster.view().generation.hex() else None

@@ -17,7 +17,7 @@ from aiohttp.typedefs import Handler, Middleware
 from flamenco_p2p.api.middleware.cross_origin import CrossOriginPolicy
 from flamenco_p2p.api.middleware.host_names import HostNames
 from flamenco_p2p.api.request_context import caller_of
-from flamenco_p2p.farm.cluster import Cluster
+from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.farm.errors import NotAllowed
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.networks import Networks
@@ -26,7 +26,7 @@ from flamenco_p2p.networks import Networks
 class NetworkAccess:
     """Decides whether an IP address may use the farm."""
 
-    def __init__(self, networks: Networks, cluster: Cluster, settings: Settings) -> None:
+    def __init__(self, networks: Networks, cluster: ClusterStatus, settings: Settings) -> None:
         self._networks = networks
         self._cluster = cluster
         self._settings = settings
