@@ -13,7 +13,7 @@ import ipaddress
 import socket
 import sys
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 from urllib.parse import urlsplit
@@ -25,6 +25,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.rules.cluster.join_policy import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import (
     Interface,
+    parse_ip,
     select_interfaces,
     usable_addresses,
 )
@@ -65,15 +66,10 @@ class Networks:
     def _refresh(self) -> None:
         if (now_s := clock.steady_s()) - self._looked_s > REFRESH_S:
             self._networks, self._answers, self._looked_s = own_networks(), {}, now_s
-            self._own = frozenset(
-                address.address.partition("%")[0]
-                for found in psutil.net_if_addrs().values()
-                for address in found
-                if address.family in (socket.AF_INET, socket.AF_INET6)
-            )
+            self._own = frozenset(text.partition("%")[0] for _, text, _ in _ip_addresses())
 
     def _is_near(self, address: str) -> bool:
-        ip = _parse_ip(address)
+        ip = parse_ip(address)
         if ip.is_loopback or ip.is_link_local:
             return True
         return any(ip in network for network in self._networks)
@@ -81,40 +77,36 @@ class Networks:
 
 def own_networks() -> list[Network]:
     """Return the networks of all interfaces."""
-    networks: list[Network] = []
-    for addresses in psutil.net_if_addrs().values():
-        for address in addresses:
-            if address.family not in (socket.AF_INET, socket.AF_INET6) or not address.netmask:
-                continue
-            text = f"{address.address.partition('%')[0]}/{_prefix(address.netmask)}"
-            networks.append(ipaddress.ip_network(text, strict=False))
-    return networks
+    return [interface.network for interface in _all_interfaces(up=())]
 
 
 def interfaces() -> tuple[Interface, ...]:
     """Return the addresses of all interfaces. Blocks; raises `OSError`."""
-    states = psutil.net_if_stats()
-    return usable_addresses(
-        Interface(
-            name, address.address.partition("%")[0], _prefix(address.netmask),
-            name in states and states[name].isup,
-        )
-        for name, addresses in psutil.net_if_addrs().items()
-        for address in addresses
-        if address.family in (socket.AF_INET, socket.AF_INET6) and address.netmask
-    )  # fmt: skip
+    return usable_addresses(_all_interfaces(_active_names()))
 
 
 def addresses() -> tuple[tuple[str, str], ...]:
     """Return (interface, IP address) of all active interfaces. Blocks; raises `OSError`."""
-    states = psutil.net_if_stats()
-    return tuple(
-        (name, address.address)
-        for name, found in psutil.net_if_addrs().items()
-        for address in found
-        if address.family in (socket.AF_INET, socket.AF_INET6) and name in states
-        and states[name].isup
-    )  # fmt: skip
+    up = _active_names()
+    return tuple((name, text) for name, text, _ in _ip_addresses() if name in up)
+
+
+def _all_interfaces(up: Container[str]) -> Iterator[Interface]:
+    for name, text, netmask in _ip_addresses():
+        if netmask:
+            yield Interface(name, text.partition("%")[0], _prefix(netmask), name in up)
+
+
+def _active_names() -> set[str]:
+    return {name for name, state in psutil.net_if_stats().items() if state.isup}
+
+
+def _ip_addresses() -> Iterator[tuple[str, str, str | None]]:
+    """Yield interface, address and netmask."""
+    for name, found in psutil.net_if_addrs().items():
+        for address in found:
+            if address.family in (socket.AF_INET, socket.AF_INET6):
+                yield name, address.address, address.netmask
 
 
 def url_for_others(host: str, own_url: str) -> str:
@@ -151,7 +143,7 @@ class NearbyNetworks(Struct, frozen=True):
 
         This machine itself counts as a direct link.
         """
-        ip = _parse_ip(host)
+        ip = parse_ip(host)
         if ip.is_loopback or any(str(ip) == each.address for each, _ in self.seen):
             return DIRECT_LINK
         return next((fingerprint for each, fingerprint in self.seen if ip in each.network), None)
@@ -242,13 +234,6 @@ def _trigger_arp(address: str) -> None:
     with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
         out.setblocking(False)
         out.sendto(b"\0", (address, 9))
-
-
-def _parse_ip(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    ip = ipaddress.ip_address(address.partition("%")[0])
-    if isinstance(ip, ipaddress.IPv6Address) and ip.ipv4_mapped is not None:
-        return ip.ipv4_mapped
-    return ip
 
 
 def _prefix(netmask: str) -> int:

@@ -5,7 +5,6 @@ They come from this machine, with the token in the node's data folder.
 
 from __future__ import annotations
 
-import ipaddress
 import secrets
 
 from aiohttp import hdrs, web
@@ -13,6 +12,7 @@ from aiohttp import hdrs, web
 from flamenco_p2p.api.request_context import FARM, caller_of
 from flamenco_p2p.farm.access import Role
 from flamenco_p2p.farm.errors import NotAllowed
+from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 
 
 def is_local_user(request: web.Request) -> bool:
@@ -27,7 +27,7 @@ def is_from_this_machine(request: web.Request) -> bool:
     if (caller := caller_of(request)).checked and caller.role is not Role.MACHINE:
         return False  # a link or a proxy
     own_end = request.transport.get_extra_info("sockname")
-    return is_loopback(request.remote) or own_end[0] == request.remote
+    return parse_ip(request.remote).is_loopback or own_end[0] == request.remote
 
 
 def has_valid_token(request: web.Request) -> bool:
@@ -46,11 +46,3 @@ def require_local_user(request: web.Request) -> None:
             remedy="Run the `flamenco-p2p` command on the machine itself, as the user who runs "
             "its node.",
         )
-
-
-def is_loopback(address: str) -> bool:
-    """Return whether an IP address is a loopback address."""
-    ip = ipaddress.ip_address(address.partition("%")[0])
-    if isinstance(ip, ipaddress.IPv6Address) and ip.ipv4_mapped is not None:
-        ip = ip.ipv4_mapped
-    return ip.is_loopback

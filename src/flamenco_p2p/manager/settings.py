@@ -21,6 +21,7 @@ from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.access.rows import parse_access
+from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.rules.settings.farm_settings import (
     MQTT_BROKER,
     MQTT_PASSWORD,
@@ -149,9 +150,7 @@ class Settings:
 
     def allows_caller(self, address: str) -> bool:
         """Return whether an IP address belongs to an allowed network."""
-        ip = ipaddress.ip_address(address.partition("%")[0])
-        if isinstance(ip, ipaddress.IPv6Address) and ip.ipv4_mapped is not None:
-            ip = ip.ipv4_mapped
+        ip = parse_ip(address)
         return any(ip in network for network in self._allowed_networks)
 
     def variables_with_changes(self, values: Mapping[str, object]) -> VariableTable:

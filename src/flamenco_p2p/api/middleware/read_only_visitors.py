@@ -10,13 +10,14 @@ from typing import Final
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api.local_user import has_valid_token, is_loopback
+from flamenco_p2p.api.local_user import has_valid_token
 from flamenco_p2p.api.middleware.cross_origin import SAFE_METHODS
 from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.api.request_context import Farm, caller_of, context_of
 from flamenco_p2p.farm.access import Role
 from flamenco_p2p.farm.errors import NotAllowed
 from flamenco_p2p.networks import Networks
+from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 
 WRITE_OPERATIONS: Final = frozenset(
     op.operation_id
@@ -38,7 +39,7 @@ class ReadOnlyVisitors:
             return caller.role <= Role.LOOK
         manager, address = self._farm.manager, context_of(request).client_address
         return manager.settings.now.visitors_read_only and not (
-            is_loopback(address)
+            parse_ip(address).is_loopback
             or self._networks.is_own(address)
             or self._farm.cluster.is_member_address(address)
             or any(worker.address == address for worker in manager.live_state.workers.values())

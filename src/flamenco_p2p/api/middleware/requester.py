@@ -12,11 +12,11 @@ from urllib.parse import unquote, urlsplit
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api.local_user import is_loopback
 from flamenco_p2p.api.operations.definition import RoutingPolicy
 from flamenco_p2p.api.operations.table import routing_of
 from flamenco_p2p.api.request_context import FARM, caller_of, context_of, entry_node_of
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
+from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 
 MAX_NAME_LENGTH: Final = 80
 
@@ -44,7 +44,7 @@ def _requester_machine(request: web.Request) -> str:
     if (link := farm.lock.access.links.get(caller_of(request).link)) is not None:
         return f"the link “{link.name}”"
     nodes = farm.cluster.view().nodes
-    if is_loopback(context.client_address):
+    if parse_ip(context.client_address).is_loopback:
         entry_node = entry_node_of(request)
         return next((node.name for node in nodes if node.id == entry_node), farm.node_name)
     names = [node.name for node in nodes if urlsplit(node.url).hostname == context.client_address]

@@ -22,11 +22,6 @@ def normalize_ip(text: str) -> str | None:
     return None if ip.is_unspecified or ip.is_multicast else str(ip)
 
 
-def is_loopback(ip: str) -> bool:
-    """Return whether an IP address is a loopback address."""
-    return ipaddress.ip_address(ip).is_loopback
-
-
 def url_of(address: Address) -> str:
     """Return the URL of the API at an address; empty if the port is unknown."""
     if not address.port:

@@ -17,7 +17,7 @@ from flamenco_p2p.cluster.network.admission import PeerAdmission
 from flamenco_p2p.cluster.network.connection import Connection, WebSocket, close_socket
 from flamenco_p2p.cluster.network.dial_targets import DialTarget, DialTargets
 from flamenco_p2p.cluster.network.dialler import Dialler
-from flamenco_p2p.cluster.network.ip_addresses import is_loopback, normalize_ip, url_of
+from flamenco_p2p.cluster.network.ip_addresses import normalize_ip, url_of
 from flamenco_p2p.cluster.network.peers import (
     MembershipPolicy,
     PeerConnections,
@@ -26,6 +26,7 @@ from flamenco_p2p.cluster.network.peers import (
 )
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.wire.cluster.peer_protocol import (
     MAX_GOSSIP,
     Address,
@@ -171,7 +172,7 @@ class Transport:
         """Return whether a node is connected and this IP address is its own, or loopback."""
         ends = {connection.address.host for connection in self._peers.connections_to(node)}
         ip = normalize_ip(address)
-        return bool(ends) and ip is not None and (ip in ends or is_loopback(ip))
+        return bool(ends) and ip is not None and (ip in ends or parse_ip(ip).is_loopback)
 
     # --- running
 

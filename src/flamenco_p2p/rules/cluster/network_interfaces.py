@@ -57,6 +57,14 @@ class Interface(Struct, frozen=True, order=True):
         return str(self.network.broadcast_address)
 
 
+def parse_ip(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
+    """Return an address without its zone; as IPv4 if IPv6 only wraps it. Raises `ValueError`."""
+    ip = ipaddress.ip_address(address.partition("%")[0])
+    if isinstance(ip, ipaddress.IPv6Address) and ip.ipv4_mapped is not None:
+        return ip.ipv4_mapped
+    return ip
+
+
 def usable_addresses(found: Iterable[Interface]) -> tuple[Interface, ...]:
     """Return all IPv4 addresses, or also the IPv6 ones of a machine that only has those."""
     everything = tuple(found)
