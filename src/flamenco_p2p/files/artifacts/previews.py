@@ -10,10 +10,8 @@ import asyncio
 import io
 import logging
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 from flamenco_p2p import clock
 from flamenco_p2p.disk import replace
@@ -23,7 +21,7 @@ from flamenco_p2p.farm.events import LastRendered
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.files.artifacts.folder import ArtifactFolder
 from flamenco_p2p.files.artifacts.growing_pictures import add_range, read_range
-from flamenco_p2p.files.artifacts.store import require_space
+from flamenco_p2p.files.artifacts.store import SerialThread, require_space
 from flamenco_p2p.wire.files.artifact_replication import (
     ArtifactPart,
     PreviewName,
@@ -34,7 +32,6 @@ from flamenco_p2p.wire.files.artifact_urls import PREVIEWS as PREVIEW_NAMES
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 SIZES = ((1920, 1080), (600, 338), (200, 112))
 THUMBNAIL_SIZE = (960, 540)
@@ -65,7 +62,7 @@ class Previews:
     def __init__(self, files: ArtifactFolder, bus: EventBus) -> None:
         self._files = files
         self._bus = bus
-        self._thread = ThreadPoolExecutor(1, "previews")
+        self._thread = SerialThread("previews")
         self._waiting = 0
         # Stamps of the newest finished picture, and of the newest one in the queue.
         self._last = self._last_assigned = 0
@@ -108,8 +105,7 @@ class Previews:
         self.require_capacity()
         self._waiting += 1
         stamp = self._last_assigned = max(clock.now_ms(), self._last + 1, self._last_assigned + 1)
-        loop = asyncio.get_running_loop()
-        future = loop.run_in_executor(self._thread, self._make, job, picture, stamp)
+        future = self._thread.run(lambda: self._make(job, picture, stamp))
         future.add_done_callback(lambda done: self._finish(job, stamp, done))
         return future
 
@@ -125,7 +121,7 @@ class Previews:
         """Register a preview copied from another node, and delete older ones."""
         if (picture := parse_preview_name(part)) is None:
             return
-        newest = await self._in_thread(lambda: self._drop_older(part.job))
+        newest = await self._thread.run(lambda: self._drop_older(part.job))
         if newest.get(picture.preview) == picture.stamp:
             self._note_newest(part.job, picture.stamp)
 
@@ -135,19 +131,16 @@ class Previews:
 
     async def find(self, job: JobId, preview: str) -> Path | None:
         """Return the path of a job's newest preview of this name; None if there is none."""
-        newest = await self._in_thread(lambda: self._files.newest_pictures(job))
+        newest = await self._thread.run(lambda: self._files.newest_pictures(job))
         return newest[preview][1] if preview in newest else None
 
     async def newest_as_bytes(self, job: JobId) -> bytes:
         """Return a job's newest picture in a middle size as JPEG; b"" if there is none here."""
         path = await self.find(job, PREVIEW_NAMES[1])
         try:
-            return b"" if path is None else await self._in_thread(path.read_bytes)
+            return b"" if path is None else await self._thread.run(path.read_bytes)
         except OSError:
             return b""  # a newer one has replaced it
-
-    async def _in_thread(self, action: Callable[[], T]) -> T:
-        return await asyncio.get_running_loop().run_in_executor(self._thread, action)
 
     def _make(self, job: JobId, picture: bytes, stamp: int) -> list[ArtifactPart]:
         try:

@@ -38,54 +38,62 @@ KEPT_FREE_BYTES = 64 * 1024**2
 KEPT_FREE_SHARE = 8  # of a small disk
 
 
+class SerialThread(ThreadPoolExecutor):
+    """One thread, so that each action finds the files as the earlier ones have left them."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(1, name)
+
+    def run(self, action: Callable[[], T]) -> asyncio.Future[T]:
+        """Begin an action after all earlier ones."""
+        return asyncio.get_running_loop().run_in_executor(self, action)
+
+
 class ArtifactStore:
     """Reads and extends the parts that this node has."""
 
     def __init__(self, files: ArtifactFolder) -> None:
         self.files = files
-        self._thread = ThreadPoolExecutor(1, "parts")
+        self._thread = SerialThread("parts")
         self._write_failed = False
 
     async def close(self) -> None:
         """Finish pending work."""
         await asyncio.to_thread(self._thread.shutdown)
 
-    async def _in_thread(self, action: Callable[[], T]) -> T:
-        return await asyncio.get_running_loop().run_in_executor(self._thread, action)
-
     # --- listing
 
     async def jobs(self) -> list[JobId]:
         """Return the jobs that have parts here."""
-        return await self._in_thread(self.files.jobs)
+        return await self._thread.run(self.files.jobs)
 
     async def log_parts(self, task: TaskKey) -> list[StoredPart]:
         """Return the parts of a task's log that are here."""
-        return await self._in_thread(lambda: self.files.log_parts(task))
+        return await self._thread.run(lambda: self.files.log_parts(task))
 
     async def picture_parts(self, job: JobId) -> list[StoredPart]:
         """Return the previews of a job that are here."""
-        return await self._in_thread(lambda: self.files.picture_parts(job))
+        return await self._thread.run(lambda: self.files.picture_parts(job))
 
     async def thumbnail_parts(self, job: JobId) -> list[StoredPart]:
         """Return the parts with thumbnails of a job that are here."""
-        return await self._in_thread(lambda: self.files.thumbnail_parts(job))
+        return await self._thread.run(lambda: self.files.thumbnail_parts(job))
 
     async def pages(self, job: JobId) -> AsyncIterator[list[StoredPart]]:
         """Yield all parts of a job that are here, a page at a time."""
         parts = self.files.all_parts(job)
         try:
-            while page := await self._in_thread(lambda: list(islice(parts, PAGE))):
+            while page := await self._thread.run(lambda: list(islice(parts, PAGE))):
                 yield page
         finally:
-            await self._in_thread(parts.close)
+            await self._thread.run(parts.close)
 
     async def missing_parts(self, offered: Sequence[StoredPart]) -> list[StoredPart]:
         """Return the parts of which another node has more, with their sizes here.
 
         Previews older than the newest one here are left out.
         """
-        return await self._in_thread(lambda: list(self._missing_parts(offered)))
+        return await self._thread.run(lambda: list(self._missing_parts(offered)))
 
     def _missing_parts(self, offered: Sequence[StoredPart]) -> Iterable[StoredPart]:
         for part, size in offered:
@@ -105,7 +113,7 @@ class ArtifactStore:
         A part without further bytes yields an empty piece. Parts that do not fit or no longer exist
         yield none.
         """
-        return await self._in_thread(lambda: list(self._read_pieces(wanted)))
+        return await self._thread.run(lambda: list(self._read_pieces(wanted)))
 
     def _read_pieces(self, wanted: Sequence[StoredPart]) -> Iterable[PartChunk]:
         budget = MAX_PIECES_BYTES
@@ -127,7 +135,7 @@ class ArtifactStore:
         Returns the new sizes. Pieces may overlap: the replicator and readers copy the same parts.
         The size is `CANNOT_STORE` for an invalid path or a part that cannot be written.
         """
-        return await self._in_thread(lambda: [self._append_piece(piece) for piece in pieces])
+        return await self._thread.run(lambda: [self._append_piece(piece) for piece in pieces])
 
     def _append_piece(self, piece: PartChunk) -> int:
         if (part := parse_part_path(piece.path)) is None:

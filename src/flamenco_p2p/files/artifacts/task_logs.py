@@ -12,21 +12,18 @@ import asyncio
 import logging
 import shutil
 from collections.abc import Callable, Collection, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TypeVar
 
 from flamenco_p2p.disk import replace
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import TaskLogged
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.files.artifacts.folder import ArtifactFolder
-from flamenco_p2p.files.artifacts.store import append, last_bytes, size_of
+from flamenco_p2p.files.artifacts.store import SerialThread, append, last_bytes, size_of
 from flamenco_p2p.wire.files.artifact_replication import ArtifactPart, log_part
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 TAIL_BYTES = 2048
 UTF8_CONTINUED = bytes(range(0x80, 0xC0))  # bytes that continue a character
@@ -41,7 +38,7 @@ class TaskLogs:
     def __init__(self, files: ArtifactFolder, bus: EventBus) -> None:
         self._files = files
         self._bus = bus
-        self._thread = ThreadPoolExecutor(1, "task-logs")
+        self._thread = SerialThread("task-logs")
         self._buffer: dict[TaskKey, bytearray] = {}
         self._flush_scheduled = False  # or in progress
         self._closed = False
@@ -78,7 +75,7 @@ class TaskLogs:
             data = (text if text.endswith("\n") else text + "\n").encode("utf-8", "replace")
             return self._write(task, buffered[task], data, skip_duplicate=skip_duplicate)
 
-        written = await self._in_thread(lambda: [one for one in texts.items() if write(*one)])
+        written = await self._thread.run(lambda: [one for one in texts.items() if write(*one)])
         self._bus.publish([TaskLogged(key=task, text=text) for task, text in written])
         self._notify_listener(texts)
 
@@ -167,7 +164,7 @@ class TaskLogs:
     async def tail(self, task: TaskKey) -> bytes | None:
         """Return the whole lines in the log's last 2048 bytes; None if there is no log."""
         self._flush()
-        data = await self._in_thread(lambda: self._last_bytes(task, TAIL_BYTES + 1))
+        data = await self._thread.run(lambda: self._last_bytes(task, TAIL_BYTES + 1))
         if not data:
             return None
         if len(data) <= TAIL_BYTES:
@@ -180,11 +177,7 @@ class TaskLogs:
     async def size(self, task: TaskKey) -> int:
         """Return the log's size in bytes; 0 if there is none."""
         self._flush()
-        return await self._in_thread(lambda: sum(map(size_of, self._files.log_paths(task))))
-
-    async def _in_thread(self, action: Callable[[], T]) -> T:
-        # The writing thread, so that earlier lines are in the file.
-        return await asyncio.get_running_loop().run_in_executor(self._thread, action)
+        return await self._thread.run(lambda: sum(map(size_of, self._files.log_paths(task))))
 
     async def delete_job(self, job: JobId) -> None:
         """Delete all files of a job.
@@ -195,7 +188,7 @@ class TaskLogs:
         folder = self._files.folder(job)
         moved = folder.with_name(f"{folder.name}.deleted")
         await asyncio.to_thread(_delete, moved)  # left over if this program was killed
-        await self._in_thread(lambda: self._move_aside(job, folder, moved))
+        await self._thread.run(lambda: self._move_aside(job, folder, moved))
         await asyncio.to_thread(_delete, moved)  # may be a million files; other logs do not wait
 
     def _move_aside(self, job: JobId, folder: Path, moved: Path) -> None:

@@ -11,11 +11,10 @@ import asyncio
 import struct
 from collections import OrderedDict, defaultdict
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from msgspec import Struct, field
 
@@ -25,7 +24,7 @@ from flamenco_p2p.farm.events import ThumbnailStored
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.files.artifacts.folder import ArtifactFolder
 from flamenco_p2p.files.artifacts.frame_looks import READ_BYTES
-from flamenco_p2p.files.artifacts.store import append
+from flamenco_p2p.files.artifacts.store import SerialThread, append
 from flamenco_p2p.wire.files.artifact_replication import (
     ArtifactPart,
     is_thumbnails_part,
@@ -36,8 +35,6 @@ BUDGET_BYTES: Final = 1 << 30
 _TIDY_EVERY_BYTES: Final = BUDGET_BYTES // 64
 _MAX_KNOWN: Final = 64  # jobs whose indexes stay in memory
 _HEAD: Final = struct.Struct(">IIQI")  # frame, task, milliseconds since 1970, size
-
-T = TypeVar("T")
 
 
 class Thumbnail(NamedTuple):
@@ -71,7 +68,7 @@ class Thumbnails:
         self._files = files
         self._bus = bus
         self._budget = budget_bytes
-        self._thread = ThreadPoolExecutor(1, "thumbnails")
+        self._thread = SerialThread("thumbnails")
         self._period = ""
         self._listener: Callable[[ArtifactPart], None] = lambda _: None
         self._indexes: OrderedDict[JobId, _Index] = OrderedDict()
@@ -104,7 +101,7 @@ class Thumbnails:
             records[thumbnails_part(task.job, self._period)] += record
             events.append(ThumbnailStored(key=task, frame=frame, at_ms=at_ms))
         for part, data in records.items():
-            await self._in_thread(partial(self._write, self._files.part(part), bytes(data)))
+            await self._thread.run(partial(self._write, self._files.part(part), bytes(data)))
             self._listener(part)
         self._bus.publish(events)
 
@@ -117,7 +114,7 @@ class Thumbnails:
 
     async def of_job(self, job: JobId) -> list[Thumbnail]:
         """Return the thumbnails of a job, sorted by frame."""
-        locations = await self._in_thread(lambda: self._update_index(job).locations.values())
+        locations = await self._thread.run(lambda: self._update_index(job).locations.values())
         return sorted(location.thumbnail for location in locations)
 
     async def read(self, job: JobId, frame: int) -> bytes | None:
@@ -131,7 +128,7 @@ class Thumbnails:
                 file.seek(location.start)
                 return file.read(location.size)
 
-        return await self._in_thread(read)
+        return await self._thread.run(read)
 
     async def beginnings(self, job: JobId) -> list[tuple[Thumbnail, bytes]]:
         """Return the thumbnails of a job, each with the part that `frame_looks` reads."""
@@ -144,7 +141,7 @@ class Thumbnails:
                     found.append((location.thumbnail, file.read(min(location.size, READ_BYTES))))
             return found
 
-        return await self._in_thread(read)
+        return await self._thread.run(read)
 
     async def newest(self) -> dict[JobId, Thumbnail]:
         """Return the newest thumbnail of each job that has any."""
@@ -164,7 +161,7 @@ class Thumbnails:
                     found[job] = self._newest[job][1]
             return found
 
-        return await self._in_thread(newest)
+        return await self._thread.run(newest)
 
     def _update_index(self, job: JobId) -> _Index:
         """Return the index of a job's thumbnails, extended by what was appended since."""
@@ -198,7 +195,7 @@ class Thumbnails:
 
     async def enforce_budget(self) -> None:
         """Delete the thumbnails of the oldest jobs until the rest fits into the budget."""
-        await self._in_thread(self._enforce_budget)
+        await self._thread.run(self._enforce_budget)
 
     def _enforce_budget(self) -> None:
         self._written = 0
@@ -212,9 +209,6 @@ class Thumbnails:
                 with suppress(OSError):
                     self._files.part(part).unlink()
             self._deleted_until = max(self._deleted_until, job)
-
-    async def _in_thread(self, action: Callable[[], T]) -> T:
-        return await asyncio.get_running_loop().run_in_executor(self._thread, action)
 
     async def close(self) -> None:
         """Finish pending work."""
