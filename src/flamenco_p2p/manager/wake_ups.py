@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator
 from contextlib import contextmanager
 
+from flamenco_p2p.clock import wait_for
 from flamenco_p2p.farm.errors import NotManager
 
 
@@ -70,10 +71,7 @@ class Waiter:
         False at once when the node stops. Raises `NotManager` when another node manages.
         """
         if not self._wake_ups.is_shut_down and not self._wake_ups.is_suspended:
-            try:
-                async with asyncio.timeout(seconds):
-                    await self._event.wait()
-            except TimeoutError:
+            if not await wait_for(self._event, seconds):
                 return False
             self._event.clear()
         if self._wake_ups.is_shut_down:

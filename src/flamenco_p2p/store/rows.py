@@ -34,19 +34,9 @@ _overrides = msgspec.json.Decoder(Overrides)
 _warnings = msgspec.json.Decoder(tuple[str, ...])
 
 
-def format_checkout(checkout: Checkout | None) -> str:
-    """Return the stored form of a job's transferred files; "" for none."""
-    return "" if checkout is None else msgspec.json.encode(checkout).decode()
-
-
-def format_overrides(overrides: Overrides) -> str:
-    """Return the stored form of a job's overrides; "" for none."""
-    return msgspec.json.encode(overrides).decode() if overrides else ""
-
-
-def format_warnings(warnings: tuple[str, ...]) -> str:
-    """Return the stored form of a job's warnings; "" for none."""
-    return msgspec.json.encode(warnings).decode() if warnings else ""
+def format_json(value: Checkout | Overrides | tuple[str, ...] | None) -> str:
+    """Return the stored form of a job's transferred files, overrides or warnings; "" for none."""
+    return msgspec.json.encode(value).decode() if value else ""
 
 
 class JobRow:
@@ -132,7 +122,7 @@ class JobRow:
             (
                 self.mod, self.desired, self.desired_stamp, self.priority, self.priority_stamp,
                 self.tag, self.tag_stamp, self.deleted, self.deleted_stamp,
-                format_overrides(self.overrides), self.overrides_stamp, self.complete,
+                format_json(self.overrides), self.overrides_stamp, self.complete,
                 self.delete_requested_ms, self.epoch, self.requeued, self.started, self.given_up,
                 self.since, self.dismissed, self.activity, self.updated_ms, self.slices,
                 self.arrived, self.status,

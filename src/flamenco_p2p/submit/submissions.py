@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Final
 
 from flamenco_p2p import clock
@@ -126,9 +125,7 @@ class Submissions:
                 entry.last_sent, entry.last_sent_s = state, now_s
                 return state
             submission_run.changed.clear()
-            with suppress(TimeoutError):
-                async with asyncio.timeout(min(UPDATE_EVERY_S, until_s - now_s)):
-                    await submission_run.changed.wait()
+            await clock.wait_for(submission_run.changed, min(UPDATE_EVERY_S, until_s - now_s))
 
     def abort(self, key: str) -> None:
         """Cancel a submission. Raises `Unknown`, and `Conflict` once the job exists."""

@@ -10,7 +10,6 @@ import asyncio
 import logging
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
-from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -167,9 +166,7 @@ class Delivery:
                     await self.deliver()
             except Exception:  # try again in the next round
                 log.exception("delivering results failed")
-            with suppress(TimeoutError):
-                async with asyncio.timeout(max(0.1, self._next_check_s() - clock.steady_s())):
-                    await self._wake_up.wait()
+            await clock.wait_for(self._wake_up, max(0.1, self._next_check_s() - clock.steady_s()))
             self._wake_up.clear()
 
     def _next_check_s(self) -> float:

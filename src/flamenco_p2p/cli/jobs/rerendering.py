@@ -9,6 +9,7 @@ from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import find_job, label, task_names
 from flamenco_p2p.cli.output import print_json, print_line
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.text import join_names
 
 _MOST_NAMES = 12
 
@@ -31,6 +32,5 @@ def frames(*, job: str, numbers: str, as_json: bool) -> None:
     names = call_farm(task_names, job_data["id"], [*answer["requeued"], *answer["added"]])
     for change, ids in (("requeued", answer["requeued"]), ("added", answer["added"])):
         if ids:
-            shown = ", ".join(names.get(one, one) for one in ids[:_MOST_NAMES])
-            more = f" and {len(ids) - _MOST_NAMES:,} more" if len(ids) > _MOST_NAMES else ""
-            print_line(f"{label(job_data)}, {change}: {shown}{more}.")
+            shown = join_names([names.get(one, one) for one in ids], _MOST_NAMES)
+            print_line(f"{label(job_data)}, {change}: {shown}.")

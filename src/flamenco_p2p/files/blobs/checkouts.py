@@ -29,6 +29,7 @@ from flamenco_p2p.disk import copy, link, replace
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blobs.blob_linker import needs_write_access
 from flamenco_p2p.files.blobs.integrity_mark import sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
@@ -114,11 +115,9 @@ class Checkouts:
             path for blob, path in files if validate_file_path(path) and not self._blobs.touch(blob)
         ]
         if missing:
-            shown = ", ".join(f"“{path}”" for path in missing[:MISSING_SHOWN])
-            more = len(missing) - MISSING_SHOWN
+            shown = join_names([f"“{path}”" for path in missing], MISSING_SHOWN)
             raise FilesMissing(
-                f"{len(missing)} files of the checkout are missing: {shown}"
-                f"{f' and {more} more' if more > 0 else ''}.",
+                f"{len(missing)} files of the checkout are missing: {shown}.",
                 remedy="Upload them, then try again.",
             )
 

@@ -20,7 +20,7 @@ from flamenco_p2p.rules.jobs.blender_needs import format_needs, join_device_need
 from flamenco_p2p.store.apply.conditions import pause_waiting_jobs
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import OVERRIDES, queries
-from flamenco_p2p.store.rows import JobRow, format_checkout, format_overrides, format_warnings
+from flamenco_p2p.store.rows import JobRow, format_json
 
 FILES = queries("files")
 JOBS = queries("jobs")
@@ -51,7 +51,7 @@ def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
         _drop_rows(work, decision.job)
     spec = decision.spec
     device = _storable(work, spec.device)
-    later = format_overrides(spec.overrides), work.stamp, format_warnings(spec.warnings)
+    later = format_json(spec.overrides), work.stamp, format_json(spec.warnings)
     if work.level < OVERRIDES:  # older members do not know them
         device, later = NO_DEVICE_NEED, ("", b"", "")
     work.db.execute(
@@ -60,7 +60,7 @@ def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
             decision.job, work.mod, spec.name, spec.type, spec.settings,
             msgspec.json.encode(spec.metadata), spec.submitter_platform, spec.submitter,
             spec.owner, spec.comment, spec.time_zone, spec.shaman_checkout_id,
-            format_needs(spec.blender, device), format_checkout(spec.checkout),
+            format_needs(spec.blender, device), format_json(spec.checkout),
             decision.created_ms or work.now_ms, spec.desired,
             work.stamp, spec.priority, spec.worker_tag, *later,
         ),

@@ -14,8 +14,8 @@ import re
 import secrets
 import shutil
 import threading
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
@@ -33,12 +33,8 @@ async def make_directory(values: Mapping[str, Any], context: CommandContext) -> 
     path = await _allowed_path(Parameters("make-directory", values), "path", context)
     name = quote(str(path))
     await context.log(f"make-directory: creating directory {name}")
-    try:
+    async with _failing_as(f"make-directory: could not create directory {name}", context):
         await asyncio.to_thread(_make_directories, path, 0o775)
-    except OSError as error:
-        text = f"make-directory: could not create directory {name}: {file_error_text(error)}"
-        await context.log(text)
-        raise CommandFailed(text) from error
 
 
 async def move_directory(values: Mapping[str, Any], context: CommandContext) -> None:
@@ -66,13 +62,19 @@ async def copy_file(values: Mapping[str, Any], context: CommandContext) -> None:
         raise
     names = f"{quote(str(source))} to {quote(str(target))}"
     await context.log(f"copy-file: copying {names}")
-    try:
+    async with _failing_as(f"copy-file: could not copy {names}", context):
         await _in_thread(lambda stop: _copy_new(source, target, stop))
+    await context.log(f"copy-file: copied {names}")
+
+
+@asynccontextmanager
+async def _failing_as(problem: str, context: CommandContext) -> AsyncIterator[None]:
+    try:
+        yield
     except OSError as error:
-        text = f"copy-file: could not copy {names}: {file_error_text(error)}"
+        text = f"{problem}: {file_error_text(error)}"
         await context.log(text)
         raise CommandFailed(text) from error
-    await context.log(f"copy-file: copied {names}")
 
 
 async def _allowed_path(parameters: Parameters, name: str, context: CommandContext) -> Path:
@@ -125,12 +127,8 @@ async def _absolute(parameters: Parameters, name: str, context: CommandContext) 
 async def _log_and_move(source: Path, target: Path, context: CommandContext) -> None:
     names = f"{quote(str(source))} to {quote(str(target))}"
     await context.log(f"move-directory: moving {names}")
-    try:
+    async with _failing_as(f"move-directory: could not move {names}", context):
         await _in_thread(lambda stop: _move(source, target, stop))
-    except OSError as error:
-        text = f"move-directory: could not move {names}: {file_error_text(error)}"
-        await context.log(text)
-        raise CommandFailed(text) from error
 
 
 def _dated_name(path: Path) -> Path:

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any
 
+from flamenco_p2p.rules.durations import format_duration
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
 from flamenco_p2p.worker.commands.parameters import Parameters, format_value, quote
 from flamenco_p2p.worker.commands.program_runner import exit_status_text, run_logged
@@ -34,13 +35,4 @@ async def sleep(values: Mapping[str, Any], context: CommandContext) -> None:
     if seconds < 0:
         raise parameters.invalid("duration_in_seconds", "cannot be negative")
     await asyncio.sleep(seconds)
-    await context.log(f"slept {_duration(seconds)}")
-
-
-def _duration(seconds: int) -> str:
-    """Return a duration as `47s`, `1m30s` or `1h0m0s`."""
-    minutes, rest = divmod(seconds, 60)
-    hours, minutes = divmod(minutes, 60)
-    if hours:
-        return f"{hours}h{minutes}m{rest}s"
-    return f"{minutes}m{rest}s" if minutes else f"{rest}s"
+    await context.log(f"slept {format_duration(seconds * 1000)}")

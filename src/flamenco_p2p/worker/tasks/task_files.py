@@ -5,7 +5,6 @@ The worker's node does the work, in `transfers/local_task_files`.
 
 from __future__ import annotations
 
-import logging
 import os
 import sys
 from collections.abc import Collection, Iterator, Sequence
@@ -29,8 +28,6 @@ from flamenco_p2p.farm.task_file_provider import (
 )
 from flamenco_p2p.rules.settings.variable_format import CHECKOUT_VARIABLE, OUTPUTS_VARIABLE
 from flamenco_p2p.rules.settings.variables import Variable, VariableTable, VariableValue
-
-log = logging.getLogger(__name__)
 
 PLATFORM: Final = "windows" if sys.platform == "win32" else sys.platform
 

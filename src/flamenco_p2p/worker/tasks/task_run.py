@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Final
 
 from flamenco_p2p.client.answers import AssignedTask
-from flamenco_p2p.clock import steady_s
+from flamenco_p2p.clock import steady_s, wait_for
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.task_file_provider import TaskFileProvider
 from flamenco_p2p.rules.frames.image_slices import image_part
@@ -347,10 +347,7 @@ class TaskRun:
 
     async def _wait_for_turn(self) -> None:
         """Let the programs of the task before end first. Raises `_Returned` if that takes long."""
-        try:
-            async with asyncio.timeout(TURN_WITHIN_S):
-                await self._has_turn.wait()
-        except TimeoutError:
-            raise _Returned("The task before takes long.") from None
+        if not await wait_for(self._has_turn, TURN_WITHIN_S):
+            raise _Returned("The task before takes long.")
         if self._is_prepared:
             self._began_s = steady_s()

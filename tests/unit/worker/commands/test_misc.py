@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from flamenco_p2p.farm.task_file_provider import TaskFolders
+from flamenco_p2p.rules.durations import format_duration
 from flamenco_p2p.worker.commands import CommandFailed, run_command
-from flamenco_p2p.worker.commands.misc import _duration
 from flamenco_p2p.worker.commands.parameters import Parameters, format_value, quote
 from tests.unit.worker.recording_context import RecordingContext
 
@@ -131,7 +131,7 @@ def test_invisible_characters_are_escaped() -> None:
     [(0, "0s"), (47, "47s"), (90, "1m30s"), (3600, "1h0m0s"), (100_000, "27h46m40s")],
 )
 def test_durations_have_hours_minutes_and_seconds(seconds: int, text: str) -> None:
-    assert _duration(seconds) == text
+    assert format_duration(seconds * 1000) == text
 
 
 @pytest.mark.parametrize(
