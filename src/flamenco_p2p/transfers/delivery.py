@@ -18,7 +18,6 @@ from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import ResultsUndelivered
 from flamenco_p2p.farm.files import Blob, Checkout, FileLocation, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id
-from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.output_folder import (
     DeliveredFile,
     deliver_file,
@@ -30,10 +29,9 @@ from flamenco_p2p.files.video_frames import delete_video_frames
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.frames.output_paths import VIDEO_FRAMES, is_video
 from flamenco_p2p.store.local.output_folders import OutputFolders
-from flamenco_p2p.store.reads.files import FileReads, UndeliveredResults
+from flamenco_p2p.store.reads.files import UndeliveredResults
 from flamenco_p2p.store.reads.results import PAGE
-from flamenco_p2p.transfers.disk_cache import DiskCache
-from flamenco_p2p.transfers.download import Downloader
+from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.file_locations import NoSource
 
 log = logging.getLogger(__name__)
@@ -75,7 +73,7 @@ class _Backoff(NamedTuple):
         return self.until_s - self.length_s
 
 
-class Delivery:
+class Delivery(TransferPart):
     """Delivers the results of all jobs whose output folder is on this machine.
 
     Call `run` to start. `up` returns the nodes that can be reached now, including this one.
@@ -84,24 +82,14 @@ class Delivery:
 
     def __init__(
         self,
-        node: NodeId,
-        files: FileReads,
-        downloader: Downloader,
-        blobs: BlobStore,
-        disk_cache: DiskCache,
+        context: TransferContext,
         output_folders: OutputFolders,
-        report: Callable[[FileLocation], None],
         platform: str,
         up: Callable[[], Set[NodeId]],
     ) -> None:
-        self._node = node
+        super().__init__(context)
         self._up = up
-        self._files = files
-        self._downloader = downloader
-        self._blobs = blobs
-        self._disk_cache = disk_cache
         self._output_folders = output_folders
-        self._report = report
         self._platform = platform
         self._slots = asyncio.Semaphore(AT_ONCE)
         self._wake_up = asyncio.Event()

@@ -7,7 +7,7 @@ and its results are checked and stored before they are reported.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -15,20 +15,17 @@ from typing import Final
 
 from flamenco_p2p.farm.errors import Refused, single_error
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, FileLocation, OutputFile, ReplicaState
-from flamenco_p2p.farm.ids import NodeId, TaskKey
+from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.task_file_provider import ReportProgress, TaskFilesRequest, TaskFolders
 from flamenco_p2p.files.blobs.consistent_copy import FileChanged
 from flamenco_p2p.files.blobs.manifests import check_manifest, manifest_files
-from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import InputMissing, Workspaces
 from flamenco_p2p.files.image_check import ImageState, check_image
 from flamenco_p2p.files.storage_errors import StorageError
 from flamenco_p2p.rules.file_sizes import size_text
 from flamenco_p2p.rules.files.checkout_paths import validate_file_path
-from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.transfers.awaited_results import TaskInputs, add_awaited_results
-from flamenco_p2p.transfers.disk_cache import DiskCache
-from flamenco_p2p.transfers.download import Downloader
+from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.shared_storage import SharedStorage
 
 FIRST_REPORT_S: Final = 2.0
@@ -66,28 +63,15 @@ class _Progress:
                 await self._report_progress(f"Downloading the job's files: {progress}")
 
 
-class LocalTaskFiles:
+class LocalTaskFiles(TransferPart):
     """Implements `TaskFileProvider`."""
 
     def __init__(
-        self,
-        node: NodeId,
-        files: FileReads,
-        downloader: Downloader,
-        blobs: BlobStore,
-        workspaces: Workspaces,
-        disk_cache: DiskCache,
-        report: Callable[[FileLocation], None],
-        shared_storage: SharedStorage,
+        self, context: TransferContext, workspaces: Workspaces, shared_storage: SharedStorage
     ) -> None:
+        super().__init__(context)
         self.require_shared = shared_storage.require_shared
-        self._downloader = downloader
-        self._blobs = blobs
         self._workspaces = workspaces
-        self._disk_cache = disk_cache
-        self._node = node
-        self._files = files
-        self._report = report
         self._earlier_results: dict[str, dict[str, Blob]] = {}  # by attempt: results of other tasks
         self._unreported: dict[str, ExitStack] = {}  # by attempt: keeps the results
 

@@ -23,11 +23,9 @@ from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, Checkout, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.replica_placement import replica_rank
-from flamenco_p2p.store.reads.files import FileReads, UndeliveredResults
-from flamenco_p2p.transfers.disk_cache import DiskCache
-from flamenco_p2p.transfers.download import Downloader
+from flamenco_p2p.store.reads.files import UndeliveredResults
+from flamenco_p2p.transfers.context import TransferContext, TransferPart
 
 log = logging.getLogger(__name__)
 
@@ -76,7 +74,7 @@ class _ReplicaQueue:
         self._missing = set()
 
 
-class Replicator:
+class Replicator(TransferPart):
     """Makes replicas on this node. Call `run` to start.
 
     `up` returns the nodes that can be reached now, including this one; `upcoming` the jobs of which
@@ -86,29 +84,19 @@ class Replicator:
 
     def __init__(
         self,
-        node: NodeId,
-        files: FileReads,
-        downloader: Downloader,
-        blobs: BlobStore,
-        disk_cache: DiskCache,
-        report: Callable[[FileLocation], None],
+        context: TransferContext,
         up: Callable[[], Set[NodeId]],
         upcoming: Callable[[], Iterable[Job]],
         temporary: Callable[[], Collection[NodeId]] = tuple,
         outside: Callable[[], Collection[NodeId]] = tuple,
     ) -> None:
+        super().__init__(context)
         self._upcoming = upcoming
-        self._files = files
-        self._downloader = downloader
-        self._disk_cache = disk_cache
-        self._report = report
-        self._node = node
         self._up = up
-        self._blobs = blobs
         self._verified: set[FileLocation] = set()  # checked recently
         self._last_reset_s = clock.steady_s()
-        self._inputs = _ReplicaQueue(node, up, temporary, outside)
-        self._results = _ReplicaQueue(node, up, temporary, outside)
+        self._inputs = _ReplicaQueue(self._node, up, temporary, outside)
+        self._results = _ReplicaQueue(self._node, up, temporary, outside)
         self._new_inputs, self._new_results = asyncio.Event(), asyncio.Event()
 
     def on_event(self, event: ResultsUndelivered | FileLocationChanged) -> None:

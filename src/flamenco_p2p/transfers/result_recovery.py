@@ -10,51 +10,39 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Sequence, Set
 from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import Blob, FileLocation, ReplicaState
-from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
+from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.files.blobs.consistent_copy import FileChanged
-from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.output_folder import find_delivered
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.store.local.output_folders import OutputFolders
-from flamenco_p2p.store.reads.files import FileReads, JobResult, JobWithFiles
+from flamenco_p2p.store.reads.files import JobResult, JobWithFiles
+from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.delivery import IDLE_TIMEOUT_S, Delivery
-from flamenco_p2p.transfers.disk_cache import DiskCache
-from flamenco_p2p.transfers.download import Downloader
 
 log = logging.getLogger(__name__)
 
 CHECK_EVERY_S: Final = 30.0  # the farm's data may arrive long after the start
 
 
-class ResultRecovery:
+class ResultRecovery(TransferPart):
     """Call `run` to start. `platform` determines which file names are valid."""
 
     def __init__(
         self,
-        node: NodeId,
-        files: FileReads,
-        downloader: Downloader,
-        blobs: BlobStore,
-        disk_cache: DiskCache,
+        context: TransferContext,
         output_folders: OutputFolders,
         delivery: Delivery,
-        report: Callable[[FileLocation], None],
         platform: str,
     ) -> None:
-        self._node = node
-        self._files = files
-        self._downloader = downloader
-        self._blobs = blobs
-        self._disk_cache = disk_cache
+        super().__init__(context)
         self._output_folders = output_folders
         self._delivery = delivery
-        self._report = report
         self._platform = platform
         self._complete: set[JobId] = set()  # ended jobs that lack nothing
 

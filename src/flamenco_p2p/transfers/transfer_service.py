@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from types import TracebackType
 from typing import Self
 
 from msgspec import Struct
@@ -20,6 +19,7 @@ from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.transfers import download, uploads
+from flamenco_p2p.transfers.context import TransferContext
 from flamenco_p2p.transfers.deleted_jobs import DeletedJobs
 from flamenco_p2p.transfers.delivery import Delivery
 from flamenco_p2p.transfers.disk_cache import DiskCache
@@ -90,32 +90,16 @@ class TransferService:
         self.head_start = HeadStart(blobs, self.downloader, self.disk_cache, self.peers, members)
         self.folders = FolderCopies(blobs, self.downloader, self.disk_cache)
         report = self.location_reporter.report
+        context = TransferContext(node, files, self.downloader, blobs, self.disk_cache, report)
         self.shared_storage = SharedStorage(
             node, settings.shared_folders, members, self.peers, settings.folder.parent
         )
-        self.task_files = LocalTaskFiles(
-            node, files, self.downloader, blobs, workspaces, self.disk_cache, report,
-            self.shared_storage,
-        )  # fmt: skip
-        self.delivery = Delivery(
-            node,
-            files,
-            self.downloader,
-            blobs,
-            self.disk_cache,
-            output_folders,
-            report,
-            settings.platform,
-            up,
-        )
+        self.task_files = LocalTaskFiles(context, workspaces, self.shared_storage)
+        self.delivery = Delivery(context, output_folders, settings.platform, up)
         self.result_recovery = ResultRecovery(
-            node, files, self.downloader, blobs, self.disk_cache, output_folders, self.delivery,
-            report, settings.platform,
-        )  # fmt: skip
-        self.replicator = Replicator(
-            node, files, self.downloader, blobs, self.disk_cache, report, up, upcoming, temporary,
-            outside,
-        )  # fmt: skip
+            context, output_folders, self.delivery, settings.platform
+        )
+        self.replicator = Replicator(context, up, upcoming, temporary, outside)
         self.deleted_jobs = DeletedJobs(
             files, blobs, workspaces, self.disk_cache.retention, output_folders, settings.jobs
         )
@@ -149,11 +133,6 @@ class TransferService:
         await self.peers.__aenter__()
         return self
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
-        await self.peers.__aexit__(kind, error, trace)
+    async def __aexit__(self, *_error: object) -> None:
+        await self.peers.__aexit__()
         await asyncio.to_thread(self._transfer_threads.shutdown)
