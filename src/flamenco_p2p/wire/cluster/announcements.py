@@ -13,14 +13,12 @@ from typing import Final, Literal
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.farm.ids import FarmId, NodeId
+from flamenco_p2p.farm.ids import NodeId
 
 FORMAT: Final = 1
 LARGEST_DATAGRAM: Final = 1200
 NODE_BYTES: Final = 16
 LIFE_BYTES: Final = 8
-TAG_BYTES: Final = 4
-MAX_TAGS: Final = 28
 _MAX_TEXT: Final = 100  # bytes
 _MAGIC: Final = b"flamenco-p2p "
 
@@ -31,15 +29,13 @@ class Announcement(Struct, frozen=True, kw_only=True):
     """What a node announces about itself.
 
     `life`: 8 random bytes of this start of the program; the same node id with two lives at once
-    means a copied node. `tags`: `tag_of` every farm that the node has belonged to. `port`: the port
-    of its API. `version`: of the program.
+    means a copied node. `port`: the port of its API. `version`: of the program.
     """
 
     node: NodeId
     life: bytes
     name: str
     farm: str
-    tags: frozenset[bytes] = frozenset()
     version: str
     port: int
 
@@ -57,17 +53,12 @@ class _Datagram(Struct, frozen=True, array_like=True):
     life: bytes
     name: str
     farm: str
-    tags: list[bytes]
+    tags: list[bytes]  # unused, but it keeps the places of the fields after it
     version: str
     port: int
 
 
 _reader = msgspec.msgpack.Decoder(_Datagram)
-
-
-def tag_of(farm: FarmId) -> bytes:
-    """Return the short form of a farm's id for announcements."""
-    return farm[-TAG_BYTES:]
 
 
 def discovered_node(announcement: Announcement, host: str, by: DiscoveryMethod) -> DiscoveredNode:
@@ -83,7 +74,7 @@ def to_datagram(announcement: Announcement, *, asks: bool) -> bytes:
         announcement.life,
         _shorten(announcement.name),
         _shorten(announcement.farm),
-        sorted(announcement.tags)[:MAX_TAGS],
+        [],
         _shorten(announcement.version),
         announcement.port,
     )
@@ -110,7 +101,6 @@ def to_txt_record(announcement: Announcement) -> dict[str, str]:
         "life": announcement.life.hex(),
         "name": _shorten(announcement.name),
         "farm": _shorten(announcement.farm),
-        "tags": b"".join(sorted(announcement.tags)[:MAX_TAGS]).hex(),
         "version": _shorten(announcement.version),
     }
 
@@ -124,25 +114,20 @@ def from_txt_record(
     try:
         node = bytes.fromhex(instance)
         life = bytes.fromhex(_text(texts, b"life"))
-        tags = bytes.fromhex(_text(texts, b"tags"))
     except ValueError:
         return None
     name, farm, version = (_text(texts, key) for key in (b"name", b"farm", b"version"))
-    split_tags = [tags[at : at + TAG_BYTES] for at in range(0, len(tags), TAG_BYTES)]
-    return _validated(_Datagram(False, node, life, name, farm, split_tags, version, port))
+    return _validated(_Datagram(False, node, life, name, farm, [], version, port))
 
 
 def _validated(sent: _Datagram) -> Announcement | None:
     if len(sent.node) != NODE_BYTES or len(sent.life) != LIFE_BYTES or not 0 < sent.port < 65536:
-        return None
-    if len(sent.tags) > MAX_TAGS or any(len(tag) != TAG_BYTES for tag in sent.tags):
         return None
     return Announcement(
         node=NodeId(sent.node),
         life=sent.life,
         name=_shorten(sent.name),
         farm=_shorten(sent.farm),
-        tags=frozenset(sent.tags),
         version=_shorten(sent.version),
         port=sent.port,
     )

@@ -52,7 +52,6 @@ def announcement(name: str, port: int = 8080) -> Announcement:
         life=os.urandom(8),
         name=name,
         farm="Studio",
-        tags=frozenset({b"tagg"}),
         version="1",
         port=port,
     )
@@ -79,7 +78,6 @@ async def test_two_nodes_find_each_other_by_mdns() -> None:
             "bert", "Studio", "127.0.0.1", 8082, "mdns",
         )  # fmt: skip
         assert found.life == bert.life
-        assert found.tags == {b"tagg"}
         assert not any(s.life == anna.life for s in found_by_anna.nodes)
 
 

@@ -6,14 +6,12 @@ import msgspec
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.farm.ids import FarmId, NodeId
+from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.cluster.announcements import (
     LARGEST_DATAGRAM,
-    MAX_TAGS,
     Announcement,
     from_datagram,
     from_txt_record,
-    tag_of,
     to_datagram,
     to_txt_record,
 )
@@ -23,7 +21,6 @@ ANNA = Announcement(
     life=b"lifelife",
     name="anna ✿",
     farm="Studio",
-    tags=frozenset({b"aaaa", b"bbbb"}),
     version="0.2.0",
     port=8080,
 )
@@ -33,7 +30,6 @@ announcements = st.builds(
     life=st.binary(min_size=8, max_size=8),
     name=st.text(),
     farm=st.text(),
-    tags=st.frozensets(st.binary(min_size=4, max_size=4), max_size=60),
     version=st.text(max_size=20),
     port=st.integers(1, 65535),
 )
@@ -60,7 +56,6 @@ def test_any_name_can_be_announced(announcement: Announcement) -> None:
     assert read[0] == over_mdns(announcement)
     assert read[0].node == announcement.node
     assert read[0].name.isprintable()
-    assert len(read[0].tags) <= MAX_TAGS
     assert all(
         len(key) + 1 + len(value.encode()) <= 255
         for key, value in to_txt_record(announcement).items()
@@ -81,8 +76,6 @@ def test_invalid_fields_are_ignored() -> None:
     for at, wrong in [
         (1, b"short"),
         (2, b""),
-        (5, [b"x"]),
-        (5, [b"aaaa"] * 29),
         (7, 0),
         (7, 70000),
     ]:
@@ -104,7 +97,3 @@ def test_records_of_other_programs_are_ignored() -> None:
     assert from_txt_record(ANNA.node.hex(), None, texts) is None
     assert from_txt_record(ANNA.node.hex(), 80, {b"path": None}) is None
     assert from_txt_record(ANNA.node.hex(), 80, {**texts, b"life": b"??"}) is None
-
-
-def test_a_farm_id_is_announced_in_a_short_form() -> None:
-    assert tag_of(FarmId(bytes(range(16)))) == bytes([12, 13, 14, 15])
