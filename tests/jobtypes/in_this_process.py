@@ -85,7 +85,7 @@ def compile_here(
         engine = Engine(script, modules or {}, limits, job_id=submission.job_id)
         engine.describe()
         header = engine.compile(submission)
-    slices = [payload for _, payload in pack_slices(engine.task_batches(), limits)]
+    slices = list(pack_slices(engine.task_batches(), limits))
     return Job(
         name=header.name,
         priority=header.priority,

@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
-from msgspec import Struct, structs
+from msgspec import structs
 
 from flamenco_p2p.compiler.errors import ScriptFailed, UnknownJobType
 from flamenco_p2p.compiler.messages import (
@@ -33,17 +33,6 @@ from flamenco_p2p.compiler.messages import (
 from flamenco_p2p.compiler.runner_process import RunnerProcess
 from flamenco_p2p.farm.errors import Outdated
 
-__all__ = [
-    "CompileRequest",
-    "CompiledJob",
-    "JobCompiler",
-    "JobType",
-    "Limits",
-    "ScriptFailed",
-    "TaskSlice",
-    "UnknownJobType",
-]
-
 log = logging.getLogger(__name__)
 _MAX_CHILDREN: Final = 2
 _MAX_TASKS_FOR_REUSE: Final = 10_000
@@ -51,23 +40,16 @@ _VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
 _LEVELS: Final = {"info": logging.INFO, "warning": logging.WARNING}
 
 
-class TaskSlice(Struct, frozen=True):
-    """Some tasks of a job.
+class CompiledJob(Compiled, frozen=True, kw_only=True):
+    """The result of a script. `slices` can be read once.
 
-    `payload` is msgpack of at most 256 KiB: [tasks, dependencies]. A task is [no, name, type,
-    priority, steps_total, commands as JSON bytes]; a dependency entry is [no, [[first, last], …]],
-    the numbers of the tasks for which task `no` waits. The entries of one task may continue in
-    later slices, so `count`, the number of tasks, may be 0.
+    Each is msgpack of at most 256 KiB: [tasks, dependencies]. A task is [no, name, type, priority,
+    steps_total, commands as JSON bytes]; a dependency entry is [no, [[first, last], …]], the
+    numbers of the tasks for which task `no` waits. The entries of one task may continue in later
+    slices, so a slice may have no tasks.
     """
 
-    count: int
-    payload: bytes
-
-
-class CompiledJob(Compiled, frozen=True, kw_only=True):
-    """The result of a script. `slices` can be read once."""
-
-    slices: AsyncIterator[TaskSlice]
+    slices: AsyncIterator[bytes]
 
 
 class JobCompiler:
@@ -144,10 +126,10 @@ class JobCompiler:
         while self._idle:
             await self._idle.pop().end()
 
-    async def _slices(self, child: RunnerProcess) -> AsyncGenerator[TaskSlice]:
+    async def _slices(self, child: RunnerProcess) -> AsyncGenerator[bytes]:
         work_s = self._limits.time_s
         while isinstance(answer := await child.ask(NextSlice(), work_s=work_s), bytes):
-            yield TaskSlice(count=int.from_bytes(answer[:2], "big"), payload=answer[2:])
+            yield answer
         if isinstance(answer, Failed):
             raise ScriptFailed(answer.problem, remedy=answer.remedy)
 

@@ -14,7 +14,7 @@ import msgspec
 from msgspec import Struct
 
 MESSAGE: Final = b"M"  # msgpack of one of the structs below
-SLICE: Final = b"S"  # 2 bytes with the number of tasks, then the payload
+SLICE: Final = b"S"  # see `CompiledJob`
 MAX_FRAME_BYTES: Final = 64 << 20
 FRAME_HEADER: Final = struct.Struct(">Ic")
 

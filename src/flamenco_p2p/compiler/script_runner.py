@@ -64,7 +64,7 @@ class ScriptRunner:
     def __init__(self, start_up: StartUp) -> None:
         self._folders = [Path(folder) for folder in start_up.folders]
         self._limits = start_up.limits
-        self._slices: Iterator[tuple[int, bytes]] = iter(())
+        self._slices: Iterator[bytes] = iter(())
 
     def answer(self, question: Question) -> bytes:
         """Return the frame with the answer; empty for requests without one."""
@@ -83,12 +83,12 @@ class ScriptRunner:
 
     def _next_slice(self) -> bytes:
         try:
-            count, payload = next(self._slices)
+            payload = next(self._slices)
         except StopIteration:
             return _message(NoMoreSlices())
         except ScriptError as error:
             return _message(_failure(error))
-        return frame(SLICE, count.to_bytes(2, "big") + payload)
+        return frame(SLICE, payload)
 
     def _names(self) -> JobTypeNames:
         scripts = find_scripts(self._folders)
@@ -242,12 +242,12 @@ class _Slice:
         self._bytes += size
         return True
 
-    def packed(self) -> tuple[int, bytes]:
-        return len(self.tasks), msgspec.msgpack.encode((self.tasks, self.dependencies))
+    def packed(self) -> bytes:
+        return msgspec.msgpack.encode((self.tasks, self.dependencies))
 
 
-def pack_slices(batches: Iterator[str], limits: Limits) -> Iterator[tuple[int, bytes]]:
-    """Yield (number of tasks, msgpack of [tasks, dependencies]) within the limits' size.
+def pack_slices(batches: Iterator[str], limits: Limits) -> Iterator[bytes]:
+    """Yield msgpack of [tasks, dependencies] within the limits' size.
 
     The dependencies of a task are in its slice or in later ones, possibly in several entries.
     """

@@ -152,7 +152,7 @@ async def test_slices_need_not_be_read_to_the_end(compiler: JobCompiler, tmp_pat
     (tmp_path / "many.js").write_text(SOUND + f"compileJob = (job) => {{ {loop} }};")
     async with compiler.compile(request({}, type="many")) as job:
         first = await anext(job.slices)
-        assert (first.count, job.task_count) == (500, 1200)
+        assert (len(msgspec.msgpack.decode(first)[0]), job.task_count) == (500, 1200)
     assert [piece async for piece in job.slices] == []
     assert len(await names_of_tasks(compiler, "many")) == 1200
 
@@ -203,9 +203,11 @@ async def test_a_large_job_arrives_in_small_slices(compiler: JobCompiler) -> Non
     settings = SAMPLE | {"frames": "1-3000", "chunk_size": 1}
     async with compiler.compile(request(settings, type="simple-blender-render")) as job:
         slices = [piece async for piece in job.slices]
-    assert sum(piece.count for piece in slices) == job.task_count == 3001
-    assert all(piece.count <= 500 and len(piece.payload) <= 256 * 1024 for piece in slices)
-    _, dependencies = msgspec.msgpack.decode(slices[-1].payload)
+    counts = [len(msgspec.msgpack.decode(piece)[0]) for piece in slices]
+    assert sum(counts) == job.task_count == 3001
+    assert max(counts) <= 500
+    assert all(len(piece) <= 256 * 1024 for piece in slices)
+    _, dependencies = msgspec.msgpack.decode(slices[-1])
     assert dependencies == [[3001, [[1, 3000]]]]
 
 

@@ -36,9 +36,11 @@ def test_slices_are_complete_and_within_the_limits(
 
     slices = list(pack_slices(iter(batches), LIMITS))
 
-    assert all(count <= 7 and len(payload) <= 200_000 for count, payload in slices)
-    assert sum(count for count, _ in slices) == len(tasks)
-    decoded = decode_tasks([payload for _, payload in slices])
+    counts = [len(msgspec.msgpack.decode(payload)[0]) for payload in slices]
+    assert all(count <= 7 for count in counts)
+    assert all(len(payload) <= 200_000 for payload in slices)
+    assert sum(counts) == len(tasks)
+    decoded = decode_tasks(slices)
     assert [(t.name, len(t.waits_for)) for t in decoded] == [
         (name, ranges) for name, _, ranges in tasks
     ]

@@ -10,7 +10,7 @@ from msgspec import Raw
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.request_context import FARM, read_json
-from flamenco_p2p.compiler.job_compiler import CompileRequest, JobType
+from flamenco_p2p.compiler.messages import CompileRequest, JobType
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.manager.jobs.rerendering import decode_tasks
 from flamenco_p2p.wire.jobs import job_type_trials as wire
@@ -42,7 +42,7 @@ async def try_job_type(request: web.Request) -> wire.Trial:
         time_zone="", shaman_checkout_id="", worker_tag="",
     )  # fmt: skip
     async with request.app[FARM].compiler.compile(compile_request) as job:
-        first = [part.payload async for part in job.slices][:1]
+        first = [part async for part in job.slices][:1]
         tasks = (await asyncio.to_thread(decode_tasks, first))[:MAX_SHOWN_TASKS]
         return wire.Trial(
             total=job.task_count,

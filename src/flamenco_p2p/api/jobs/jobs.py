@@ -20,7 +20,7 @@ from flamenco_p2p.api.request_context import (
     request_id,
 )
 from flamenco_p2p.api.streaming import stream_json_list
-from flamenco_p2p.compiler.job_compiler import UnknownJobType
+from flamenco_p2p.compiler.errors import UnknownJobType
 from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, format_task_id, parse_id
 from flamenco_p2p.farm.jobs import Job, JobSpec

@@ -15,7 +15,8 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from msgspec import structs
 
-from flamenco_p2p.compiler.job_compiler import JobCompiler, UnknownJobType
+from flamenco_p2p.compiler.errors import UnknownJobType
+from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm.errors import Conflict, Refused, TooLarge
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
@@ -111,7 +112,7 @@ class Rerendering(ManagerPart):
                     f"These frames need {compiled.task_count:,} tasks, more than {MAX_TASKS:,}.",
                     remedy="Request them in several parts.",
                 )
-            slices = [each.payload async for each in compiled.slices]
+            slices = [each async for each in compiled.slices]
         return await asyncio.to_thread(decode_tasks, slices)
 
     async def _extend(

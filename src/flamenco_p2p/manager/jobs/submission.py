@@ -13,7 +13,8 @@ from contextlib import asynccontextmanager, suppress
 from msgspec import Struct, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.compiler.job_compiler import CompiledJob, CompileRequest, JobCompiler
+from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler
+from flamenco_p2p.compiler.messages import CompileRequest
 from flamenco_p2p.farm.conditions import NO_CHANGE, ConditionsChange
 from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, single_error
 from flamenco_p2p.farm.ids import JobId, format_id
@@ -139,7 +140,7 @@ class JobSubmitter(ManagerPart):
                     if writing is not None:
                         await writing  # reads only one slice ahead
                     number += 1
-                    slice_ = AddTasks(job=job, slice=number, payload=part.payload)
+                    slice_ = AddTasks(job=job, slice=number, payload=part)
                     writing = group.create_task(self._proposer.propose(slice_))
         await self._proposer.propose(CompleteJob(job=job, task_count=compiled.task_count))
 

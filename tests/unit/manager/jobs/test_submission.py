@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.compiler.job_compiler import CompiledJob, CompileRequest, JobCompiler, TaskSlice
+from flamenco_p2p.compiler.job_compiler import CompiledJob, CompileRequest, JobCompiler
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import JobId, TagId, format_id, new_job_id
@@ -44,10 +44,10 @@ class ScriptedCompiler:
             task_count=TASKS, steps_total=TASKS, warnings=(), slices=self._slices(),
         )  # fmt: skip
 
-    async def _slices(self) -> AsyncIterator[TaskSlice]:
+    async def _slices(self) -> AsyncIterator[bytes]:
         for no in range(1, TASKS + 1):
             rows = [(no, f"task {no}", "misc", 50, 1, b"[]")]
-            yield TaskSlice(1, msgspec.msgpack.encode((rows, [])))
+            yield msgspec.msgpack.encode((rows, []))
             self.began.set()
             await self.go_on.wait()
             if self.times <= self.fails:
