@@ -25,7 +25,15 @@ import platformdirs
 from msgspec import Struct
 
 from flamenco_p2p import disk
-from flamenco_p2p.disk import flush, lock, replace, unlock, write_atomically
+from flamenco_p2p.disk import (
+    flush,
+    lock,
+    read_json,
+    replace,
+    unlock,
+    write_atomically,
+    write_quickly,
+)
 from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 from flamenco_p2p.network_cards import is_same_computer, unique_addresses
@@ -249,17 +257,13 @@ class DataFolder:
 
     def write_address(self, url: str) -> None:
         """Save this node's address for commands on this machine."""
-        part = self.path / f"{ADDRESS_FILE}.part"
-        part.write_text(url + "\n", encoding="utf-8")
-        replace(part, self.path / ADDRESS_FILE)
+        write_quickly(self.path / ADDRESS_FILE, f"{url}\n".encode())
 
     def write_start_command(self, command: Sequence[str]) -> None:
         """Save the command that starts this node, so that Blender's add-on can start it."""
         if read_start_command(self.path) == tuple(command):
             return  # so that the node also starts on a full disk
-        part = self.path / f"{PROGRAM_FILE}.part"
-        part.write_bytes(msgspec.json.encode(list(command)))
-        replace(part, self.path / PROGRAM_FILE)
+        write_quickly(self.path / PROGRAM_FILE, msgspec.json.encode(list(command)))
 
     def write_start_options(self, options: Sequence[str]) -> None:
         """Save the options of the running node, so that `autostart` can keep them."""
@@ -278,10 +282,7 @@ class DataFolder:
 
 def read_node_id(folder: Path) -> str:
     """Return the id of the node with this data folder; "" if it cannot be read."""
-    try:
-        return msgspec.json.decode((folder / NODE_FILE).read_bytes(), type=NodeFile).node_id
-    except (OSError, msgspec.MsgspecError):
-        return ""
+    return file.node_id if (file := read_json(folder / NODE_FILE, NodeFile)) else ""
 
 
 def was_on_this_computer(folder: Path) -> bool:
@@ -292,19 +293,12 @@ def was_on_this_computer(folder: Path) -> bool:
 
 def read_start_command(folder: Path) -> tuple[str, ...]:
     """Return the command that starts the node with this data folder."""
-    return _read_words(folder / PROGRAM_FILE)
+    return read_json(folder / PROGRAM_FILE, tuple[str, ...]) or ()
 
 
 def read_start_options(folder: Path) -> tuple[str, ...]:
     """Return the options with which the node with this data folder runs."""
-    return _read_words(folder / OPTIONS_FILE)
-
-
-def _read_words(path: Path) -> tuple[str, ...]:
-    try:
-        return msgspec.json.decode(path.read_bytes(), type=tuple[str, ...])
-    except (OSError, msgspec.DecodeError):
-        return ()
+    return read_json(folder / OPTIONS_FILE, tuple[str, ...]) or ()
 
 
 def _read_node_file(path: Path) -> NodeFile | None:

@@ -17,13 +17,16 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import IO, Final
+from typing import IO, Final, TypeVar
 
+import msgspec
 import psutil
 
 from flamenco_p2p.rules.files.network_filesystems import Mount
 
 log = logging.getLogger(__name__)
+
+T = TypeVar("T")
 
 SQLITE_SUFFIXES = ("-wal", "-shm")
 PIECE_BYTES: Final = 1024 * 1024
@@ -279,6 +282,21 @@ def write_atomically(
     finally:
         os.close(descriptor)
     replace(part, path)
+
+
+def write_quickly(path: Path, content: bytes) -> None:
+    """Replace a small file in one step, without waiting for the disk."""
+    part = path.with_name(path.name + ".part")
+    part.write_bytes(content)
+    replace(part, path)
+
+
+def read_json(path: Path, kind: type[T]) -> T | None:
+    """Return the content of a small file; None if it is missing, unreadable or not of this kind."""
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=kind)
+    except (OSError, ValueError, msgspec.DecodeError):
+        return None
 
 
 # --- locks

@@ -23,7 +23,7 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p import __version__
-from flamenco_p2p.disk import write_atomically
+from flamenco_p2p.disk import read_json, write_atomically
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
 from flamenco_p2p.rules.software.rollout import numbers, rank
 
@@ -61,9 +61,7 @@ class UpdateState(Struct, frozen=True, kw_only=True):
 
 def read_state(data_dir: Path) -> UpdateState:
     """Return which version runs with this data folder, without those that no longer count."""
-    try:
-        state = msgspec.json.decode((data_dir / FOLDER / STATE_FILE).read_bytes(), type=UpdateState)
-    except (OSError, ValueError, msgspec.DecodeError):
+    if (state := read_json(data_dir / FOLDER / STATE_FILE, UpdateState)) is None:
         return UpdateState()
     mark = installation_mark()
 

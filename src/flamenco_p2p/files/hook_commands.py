@@ -15,7 +15,7 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.disk import write_atomically
+from flamenco_p2p.disk import read_json, write_atomically
 from flamenco_p2p.farm.errors import Refused
 
 _SHELL: Final = re.compile(r"(ba|da|k|z)?sh")
@@ -44,10 +44,7 @@ def save_command(data_dir: Path, hook: str, command: HookCommand) -> None:
 
 def load_command(data_dir: Path, hook: str) -> HookCommand | None:
     """Return a hook's command; None if it cannot be read."""
-    try:
-        return msgspec.json.decode(command_file(data_dir, hook).read_bytes(), type=HookCommand)
-    except (OSError, msgspec.DecodeError):
-        return None
+    return read_json(command_file(data_dir, hook), HookCommand)
 
 
 def find_program(name: str) -> str:

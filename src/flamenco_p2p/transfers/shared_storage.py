@@ -18,7 +18,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.autostart.windows import has_no_login
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.client.peer_shared_folders import ask_for_view
-from flamenco_p2p.disk import write_atomically
+from flamenco_p2p.disk import read_json, write_atomically
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import FolderView
 from flamenco_p2p.farm.ids import NodeId
@@ -144,7 +144,4 @@ class SharedStorage:
         return views
 
     def _read_proven(self) -> dict[str, str]:
-        try:
-            return msgspec.json.decode(self._memory.read_bytes(), type=dict[str, str])
-        except (OSError, msgspec.DecodeError):
-            return {}
+        return read_json(self._memory, dict[str, str]) or {}

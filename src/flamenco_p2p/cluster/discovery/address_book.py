@@ -18,7 +18,7 @@ from msgspec import Struct, field
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.discovery.problem_log import ProblemLog
 from flamenco_p2p.config import PEERS_FILE
-from flamenco_p2p.disk import replace
+from flamenco_p2p.disk import write_quickly
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.cluster.peer_protocol import Address
@@ -112,7 +112,7 @@ class AddressBook:
         peers = tuple(map(self._stored_peer, self.nodes()))
         content = msgspec.json.encode(_StoredAddressBook(_FORMAT, peers))
         try:
-            await asyncio.to_thread(_write_file, self._path, content)
+            await asyncio.to_thread(write_quickly, self._path, content)
             self._problem_log.resolve()
         except OSError as error:
             self._problem_log.report(error.strerror)
@@ -213,9 +213,3 @@ def _read_file(path: Path) -> tuple[_StoredPeer, ...]:
         log.warning("%s is ignored: %s", path, error)
         return ()
     return file.peers
-
-
-def _write_file(path: Path, content: bytes) -> None:
-    part = path.with_name(path.name + ".part")
-    part.write_bytes(content)
-    replace(part, path)

@@ -6,8 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final, NamedTuple
 
-import msgspec
-
+from flamenco_p2p.disk import read_json
 from flamenco_p2p.farm.task_file_provider import TaskFolders
 from flamenco_p2p.wire.jobs.blender_profile import DESCRIPTION, FOLDER, BlenderProfile
 
@@ -29,9 +28,7 @@ def find_profile(folders: TaskFolders | None) -> ProfileUse:
     if folders is None:
         return ProfileUse()
     description = Path(folders.checkout, FOLDER, DESCRIPTION)
-    try:
-        profile = msgspec.json.decode(description.read_bytes(), type=BlenderProfile)
-    except (OSError, msgspec.DecodeError):
+    if (profile := read_json(description, BlenderProfile)) is None:
         return ProfileUse()
     colours = profile.colours
     if colours and "://" not in colours:

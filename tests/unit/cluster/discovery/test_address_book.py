@@ -69,14 +69,14 @@ async def test_changes_are_saved_after_a_delay_and_at_the_end(
     written, loop, really_write = (
         asyncio.Event(),
         asyncio.get_running_loop(),
-        address_book._write_file,
+        address_book.write_quickly,
     )
 
     def write(path: Path, content: bytes) -> None:
         really_write(path, content)
         loop.call_soon_threadsafe(written.set)
 
-    monkeypatch.setattr(address_book, "_write_file", write)
+    monkeypatch.setattr(address_book, "write_quickly", write)
     async with asyncio.TaskGroup() as group:
         task = group.create_task(book.run())
         book.record_reached(ANNA, "anna", HOME)
