@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Final, Protocol
+from typing import Final
 
 from msgspec import Struct
 
@@ -19,6 +19,7 @@ from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import parse_task_id
 from flamenco_p2p.farm.workers import Availability, Takes, UseSetting
+from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.workers.machine_use import Judgement, MachineUse, Presence
 from flamenco_p2p.worker.keep_awake import KeepAwake
 from flamenco_p2p.worker.memory_use import has_roomy_memory
@@ -46,12 +47,6 @@ class UseSettings(Struct, frozen=True, kw_only=True):
     on_battery_allowed: bool = False
 
 
-class Sensor(Protocol):
-    """Looks at who uses this machine. `own_pids`: the farm's programs."""
-
-    async def look(self, own_pids: Collection[int]) -> Presence: ...
-
-
 class GivingWay:
     """Watches the running tasks in `runs`, and keeps the machine awake for them."""
 
@@ -60,7 +55,7 @@ class GivingWay:
         farm: WorkerClient,
         registry: ProcessRegistry,
         keep_awake: KeepAwake,
-        sensor: Sensor | None,
+        sensor: PresenceSensor | None,
         *,
         person: str,
         started_by_hand: bool,

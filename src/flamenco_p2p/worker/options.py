@@ -8,7 +8,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from flamenco_p2p.farm.task_file_provider import TaskFileProvider
-from flamenco_p2p.worker.giving_way import Sensor
+from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.worker.programs import Programs
 
 
@@ -33,6 +33,6 @@ class WorkerOptions(Struct, frozen=True, kw_only=True):
     once: bool = False
     oom_score_adjust: int | None = None
     file_provider: TaskFileProvider | None = None
-    sensor: Sensor | None = None
+    sensor: PresenceSensor | None = None
     person: str = ""
     started_by_hand: bool = False

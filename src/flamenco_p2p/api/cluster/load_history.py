@@ -14,6 +14,7 @@ from aiohttp import web
 
 from flamenco_p2p import clock, hardware
 from flamenco_p2p.api.request_context import FARM
+from flamenco_p2p.background import background
 from flamenco_p2p.wire.workers.machines import Busy, Hardware, Load, MachinePast
 
 SAMPLE_INTERVAL_S: Final = 15
@@ -82,8 +83,6 @@ async def monitoring_context(app: web.Application) -> AsyncIterator[None]:
     app[LOAD_HISTORY] = LoadHistory(app[FARM].files.root.parent)
     async with (
         aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as app[NODE_CLIENT],
-        asyncio.TaskGroup() as group,
+        background(app[LOAD_HISTORY].run()),
     ):
-        monitor = group.create_task(app[LOAD_HISTORY].run())
         yield
-        monitor.cancel()

@@ -24,6 +24,7 @@ from flamenco_p2p.api.operations.table import WORKER_ROUTES, role_of
 from flamenco_p2p.api.own_user import is_own_user, is_proxied
 from flamenco_p2p.api.request_context import CALLER, FORWARDED, Farm, worker_credentials
 from flamenco_p2p.api.streaming import disconnect
+from flamenco_p2p.background import background
 from flamenco_p2p.client.connection import Connection
 from flamenco_p2p.farm.access import Caller, Role
 from flamenco_p2p.farm.errors import FarmError, Locked, NotAllowed
@@ -164,10 +165,8 @@ class Gate:
 
     async def reporting_context(self, _: web.Application) -> AsyncIterator[None]:
         """Tell the manager which links are used, while the application runs."""
-        async with asyncio.TaskGroup() as group:
-            reporting = group.create_task(self._report_used_links())
+        async with background(self._report_used_links()):
             yield
-            reporting.cancel()
 
     async def _report_used_links(self) -> None:
         while True:

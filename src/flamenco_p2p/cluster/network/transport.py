@@ -76,7 +76,6 @@ class Transport:
         self._node = node
         self._applied = applied
         self._disk_full = disk_full
-        self._membership = membership
         self._listener = listener
         self._targets = DialTargets(rng)
         self._peers = PeerConnections(node, listener)

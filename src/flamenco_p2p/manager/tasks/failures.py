@@ -78,7 +78,7 @@ class Failures(ManagerPart):
             task, job, failed_by = await find_task(self._reads, key)
             others = await self._capable_workers.available(job, task.type, task.commands) - {worker}
             if needs is not None and await self._hand_on(
-                worker, task, job, attempt, activity, needs, others, request
+                worker, job, attempt, activity, needs, others, request
             ):
                 return
             cause = normalize_message(activity)
@@ -161,7 +161,6 @@ class Failures(ManagerPart):
     async def _hand_on(
         self,
         worker_id: WorkerId,
-        task: Task,
         job: Job,
         attempt: AttemptId | None,
         activity: str,

@@ -51,7 +51,7 @@ class RenderCommand(NamedTuple):
 def render_commands(args: Sequence[str]) -> Iterator[RenderCommand]:
     """Yield the render commands in `args`, the arguments after the blend file."""
     options: dict[str, str] = {}
-    words = iter(_without_script_arguments(args))
+    words = iter(split_at_script_arguments(args)[0])
     for word in words:
         if (name := _OPTIONS.get(word)) is None:
             continue
@@ -63,9 +63,10 @@ def render_commands(args: Sequence[str]) -> Iterator[RenderCommand]:
                 yield RenderCommand(dict(options), _listed_frames(options[name]))
 
 
-def _without_script_arguments(args: Sequence[str]) -> Sequence[str]:
-    """Return the arguments before `--`; those after it belong to scripts."""
-    return args[: args.index("--")] if "--" in args else args
+def split_at_script_arguments(args: Sequence[str]) -> tuple[Sequence[str], Sequence[str]]:
+    """Return the arguments before `--`, and the rest, which belongs to scripts."""
+    at = args.index("--") if "--" in args else len(args)
+    return args[:at], args[at:]
 
 
 def _listed_frames(text: str) -> Sequence[int]:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import PurePosixPath, PureWindowsPath
 from typing import Final, NamedTuple
 
-from flamenco_p2p.rules.frames.blender_arguments import render_commands
+from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_at_script_arguments
 
 _SWITCHES: Final = frozenset(
     (
@@ -63,7 +63,7 @@ def split_frame_request(before: Sequence[str], args: Sequence[str]) -> FrameRequ
     `before` and `args`: the arguments before and after the file. The frames must come last, and
     scripts may only set properties.
     """
-    own, script_args = _split_at_script_arguments(args)
+    own, script_args = split_at_script_arguments(args)
     options = _parse(own)
     if _parse(before) is None or not options or options[-1][0] not in _FRAMES:
         return None
@@ -81,11 +81,6 @@ def split_frame_request(before: Sequence[str], args: Sequence[str]) -> FrameRequ
         return None
     setup = [word for at, option in enumerate(options[:-1]) if at != outputs[0] for word in option]
     return FrameRequest(tuple(setup), output, tuple(command.frames), tuple(script_args))
-
-
-def _split_at_script_arguments(args: Sequence[str]) -> tuple[Sequence[str], Sequence[str]]:
-    at = args.index("--") if "--" in args else len(args)
-    return args[:at], args[at:]
 
 
 def _parse(args: Sequence[str]) -> list[tuple[str, ...]] | None:
