@@ -51,7 +51,7 @@ class ClusterMaintenance:
                     await self._raise_level()
                 except FarmError as error:
                     log.info("%s", error)
-                self._replica.keep_log_from(self._oldest_needed_index())
+                self._replica.compaction.keep_from = self._oldest_needed_index()
 
     async def found_farm(self) -> None:
         """Give a new farm its permanent id and its trusted networks. Raises `FarmError`."""

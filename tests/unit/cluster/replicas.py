@@ -248,7 +248,7 @@ async def up(network: Network, folder: Path, number: int = 1) -> AsyncIterator[M
         await asyncio.to_thread(_create_databases_if_empty, folder)
         member.recovered = recovered = await member.replica.open()
         await member.snapshots.load(recovered.snapshot)
-        member.replica.on_snapshot_made(member.snapshots.newest)
+        member.replica.compaction.newest_snapshot = member.snapshots.newest
         initial_state = InitialState(
             hard_state=recovered.hard_state, snapshot=recovered.snapshot, entries=recovered.entries,
             first_index=recovered.first_index,

@@ -21,6 +21,7 @@ from typing import TypeVar
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
+from flamenco_p2p.cluster.persistence.log_compaction import LogCompaction
 from flamenco_p2p.cluster.persistence.recovery import (
     RecoveredState,
     mark_untrusted,
@@ -54,21 +55,18 @@ from flamenco_p2p.raft.effects import (
     ReadRows,
     RowsRead,
 )
-from flamenco_p2p.raft.types import Entry, MemberId, SnapshotMetadata
+from flamenco_p2p.raft.types import Entry, MemberId
 from flamenco_p2p.store.database import is_damage, is_disk_full
 from flamenco_p2p.store.farm_state import DecisionResult, FarmState
 from flamenco_p2p.store.quarantine import prune
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.reader_lock import ReaderLock
-from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase, install_snapshot, is_in_lineage
+from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase, install_snapshot
 
 log = logging.getLogger(__name__)
 
 ENTRIES_PER_CHECKPOINT = 2000
 BYTES_PER_CHECKPOINT = 4 * 1024 * 1024
-SNAPSHOT_AFTER_LOG_BYTES = 64 * 1024 * 1024
-SNAPSHOT_AFTER_ENTRIES = 50_000
-MAX_LOG_FOR_SLOW_MEMBERS_BYTES = 256 * 1024 * 1024
 DISK_FULL_RETRY_S = 1.0
 SLOW_FSYNC_S = 0.2
 FSYNC_SAMPLES = 20
@@ -104,8 +102,7 @@ class DatabaseWriter:
         self._queue = WriterQueue()
         self._thread = threading.Thread(target=self._run, name="farm-writer")
         self._since_checkpoint = [0, 0]
-        self._keep_log_from = 0
-        self._newest_snapshot: SnapshotMetadata | None = None
+        self.compaction = LogCompaction()
         self._fsyncs: deque[float] = deque(maxlen=FSYNC_SAMPLES)
         self._spool = RowSpool(folder)
         self._state_hasher = StateHasher(
@@ -147,14 +144,6 @@ class DatabaseWriter:
     def put(self, request: WriterRequest) -> None:
         """Queue a request; its result is reported."""
         self._queue.put(request)
-
-    def keep_log_from(self, index: int) -> None:
-        """Keep the log from this index on, because members still need it."""
-        self._keep_log_from = index
-
-    def on_snapshot_made(self, snapshot: SnapshotMetadata | None) -> None:
-        """Record the newest snapshot of the tables, before which the log can be compacted."""
-        self._newest_snapshot = snapshot
 
     @property
     def is_disk_slow(self) -> bool:
@@ -237,10 +226,7 @@ class DatabaseWriter:
         size = sum(len(entry.payload) for entry in entries)
         result.answers += self._checkpoint_if_due(len(entries), size)
         raft_log, _ = self._opened
-        new = raft_log.last - max(self._snapshot_index(state), raft_log.first)
-        result.snapshot_due = new > SNAPSHOT_AFTER_ENTRIES or (
-            raft_log.size_bytes * new > SNAPSHOT_AFTER_LOG_BYTES * len(raft_log)
-        )
+        result.snapshot_due = self.compaction.is_snapshot_due(raft_log, state)
         return result
 
     def _apply_or_rebuild(
@@ -267,7 +253,7 @@ class DatabaseWriter:
         else:
             request.done.set_result(True)
             if request.received is not None:
-                self._newest_snapshot = None
+                self.compaction.newest_snapshot = None
                 return WriteResult(installed=state.base)
         return WriteResult()
 
@@ -342,33 +328,14 @@ class DatabaseWriter:
         if self.reserve.is_released:
             self.reserve.fill()
         try:
-            durable = state.checkpoint()
-            return [LogCompacted(self._compact_log(raft_log, state, durable))] if durable else []
+            if not (durable := state.checkpoint()):
+                return []
+            return [LogCompacted(self.compaction.compact(raft_log, state, durable))]
         except sqlite3.Error as error:
             if not is_disk_full(error):
                 raise
             log.warning("the disk is full; the log is not compacted now")
             return []
-
-    def _compact_log(self, raft_log: RaftLog, state: FarmState, durable: int) -> int:
-        """Delete entries that the newest snapshot has; slow members keep them for a while."""
-        before = min(durable, self._snapshot_index(state))
-        if self._keep_log_from and raft_log.size_bytes < MAX_LOG_FOR_SLOW_MEMBERS_BYTES:
-            before = min(before, self._keep_log_from)
-        return raft_log.compact(before)
-
-    def _snapshot_index(self, state: FarmState) -> int:
-        """Return the last index in the newest snapshot, or 0.
-
-        A snapshot may be reported only after the tables were replaced. If it belongs to another
-        generation, it does not count.
-        """
-        snapshot = self._newest_snapshot
-        return (
-            snapshot.index
-            if snapshot is not None and is_in_lineage(snapshot, state.base.lineage)
-            else 0
-        )
 
     def _read_rows(
         self, raft_log: RaftLog, state: FarmState, request: ReadRows
@@ -406,7 +373,7 @@ class DatabaseWriter:
             )  # fmt: skip
             state = self._retry_while_full(lambda: FarmState(self._folder / FARM_DB))
         self._files = raft_log, state
-        self._newest_snapshot = None
+        self.compaction.newest_snapshot = None
         prune(self._folder, clock.now_ms() / 1000)
         answers: list[WriterAnswer] = [Persisted(request.token), LogCompacted(raft_log.first)]
         return WriteResult(answers, installed=state.base, last_hlc=state.last_hlc)

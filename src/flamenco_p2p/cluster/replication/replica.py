@@ -35,7 +35,7 @@ from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
-from flamenco_p2p.raft.types import MemberId, SnapshotMetadata, node_id_of
+from flamenco_p2p.raft.types import MemberId, node_id_of
 from flamenco_p2p.store.reader_lock import ReaderLock
 from flamenco_p2p.store.reads.farm import FarmReads
 
@@ -69,6 +69,7 @@ class Replica:
         self._writer = DatabaseWriter(
             folder, reader_lock, self._on_writer_thread, reads.close_connections
         )
+        self.compaction = self._writer.compaction
         self._clock = clock.HybridClock()
         self._rng = random.Random(secrets.randbits(128))  # noqa: S311 -- timeouts, not secrets
         self._proposals = Proposals(
@@ -272,14 +273,6 @@ class Replica:
         done, _ = await asyncio.wait({self._rebuilding}, timeout=REBUILD_TIMEOUT_S)
         return bool(done) and self._rebuilding.result()
 
-    def on_snapshot_made(self, snapshot: SnapshotMetadata | None) -> None:
-        """Record the newest snapshot of the tables, before which the log can be compacted."""
-        self._writer.on_snapshot_made(snapshot)
-
-    def keep_log_from(self, index: int) -> None:
-        """Keep the log from this index on, because members still need it."""
-        self._writer.keep_log_from(index)
-
     # --- the core
 
     def receive(self, node: NodeId, data: bytes, *, may_join: bool = True) -> None:
@@ -362,7 +355,7 @@ class Replica:
         before, self.status = self.status, status
         if before.role is e.MemberRole.LEADER and status.role is not e.MemberRole.LEADER:
             self._proposals.fail_all()
-            self._writer.keep_log_from(0)
+            self.compaction.keep_from = 0
         self._proposals.delay_answers(enabled=status.delay_answers)
         if status.accepts_proposals:
             self._proposals.schedule_sending()

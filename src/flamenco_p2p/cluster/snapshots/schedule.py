@@ -47,7 +47,7 @@ class SnapshotSchedule:
     async def load(self, metadata: SnapshotMetadata) -> None:
         """Find the stored snapshots that belong to the present tables."""
         await self._store.load(metadata)
-        self._replica.on_snapshot_made(self._store.newest)
+        self._replica.compaction.newest_snapshot = self._store.newest
 
     def request_snapshot(self) -> None:
         """Make a snapshot soon."""
@@ -91,7 +91,7 @@ class SnapshotSchedule:
         while True:
             await self._requested.wait()
             await self._store.make()
-            self._replica.on_snapshot_made(self._store.newest)
+            self._replica.compaction.newest_snapshot = self._store.newest
             await asyncio.sleep(MIN_INTERVAL_S)
             self._requested.clear()
 
@@ -102,7 +102,7 @@ class SnapshotSchedule:
         """
         await self._replica.wait_applied(min_index, APPLY_TIMEOUT_S)
         snapshot = await self._store.get_or_make(gid, min_index)
-        self._replica.on_snapshot_made(snapshot.base)
+        self._replica.compaction.newest_snapshot = snapshot.base
         return ServedSnapshot(snapshot.path, snapshot.sha256, snapshot.base.index)
 
     async def replace_tables(self, min_index: int) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.cluster.persistence import log_compaction
 from flamenco_p2p.cluster.persistence import writer as writer_module
 from flamenco_p2p.cluster.persistence.recovery import SNAPSHOT_FOLDER, WRITE_FAILED_MARK
 from flamenco_p2p.cluster.persistence.writer import DatabaseWriter
@@ -231,7 +232,7 @@ def test_the_log_is_compacted_up_to_the_newest_snapshot(
     farm: WriterDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(writer_module, "ENTRIES_PER_CHECKPOINT", 1)
-    farm.writer.on_snapshot_made(metadata_at(6))
+    farm.writer.compaction.newest_snapshot = metadata_at(6)
     (_, report) = farm.execute(farm.persist(entry(11)), Apply((entry(11),)))
     assert report.answers == [LogCompacted(6)]
 
@@ -240,11 +241,11 @@ def test_entries_for_a_slow_member_are_kept_up_to_a_limit(
     farm: WriterDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(writer_module, "ENTRIES_PER_CHECKPOINT", 1)
-    farm.writer.on_snapshot_made(metadata_at(8))
-    farm.writer.keep_log_from(4)
+    farm.writer.compaction.newest_snapshot = metadata_at(8)
+    farm.writer.compaction.keep_from = 4
     (_, report) = farm.execute(farm.persist(entry(11)), Apply((entry(11),)))
     assert report.answers == [LogCompacted(4)]
-    monkeypatch.setattr(writer_module, "MAX_LOG_FOR_SLOW_MEMBERS_BYTES", 1)
+    monkeypatch.setattr(log_compaction, "MAX_LOG_FOR_SLOW_MEMBERS_BYTES", 1)
     (_, report) = farm.execute(farm.persist(entry(12)), Apply((entry(12),)))
     assert report.answers == [LogCompacted(8)]
 
@@ -253,7 +254,7 @@ def test_the_log_is_not_compacted_while_a_reader_blocks_the_checkpoint(
     farm: WriterDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(writer_module, "ENTRIES_PER_CHECKPOINT", 1)
-    farm.writer.on_snapshot_made(metadata_at(8))
+    farm.writer.compaction.newest_snapshot = metadata_at(8)
     with Tables(farm.folder) as db:
         db.execute("BEGIN")
         db.execute("SELECT count(*) FROM jobs").fetchone()
@@ -287,11 +288,11 @@ def test_a_snapshot_is_due_after_many_entries_or_bytes(
         return report.snapshot_due
 
     assert not is_due(11)
-    monkeypatch.setattr(writer_module, "SNAPSHOT_AFTER_ENTRIES", 5)
+    monkeypatch.setattr(log_compaction, "SNAPSHOT_AFTER_ENTRIES", 5)
     assert is_due(12)
-    farm.writer.on_snapshot_made(metadata_at(12))
+    farm.writer.compaction.newest_snapshot = metadata_at(12)
     assert not is_due(13)
-    monkeypatch.setattr(writer_module, "SNAPSHOT_AFTER_LOG_BYTES", 300)
+    monkeypatch.setattr(log_compaction, "SNAPSHOT_AFTER_LOG_BYTES", 300)
     assert is_due(14)
 
 
@@ -308,7 +309,7 @@ def snapshot_at(folder: Path, last: int, root: Generation = ROOT) -> snapshots.S
 
 def test_a_newer_snapshot_of_the_own_generation_replaces_the_tables(farm: WriterDriver) -> None:
     snapshot = snapshot_at(farm.folder, 20)
-    farm.writer.on_snapshot_made(metadata_at(9))
+    farm.writer.compaction.newest_snapshot = metadata_at(9)
     request = InstallSnapshot(9, HARD, snapshot.base, str(snapshot.path), keep_tail=True)
     (report,) = farm.execute(request)
     assert report.installed == snapshot.base
@@ -339,9 +340,11 @@ def test_a_snapshot_of_replaced_tables_does_not_compact_the_log(
     snapshot = snapshot_at(farm.folder, 5, OTHER)
     hard_state = HardState((OTHER,), NEW_MEMBER, 3)
     farm.execute(InstallSnapshot(9, hard_state, snapshot.base, str(snapshot.path), keep_tail=False))
-    farm.writer.on_snapshot_made(metadata_at(10))  # reported late, made from the replaced tables
+    farm.writer.compaction.newest_snapshot = metadata_at(
+        10
+    )  # reported late, made from the replaced tables
     monkeypatch.setattr(writer_module, "ENTRIES_PER_CHECKPOINT", 1)
-    monkeypatch.setattr(writer_module, "SNAPSHOT_AFTER_ENTRIES", 5)
+    monkeypatch.setattr(log_compaction, "SNAPSHOT_AFTER_ENTRIES", 5)
     new_entries = entries(6, 12, OTHER)
     (_, report) = farm.execute(farm.persist(*new_entries), Apply(new_entries))
     assert report.answers == [LogCompacted(6)]

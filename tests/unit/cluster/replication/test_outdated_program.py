@@ -82,7 +82,7 @@ async def test_a_node_that_cannot_read_the_snapshot_observes(
             await raise_level(a)
         await a.add_job(1)
         await a.snapshots.make()
-        a.replica.on_snapshot_made(a.snapshots.newest)
+        a.replica.compaction.newest_snapshot = a.snapshots.newest
         for number in range(2, 5):
             await a.add_job(number)
         async with up(network, tmp_path / "b", 2) as b:

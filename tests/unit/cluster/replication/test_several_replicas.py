@@ -142,7 +142,7 @@ async def test_installing_a_snapshot_waits_for_readers(
             await a.add_job(number)
         await a.snapshots.make()
         snapshot = a.snapshots.newest
-        a.replica.on_snapshot_made(snapshot)
+        a.replica.compaction.newest_snapshot = snapshot
         for number in range(10, 20):
             await a.add_job(number)
         async with up(network, tmp_path / "b", 2) as b:
