@@ -80,7 +80,7 @@ def make_app(farm: Farm) -> web.Application:
     icons_and_redirects.add_routes(app.router)
     farm_page.add_routes(app)
     app.cleanup_ctx.extend(
-        (forwarding.client_session_context, monitoring_context, gate.reporting_context)
+        (forwarding.client.session_context, monitoring_context, gate.reporting_context)
     )
     app.on_response_prepare.extend(
         (

@@ -170,7 +170,7 @@ async def _serving(node: Node) -> AsyncIterator[Node]:
     forwarding = Forwarding(farm)
     app = web.Application(middlewares=[error_middleware, forwarding.middleware])
     app[FARM] = farm
-    app.cleanup_ctx.append(forwarding.client_session_context)
+    app.cleanup_ctx.append(forwarding.client.session_context)
     app.on_response_prepare.append(add_age_header)
     for operation in OPERATIONS:
         name = operation.operation_id
