@@ -19,12 +19,13 @@ _OWN: Final = re.compile(
         (
             r"(address|format|program|reserve|token|node\.json|peers\.json|flamenco-p2p\.toml"
             r"|shared-folders\.json|addons-to-copy\.json|data-was-lost\.txt|write-failed"
-            r"|start-options\.json|temporary"
+            r"|start-options\.json|temporary|admitted\.json|provider-call"
             r"|built-anew-for|left-the-farm|left-farms|differs-from-the-farm)(\.old)?(\.part)?",
             rf"{_DATABASE}(\.new)?{_SIDE}",
             rf"(attic|worker/attic)/({_DATABASE}|outbox\.sqlite)\.[0-9]+{_SIDE}",
             rf"snapshots/([0-9]{{19}}\.{_SHA}\.db|unfinished){_SIDE}",
             rf"incoming/{_SHA}\.(db|part){_SIDE}",
+            r"hooks/[a-z0-9_-]+\.json(\.part)?",
             r"logs/(node\.log(\.[0-9]+)?|last-failure\.txt)",
             rf"worker/(outbox\.sqlite{_SIDE}|(credentials|running)\.json(\.part)?)",
             rf"job-files/job-[0-9a-f]{{4}}/{_ID}",
