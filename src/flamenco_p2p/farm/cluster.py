@@ -9,6 +9,7 @@ from msgspec import Struct
 from flamenco_p2p.farm.ids import FarmId, NodeId
 
 NodeRole = Literal["leader", "voter", "standby", "observer", "guest"]
+Verdict = Literal["ok", "warning", "problem"]
 
 
 class NetworkCard(Struct, frozen=True, array_like=True):
@@ -85,3 +86,15 @@ class Manager(Struct, frozen=True):
     id: NodeId
     url: str
     here: bool
+
+
+class Finding(Struct, frozen=True):
+    """The result of one of the doctor's checks, in a sentence, and how to fix a problem.
+
+    A remedy's first line is advice; each further line is a command.
+    """
+
+    name: str
+    verdict: Verdict
+    finding: str
+    remedy: str = ""

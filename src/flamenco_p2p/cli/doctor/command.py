@@ -6,7 +6,7 @@ It gathers facts; rules/doctor/checks judges them. It changes nothing.
 from __future__ import annotations
 
 import asyncio
-from dataclasses import asdict, replace
+from dataclasses import replace
 
 import click
 
@@ -21,10 +21,11 @@ from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.cli.workers.trouble import wake_command
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import DEFAULT_PORT, load_config
+from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.doctor.checks import run_checks
-from flamenco_p2p.rules.doctor.facts import BlenderDevices, DoctorFacts, FailingWorker, Finding
+from flamenco_p2p.rules.doctor.facts import BlenderDevices, DoctorFacts, FailingWorker
 from flamenco_p2p.rules.workers.machine_use import Presence
 from flamenco_p2p.software.copy_folder import CopyFolder
 from flamenco_p2p.worker.blender.devices import with_known_devices
@@ -47,7 +48,7 @@ def doctor(*, as_json: bool, farm_only: bool) -> None:
         print_note("Checking this machine and its networks; this takes a few seconds.")
     findings = run_checks(asyncio.run(_collect_facts(target_node(), farm_only=farm_only)))
     if as_json:
-        print_json({"version": __version__, "findings": [asdict(each) for each in findings]})
+        print_json({"version": __version__, "findings": findings})
     else:
         _print_findings(findings)
     if any(finding.verdict == "problem" for finding in findings):

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Final, Literal
 
 from flamenco_p2p.cli.output import escape_controls
-from flamenco_p2p.rules.doctor.facts import Finding
+from flamenco_p2p.farm.cluster import Finding
 
 StepName = Literal["machine", "start", "render", "restart", "results", "doctor"]
 

@@ -12,15 +12,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from flamenco_p2p.farm.blender_features import CYCLES, DENOISER, feature_names
+from flamenco_p2p.farm.cluster import Finding, Verdict
 from flamenco_p2p.farm.devices import Drawing
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.facts import (
     MDNS_PORT,
     BroadcastEcho,
     DoctorFacts,
-    Finding,
     OtherNode,
-    Verdict,
 )
 from flamenco_p2p.rules.doctor.firewalls import firewall_remedy
 from flamenco_p2p.rules.doctor.permissions import check_local_network, check_sleep

@@ -1,4 +1,4 @@
-"""Facts about a machine and its network, and the findings that the doctor derives from them."""
+"""Facts about a machine and its network, from which the doctor derives its findings."""
 
 from __future__ import annotations
 
@@ -10,22 +10,6 @@ from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.workers.machine_use import Presence
 
 MDNS_PORT: Final = 5353
-
-
-Verdict = Literal["ok", "warning", "problem"]
-
-
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """The result of one check, in a sentence, and how to fix a problem.
-
-    A remedy's first line is advice; each further line is a command.
-    """
-
-    name: str
-    verdict: Verdict
-    finding: str
-    remedy: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from flamenco_p2p.rules.doctor.facts import DoctorFacts, Finding
+from flamenco_p2p.farm.cluster import Finding
+from flamenco_p2p.rules.doctor.facts import DoctorFacts
 from flamenco_p2p.rules.workers.sleep_inhibitors import ALLOW_AWAKE, MAY_FALL_ASLEEP
 
 _FIRST_MACOS_THAT_ASKS: Final = 15

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Literal
-
 from msgspec import UNSET, Struct, UnsetType
 
+from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.workers import UseSetting
 
 
@@ -108,15 +107,6 @@ class TestFrame(Struct, frozen=True, kw_only=True):
     blender: str
     seconds: float
     picture: str
-
-
-class Finding(Struct, frozen=True, kw_only=True):
-    """A result of the doctor on a machine: what it found, in a sentence, and what to do."""
-
-    name: str
-    verdict: Literal["ok", "warning", "problem"]
-    finding: str
-    remedy: str = ""
 
 
 class Examination(Struct, frozen=True, kw_only=True):

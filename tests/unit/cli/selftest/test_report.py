@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.cli.selftest.report import STEPS, Redactions, Report, Step, redact, render_report
-from flamenco_p2p.rules.doctor.facts import Finding
+from flamenco_p2p.farm.cluster import Finding
 
 TOKEN = "0f" * 32
 LINUX = Redactions(

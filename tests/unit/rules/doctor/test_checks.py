@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from flamenco_p2p.farm.blender_features import DENOISER
+from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.devices import Drawing, RenderDevices
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.checks import run_checks
@@ -18,7 +19,6 @@ from flamenco_p2p.rules.doctor.facts import (
     DataDisk,
     DoctorFacts,
     FailingWorker,
-    Finding,
     Firewall,
     OtherNode,
     OwnNode,
