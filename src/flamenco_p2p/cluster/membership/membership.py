@@ -68,6 +68,7 @@ class Membership:
         self._replica = replica
         self._reads = reads
         self._address_book = address_book
+        self.addresses = address_book.addresses
         self._port = port
         self._refused: dict[NodeId, float] = {}
         self._networks = NearbyNetworks(())
@@ -299,10 +300,6 @@ class Membership:
                 greeting.name, url, greeting.version, __version__,
             )  # fmt: skip
         self.incompatible_nodes[greeting.node] = ForeignNode(greeting, url, clock.steady_s())
-
-    def addresses(self, node: NodeId) -> tuple[Address, ...]:
-        """Return a node's addresses, the likeliest first."""
-        return self._address_book.addresses(node)
 
     def cards_of(self, node: NodeId) -> tuple[NetworkCard, ...]:
         """Return a node's network cards, if its machine seems to be off or asleep."""

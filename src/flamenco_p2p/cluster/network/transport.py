@@ -21,7 +21,6 @@ from flamenco_p2p.cluster.network.ip_addresses import normalize_ip, url_of
 from flamenco_p2p.cluster.network.peers import (
     MembershipPolicy,
     PeerConnections,
-    PeerInfo,
     TransportListener,
 )
 from flamenco_p2p.cluster.network.relay import Relay
@@ -79,6 +78,7 @@ class Transport:
         self._listener = listener
         self._targets = DialTargets(rng)
         self._peers = PeerConnections(node, listener)
+        self.connected, self.peer = self._peers.nodes, self._peers.info
         self.admission = PeerAdmission(node, membership, listener, self._peers, self._targets)
         self._wanted: frozenset[NodeId] | None = None
         self._new_addresses: dict[NodeId, KnownNode] = {}
@@ -158,14 +158,6 @@ class Transport:
             connection.abort()
 
     # --- peers
-
-    def connected(self) -> frozenset[NodeId]:
-        """Return the connected nodes."""
-        return self._peers.nodes()
-
-    def peer(self, node: NodeId) -> PeerInfo | None:
-        """Return details of a connected node."""
-        return self._peers.info(node)
 
     def is_peer(self, node: NodeId, address: str) -> bool:
         """Return whether a node is connected and this IP address is its own, or loopback."""

@@ -100,6 +100,7 @@ class DatabaseWriter:
         self._report = report
         self._close_readers = close_readers
         self._queue = WriterQueue()
+        self.put, self.halt = self._queue.put, self._queue.halt
         self._thread = threading.Thread(target=self._run, name="farm-writer")
         self._since_checkpoint = [0, 0]
         self.compaction = LogCompaction()
@@ -141,19 +142,11 @@ class DatabaseWriter:
         """Start the thread."""
         self._thread.start()
 
-    def put(self, request: WriterRequest) -> None:
-        """Queue a request; its result is reported."""
-        self._queue.put(request)
-
     @property
     def is_disk_slow(self) -> bool:
         """Whether the disk is so slow that this node is a poor voter."""
         times = sorted(self._fsyncs)
         return len(times) == FSYNC_SAMPLES and times[-2] > SLOW_FSYNC_S
-
-    def halt(self) -> None:
-        """Stop writing, because the files contradict what others have committed."""
-        self._queue.halt()
 
     def stop(self) -> None:
         """Finish all requests, then close the databases. Blocks; call it in a thread."""

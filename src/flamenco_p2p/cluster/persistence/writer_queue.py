@@ -78,7 +78,7 @@ class WriterQueue:
         self.halted = False
 
     def put(self, request: WriterRequest) -> None:
-        """Add a request."""
+        """Add a request; the writer reports its result."""
         with self._wake:
             self._waiting.append(request)
             self._wake.notify()
@@ -90,7 +90,7 @@ class WriterQueue:
             self._wake.notify()
 
     def halt(self) -> None:
-        """End at once, without doing the waiting requests."""
+        """End at once, because the files contradict what others have committed."""
         with self._wake:
             self.halted = True
             self._wake.notify()

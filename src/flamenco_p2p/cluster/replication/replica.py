@@ -71,6 +71,7 @@ class Replica:
         )
         self.compaction = self._writer.compaction
         self._clock = clock.HybridClock()
+        self.stamp = self._clock.stamp  # later than all applied changes
         self._rng = random.Random(secrets.randbits(128))  # noqa: S311 -- timeouts, not secrets
         self._proposals = Proposals(
             node, self._clock, propose=self.step, can_propose=self._can_propose
@@ -196,10 +197,6 @@ class Replica:
         return False
 
     # --- state
-
-    def stamp(self) -> int:
-        """Return a hybrid timestamp that is later than all applied changes."""
-        return self._clock.stamp()
 
     @property
     def applied_index(self) -> int:

@@ -81,6 +81,7 @@ class TaskRun:
         self.task_id = task.uuid
         self.is_own = task.is_own
         self._slot = slot
+        self.set_gentle = slot.set_gentle
         self._suspended_at_s: float | None = None
         self._was_suspended = False
         self._returned: asyncio.Future[str] = asyncio.get_running_loop().create_future()
@@ -156,10 +157,6 @@ class TaskRun:
             self._stopwatch.add_suspended(steady_s() - self._suspended_at_s)
             self._suspended_at_s = None
             self._slot.resume()
-
-    def set_gentle(self, *, is_gentle: bool) -> None:
-        """Let the task's programs use only what no other program wants."""
-        self._slot.set_gentle(is_gentle=is_gentle)
 
     def hand_back(self, why: str) -> None:
         """End the task's programs and return it to the farm. `why`: a sentence."""
