@@ -5,7 +5,6 @@ A copy counts once it has its description, which is written last and deleted fir
 
 from __future__ import annotations
 
-import hashlib
 import os
 from contextlib import suppress
 from pathlib import Path
@@ -18,7 +17,7 @@ from flamenco_p2p.disk import write_atomically
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.software import PortableProgram
 from flamenco_p2p.files.blobs.blob_linker import delete_folder
-from flamenco_p2p.files.blobs.integrity_mark import has_integrity_mark
+from flamenco_p2p.files.blobs.integrity_mark import has_integrity_mark, sha256_of
 from flamenco_p2p.software.local_program import LocalProgram, this_system
 from flamenco_p2p.wire.files.folder_listing import (
     FolderListing,
@@ -79,9 +78,8 @@ class CopyFolder:
             return False
         if has_integrity_mark(status) or self._checked.get(str(place)) == status.st_mtime_ns:
             return True
-        with place.open("rb") as content:
-            if hashlib.file_digest(content, "sha256").hexdigest() != file.blob.sha:
-                return False
+        if sha256_of(str(place)) != file.blob.sha:
+            return False
         self._checked[str(place)] = status.st_mtime_ns
         return True
 

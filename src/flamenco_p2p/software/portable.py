@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.farm.software import PortableProgram
+from flamenco_p2p.files.blobs.integrity_mark import sha256_of
 from flamenco_p2p.software.local_program import LocalProgram, this_system
 from flamenco_p2p.worker import programs
 from flamenco_p2p.worker.blender.devices import with_known_devices
@@ -81,5 +82,4 @@ def _id_of(file: Path, version: tuple[int, ...]) -> str:
 
 @functools.lru_cache(maxsize=64)
 def _digest(file: Path, _size: int, _changed_ns: int) -> str:
-    with file.open("rb") as content:
-        return hashlib.file_digest(content, "sha256").hexdigest()
+    return sha256_of(str(file))
