@@ -31,7 +31,7 @@ from flamenco_p2p.submit.job_settings import (
     opened_scene,
     parse_setting,
 )
-from flamenco_p2p.submit.output_folder import is_path_of_other_system
+from flamenco_p2p.submit.output_folder_check import is_path_of_other_system
 from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
 from flamenco_p2p.wire.jobs.submissions import WantedWay
 from flamenco_p2p.worker.programs import (

@@ -25,7 +25,7 @@ from flamenco_p2p.files.output_folder import (
     flush_folders,
     require_mounted,
 )
-from flamenco_p2p.files.video_frames import delete_video_frames
+from flamenco_p2p.files.video_frame_cleanup import delete_video_frames
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.frames.output_paths import VIDEO_FRAMES, is_video
 from flamenco_p2p.store.local.output_folders import OutputFolders

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.submit.output_folder import output_folder_problem
+from flamenco_p2p.submit.output_folder_check import output_folder_problem
 from tests.small_disk import small_disk
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root mounts disks")
