@@ -17,15 +17,15 @@ from flamenco_p2p.cluster.network.admission import PeerAdmission
 from flamenco_p2p.cluster.network.connection import Connection, WebSocket, close_socket
 from flamenco_p2p.cluster.network.dial_targets import DialTarget, DialTargets
 from flamenco_p2p.cluster.network.dialler import Dialler
-from flamenco_p2p.cluster.network.ip_addresses import is_loopback, normalize_ip, url_of
+from flamenco_p2p.cluster.network.ip_addresses import normalize_ip, url_of
 from flamenco_p2p.cluster.network.peers import (
     MembershipPolicy,
     PeerConnections,
-    PeerInfo,
     TransportListener,
 )
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.wire.cluster.peer_protocol import (
     MAX_GOSSIP,
     Address,
@@ -75,10 +75,10 @@ class Transport:
         self._node = node
         self._applied = applied
         self._disk_full = disk_full
-        self._membership = membership
         self._listener = listener
         self._targets = DialTargets(rng)
         self._peers = PeerConnections(node, listener)
+        self.connected, self.peer = self._peers.nodes, self._peers.info
         self.admission = PeerAdmission(node, membership, listener, self._peers, self._targets)
         self._wanted: frozenset[NodeId] | None = None
         self._new_addresses: dict[NodeId, KnownNode] = {}
@@ -159,19 +159,11 @@ class Transport:
 
     # --- peers
 
-    def connected(self) -> frozenset[NodeId]:
-        """Return the connected nodes."""
-        return self._peers.nodes()
-
-    def peer(self, node: NodeId) -> PeerInfo | None:
-        """Return details of a connected node."""
-        return self._peers.info(node)
-
     def is_peer(self, node: NodeId, address: str) -> bool:
         """Return whether a node is connected and this IP address is its own, or loopback."""
         ends = {connection.address.host for connection in self._peers.connections_to(node)}
         ip = normalize_ip(address)
-        return bool(ends) and ip is not None and (ip in ends or is_loopback(ip))
+        return bool(ends) and ip is not None and (ip in ends or parse_ip(ip).is_loopback)
 
     # --- running
 

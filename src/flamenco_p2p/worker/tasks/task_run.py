@@ -9,13 +9,13 @@ from contextlib import suppress
 from typing import Final
 
 from flamenco_p2p.client.answers import AssignedTask
-from flamenco_p2p.clock import steady_s
+from flamenco_p2p.clock import steady_s, wait_for
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.task_file_provider import TaskFileProvider
 from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.frames_at_once import FrameCost
-from flamenco_p2p.worker.commands import CommandContext
+from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.memory_use import MemoryMonitor, memory_bytes
 from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.programs import Programs
@@ -81,6 +81,7 @@ class TaskRun:
         self.task_id = task.uuid
         self.is_own = task.is_own
         self._slot = slot
+        self.set_gentle = slot.set_gentle
         self._suspended_at_s: float | None = None
         self._was_suspended = False
         self._returned: asyncio.Future[str] = asyncio.get_running_loop().create_future()
@@ -99,23 +100,25 @@ class TaskRun:
         self._task_files = TaskFiles.for_task(task, file_provider)
         self._file_provider = file_provider
         self._reports = TaskReports(task.uuid, task.attempt, outbox.send, outbox.send_or_drop)
-        self._context = CommandContext(
-            programs,
-            slot,
-            self._stopwatch,
+        self._setup = TaskSetup(
+            programs=programs,
+            slot=slot,
+            card=slot.card,
             required_blender=required_blender(task.blender),
             device_need=task.device,
             oom_score_adjust=oom_score_adjust,
             measured=self._add_cost,
         )
-        self._commands = TaskCommands(self._context, task, self._reports, outbox, previews)
+        self._commands = TaskCommands(
+            self._setup, self._stopwatch, task, self._reports, outbox, previews
+        )
         self._begun = self._commands.has_begun
         self._began_s = steady_s()
         self._finding = Finding("Nothing was compared.")
         self._batch: Batch | None = None
         self._is_range = any(image_part(one.parameters) for one in task.commands)
         if task.batch and self._task_files is not None and not self._is_range:
-            self._batch = Batch(self._context, task, self._reports, self._task_files)
+            self._batch = Batch(self._setup, task, self._reports, self._task_files)
 
     @property
     def frames_done(self) -> int:
@@ -154,10 +157,6 @@ class TaskRun:
             self._stopwatch.add_suspended(steady_s() - self._suspended_at_s)
             self._suspended_at_s = None
             self._slot.resume()
-
-    def set_gentle(self, *, is_gentle: bool) -> None:
-        """Let the task's programs use only what no other program wants."""
-        self._slot.set_gentle(is_gentle=is_gentle)
 
     def hand_back(self, why: str) -> None:
         """End the task's programs and return it to the farm. `why`: a sentence."""
@@ -266,7 +265,7 @@ class TaskRun:
             why = why or await self._save_results()
             if why is not None:
                 await asyncio.to_thread(require_whole_program, why)
-                excuse = self._context.programs.more.excuse
+                excuse = self._setup.programs.more.excuse
                 if excuse and (sentence := await excuse(why)):
                     raise FilesUnavailable(sentence)
                 if self._task_files is not None:
@@ -328,7 +327,7 @@ class TaskRun:
             return str(error)
         await self._wait_for_turn()
         if frames := self._task.compared_frames:
-            comparison = Comparison(self._context, self._commands.folders)
+            comparison = Comparison(self._setup, self._commands.folders)
             self._finding = await comparison.run(commands, *frames)
             return None
         return await self._commands.run(commands)
@@ -345,10 +344,7 @@ class TaskRun:
 
     async def _wait_for_turn(self) -> None:
         """Let the programs of the task before end first. Raises `_Returned` if that takes long."""
-        try:
-            async with asyncio.timeout(TURN_WITHIN_S):
-                await self._has_turn.wait()
-        except TimeoutError:
-            raise _Returned("The task before takes long.") from None
+        if not await wait_for(self._has_turn, TURN_WITHIN_S):
+            raise _Returned("The task before takes long.")
         if self._is_prepared:
             self._began_s = steady_s()
