@@ -5,7 +5,8 @@ variables `FLAMENCO_P2P_*`, command-line flags. The settings of the whole farm a
 `rules/settings/farm_settings`.
 
 A setting is a field of `Config`, a line of `TEMPLATE`, for a number its `BOUNDS`, and a row in the
-manual. Those of rendering go the way of `oom_score_adjust`: from `worker/service` to the tasks.
+manual; a flag is optional (`cli/program`). Those of rendering go the way of `oom_score_adjust`:
+`docs/workers.md`, and `worker/service` passes it in `WorkerOptions` to `worker/tasks/task_runner`.
 
 An invalid value never prevents the start: the node uses the default and shows a warning. But if the
 value might forbid something, such as rendering, the node does not do it until the value is

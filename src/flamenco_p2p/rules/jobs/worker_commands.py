@@ -1,8 +1,10 @@
 """Make the commands that a worker gets from those that the job type wrote.
 
+People change them with overrides, and with the variable `blenderArgs` (`rules/settings/variables`).
 Besides this, only the worker changes Blender's command line: `tasks/task_files` fills in the
 folders; `tasks/batch`, `tasks/image_range` and `tasks/comparison` say what to render;
-`commands/blender` adds device, add-ons and scripts; `commands/program_runner` limits its rights.
+`commands/blender` adds device, add-ons and scripts; `commands/program_runner` limits its rights;
+`blender/frame_requests` splits it for an open Blender. `commands/blender_video` writes its own.
 """
 
 from __future__ import annotations
