@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import os
+import subprocess
 import sys
 import time
 from pathlib import Path
 
 import psutil
 
-from tests.bench.serve import WORKER
+from tests.forked_nodes import start_process
 
 ROOT = Path(__file__).parents[2]
+WORKER = "FLAMENCO_BENCH_WORKER"
 START_WITHIN_S = 120.0
 END_WITHIN_S = 60.0
 
@@ -45,22 +47,26 @@ class OwnNode:
         self._port = port
         self._join = join
         self._environment = {WORKER: "1"} if worker else {}
-        self._process: asyncio.subprocess.Process | None = None
+        self._process: subprocess.Popen[bytes] | None = None
         self.url = ""
         self.started_in_s = 0.0
 
     async def start(self) -> None:
         """Start the node, at the same address as before; return once it answers."""
         before = time.perf_counter()
-        self._process = await asyncio.create_subprocess_exec(
-            *self._prefix, sys.executable, "-m", "tests.bench.serve", str(self.folder),
-            str(self._port), *self._join,
-            stdout=asyncio.subprocess.PIPE,
+        module = (sys.executable, "-m", "tests.bench.serve")
+        self._process = start_process(
+            [*self._prefix, *module, str(self.folder), str(self._port), *self._join],
+            stdout=subprocess.PIPE,
             env={**python_environment(), **self._environment},
-        )  # fmt: skip
+        )
         assert self._process.stdout is not None
-        async with asyncio.timeout(START_WITHIN_S):
-            self.url = (await self._process.stdout.readline()).decode().strip()
+        try:
+            async with asyncio.timeout(START_WITHIN_S):
+                self.url = (await asyncio.to_thread(self._process.stdout.readline)).decode().strip()
+        except BaseException:
+            self._process.kill()  # or the thread would wait for ever
+            raise
         if not self.url:
             raise RuntimeError("The node did not start; its output is above.")
         self._port = int(self.url.rpartition(":")[2])
@@ -68,16 +74,21 @@ class OwnNode:
 
     async def stop(self) -> None:
         """Stop the node with SIGTERM."""
-        if self._process is not None and self._process.returncode is None:
+        if self._process is not None:
             self._process.terminate()
-            async with asyncio.timeout(END_WITHIN_S):
-                await self._process.wait()
+            await self._wait()
 
     async def kill(self) -> None:
         """Kill the node."""
         assert self._process is not None
         self._process.kill()
-        await self._process.wait()
+        await self._wait()
+
+    async def _wait(self) -> None:
+        assert self._process is not None
+        assert self._process.stdout is not None
+        await asyncio.to_thread(self._process.wait, END_WITHIN_S)
+        self._process.stdout.close()
 
     def memory_mib(self) -> float:
         """Return the resident memory of the node and its children."""

@@ -20,9 +20,9 @@ from pathlib import Path
 from flamenco_p2p.config import Config
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.node import running_node
+from tests.bench.own_node import WORKER
 
 PROFILE = "FLAMENCO_BENCH_PROFILE"
-WORKER = "FLAMENCO_BENCH_WORKER"
 
 
 async def serve(folder: DataFolder, port: int, join: Sequence[str] = ()) -> None:

@@ -11,6 +11,7 @@ ways that some tests must avoid:
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import shlex
@@ -20,18 +21,69 @@ import sys
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from itertools import product
 from pathlib import Path
 from typing import Final
 
 import pytest
 
+from flamenco_p2p.worker import programs
+from tests.forked_nodes import EMBEDDED_SCRIPT
+
 HERE: Final = Path(__file__).parent
 OPTIONS: Final = ("-b", "-y", "--factory-startup")
 READING: Final = ("-b", "--factory-startup", "--disable-autoexec")  # of a submission
 MOST_ARGUMENTS: Final = 1000
+EMBEDDED: Final = programs.EMBEDDED_SCRIPT
+SETTINGS: Final = ("BLENDER_", "OCIO", "HOME", "XDG_CONFIG_HOME")  # beginnings of variables
+BPY: Final = "TESTS_FORKED_BPY"
+"""The variable with the folder of `stand_ins_for_embedded`."""
 
 not_forked: Final = pytest.mark.parametrize("program", ["new"], indirect=True)
 """Gives a test of the worker a `program` that starts as usual."""
+
+
+@contextmanager
+def _serving(
+    program: Sequence[str],
+    options: Sequence[str],
+    otherwise: Sequence[str],
+    *,
+    is_general: bool = False,
+) -> Iterator[tuple[str, ...]]:
+    """Yield the command for a fork of the installed Blender, or of Python with `bpy`.
+
+    `is_general`: a fork also stands in without `-y` and `--factory-startup`, but never where
+    variables name other preferences, scripts or colours.
+    """
+    accepted = [options]
+    if is_general:
+        scripts = ((), ("-y",), ("--disable-autoexec",))
+        accepted = [("-b", *a, *b) for a, b in product(scripts, ((), ("--factory-startup",)))]
+    plan = {
+        "options": [sorted(one) for one in accepted],
+        "otherwise": otherwise,
+        "variables": {k: v for k, v in os.environ.items() if k.startswith(SETTINGS)}
+        if is_general
+        else None,
+    }
+    server = str(HERE / "server.py")
+    with tempfile.TemporaryDirectory() as folder:
+        address = str(Path(folder, "socket"))
+        if program[0] == sys.executable:
+            argv = [sys.executable, server]
+        else:
+            argv = [*program, *options, "--python", server, "--", *["-"] * MOST_ARGUMENTS]
+        argv += json.dumps(plan), address
+        pipe = subprocess.PIPE
+        with subprocess.Popen(argv, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT) as process:
+            assert process.stdout is not None
+            output = b""
+            while not output.endswith(b"ready\n"):
+                line = process.stdout.readline()
+                assert line, output.decode(errors="replace")
+                output += line
+            yield sys.executable, "-IS", str(HERE / "client.py"), address
 
 
 @contextmanager
@@ -46,45 +98,83 @@ def forking(
     if sys.platform != "linux":
         yield tuple(program)
         return
-    server = str(HERE / "server.py")
-    with tempfile.TemporaryDirectory() as folder:
-        address = str(Path(folder, "socket"))
-        if program[0] == sys.executable:
-            argv, usual = [sys.executable, server, program[1], address], None
-        else:
-            argv = [*program, *options, "--python", server, "--", *["-"] * MOST_ARGUMENTS, address]
-            usual = [otherwise or program, options]
-        pipe = subprocess.PIPE
-        with subprocess.Popen(argv, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT) as process:
-            assert process.stdout is not None
-            output = b""
-            while not output.endswith(b"ready\n"):
-                line = process.stdout.readline()
-                assert line, output.decode(errors="replace")
-                output += line
-            yield sys.executable, "-IS", str(HERE / "client.py"), address, json.dumps(usual)
+    with _serving(program, options, otherwise or program) as argv:
+        yield (*argv, program[1]) if program[0] == sys.executable else argv
+
+
+def _write_program(path: Path, argv: Sequence[str], before: str = "") -> None:
+    path.write_text(f'#!/bin/sh\n{before}exec {shlex.join(argv)} "$@"\n', encoding="utf-8")
+    path.chmod(0o755)
+
+
+@contextmanager
+def stand_in_for_installed() -> Iterator[Path | None]:
+    """Yield a folder for `PATH` with a `blender` that forks; None if there can be none.
+
+    Its forks have the factory's preferences. With another home folder, or with variables for
+    Blender or its colours, it starts a new Blender.
+    """
+    if sys.platform != "linux" or (installed := shutil.which("blender")) is None:
+        yield None
+        return
+    found = asyncio.run(programs.probe_blender("installed", installed))
+    assert isinstance(found, programs.BlenderProgram), found
+    # Each submission asks, as the version of a script is never remembered.
+    version = f"echo Blender {programs.format_version(found.version)}"
+    answer = f'case " $* " in *" --version "*) {version}; exit;; esac\n'
+    with (
+        _serving([installed], OPTIONS, [installed], is_general=True) as argv,
+        tempfile.TemporaryDirectory() as folder,
+    ):
+        _write_program(Path(folder, "blender"), argv, answer)
+        yield Path(folder)
+
+
+@contextmanager
+def stand_ins_for_embedded() -> Iterator[Path | None]:
+    """Yield a folder for `using_embedded`; None if there can be none."""
+    if sys.platform != "linux":
+        yield None
+        return
+    python = [sys.executable]
+    with (
+        _serving(python, (), python, is_general=True) as argv,
+        tempfile.TemporaryDirectory() as folder,
+    ):
+        _write_program(Path(folder, "python"), argv)
+        words = [*argv, str(EMBEDDED)]
+        code = f"import os, sys\nos.execv(sys.executable, {words!r} + sys.argv[1:])\n"
+        Path(folder, EMBEDDED.name).write_text(code, encoding="utf-8")
+        yield Path(folder)
+
+
+@contextmanager
+def using_installed(folder: Path | None) -> Iterator[None]:
+    """Let `blender` be that of `stand_in_for_installed`, also for nodes that start meanwhile."""
+    with pytest.MonkeyPatch.context() as patch:
+        if folder is not None:
+            patch.setenv("PATH", str(folder), prepend=os.pathsep)
+        yield
+
+
+@contextmanager
+def using_embedded(folder: Path | None) -> Iterator[None]:
+    """Fork the embedded Blender: in this process, in forked nodes, and for `python_with_bpy`."""
+    with pytest.MonkeyPatch.context() as patch:
+        if folder is not None:
+            patch.setenv(BPY, str(folder))
+            patch.setenv(EMBEDDED_SCRIPT, str(folder / EMBEDDED.name))
+            patch.setattr(programs, "EMBEDDED_SCRIPT", folder / EMBEDDED.name)
+        yield
+
+
+def python_with_bpy() -> str:
+    """Return the program for a script that imports `bpy`. It takes no options of Python."""
+    return str(Path(os.environ[BPY], "python")) if BPY in os.environ else sys.executable
 
 
 @contextmanager
 def forking_in_path() -> Iterator[None]:
     """Fork the `blender` that renders or reads a scene, also for nodes that start meanwhile."""
-    installed = shutil.which("blender")
-    assert installed is not None
-    version = subprocess.check_output([installed, "--version"], text=True)
-    with (
-        forking([installed], READING) as reader,
-        forking([installed], ("-b", "-y"), otherwise=reader) as argv,
-        tempfile.TemporaryDirectory() as folder,
-        pytest.MonkeyPatch.context() as patch,
-    ):
-        program = Path(folder, "blender")
-        program.write_text(
-            "#!/bin/sh\n"
-            # Each submission asks, as the version of a script is never remembered.
-            f'[ "$1" = --version ] && exec printf %s {shlex.quote(version)}\n'
-            f'exec {shlex.join(argv)} "$@"\n',
-            encoding="utf-8",
-        )
-        program.chmod(0o755)
-        patch.setenv("PATH", folder, prepend=os.pathsep)
+    with stand_in_for_installed() as folder, using_installed(folder):
         yield

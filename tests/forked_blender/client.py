@@ -1,29 +1,25 @@
 """Stands for a forked Blender: gives it arguments and streams, and ends as it does.
 
-Arguments: the server's socket; as JSON, the program for other options than those of an installed
-Blender's server, and these options; then Blender's arguments.
+Arguments: the server's socket, then Blender's arguments. It imports only what is built into Python,
+as `json` and `socket` would double the time of its start.
 """
 
-import json
-import os
-import socket
+import _socket
+import posix
 import sys
 
-READ_AT_START = {
-    *("-b", "--background", "-y", "--enable-autoexec", "-Y", "--disable-autoexec", "-noaudio"),
-    *("--factory-startup", "-t", "--threads", "-v", "--version"),
-}
+STREAMS = b"".join(number.to_bytes(4, sys.byteorder) for number in range(3))
 
-address, usual, *words = sys.argv[1:]
-if installed := json.loads(usual):
-    program, options = installed
-    if READ_AT_START.intersection(words) != set(options):
-        os.execvp(program[0], [*program, *words])  # noqa: S606
-with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as server:
-    server.connect(address)
-    request = json.dumps([words, os.getcwd(), dict(os.environ)])  # noqa: PTH109 -- a slow import
-    socket.send_fds(server, [request.encode()], [0, 1, 2])
-    status = int(server.recv(16))
-if status < 0:
-    os.kill(os.getpid(), -status)
-os._exit(status)
+address, *words = sys.argv[1:]
+server = _socket.socket(_socket.AF_UNIX, _socket.SOCK_SEQPACKET)
+server.connect(address)
+request = ascii([words, posix.getcwd(), posix.environ])
+server.sendmsg([request.encode()], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, STREAMS)])
+*program, status = server.recv(10_000).split(b"\0")
+if program:  # a fork cannot stand in for this start
+    import os
+
+    os.execvp(program[0], [*program, *words])  # noqa: S606
+if int(status) < 0:
+    posix.kill(posix.getpid(), -int(status))
+posix._exit(int(status))

@@ -1,5 +1,9 @@
-"""Runs inside Blender: fork for each client, until stdin ends. The last argument is the socket."""
+"""Runs inside Blender: fork for each client, until stdin ends.
 
+The last arguments are `PLAN` and the socket.
+"""
+
+import ast
 import ctypes
 import json
 import os
@@ -10,12 +14,19 @@ import signal
 import socket
 import sys
 import time
+import traceback
 from contextlib import suppress
 from pathlib import Path
 
 import bpy
 
 LIBC = ctypes.CDLL(None)
+PLAN = json.loads(sys.argv[-2])  # see `_serving`
+READ_AT_START = {
+    *("-b", "--background", "-y", "--enable-autoexec", "-Y", "--disable-autoexec", "-noaudio"),
+    *("--factory-startup", "-t", "--threads", "-v", "--version"),
+}
+IS_INSTALLED = "--" in sys.argv
 
 
 def serve():
@@ -44,16 +55,41 @@ def serve():
         if listener in ready:
             client = listener.accept()[0]
             request, streams, *_ = socket.recv_fds(client, 200_000, 3)
-            if not request:  # it was ended at once
+            if (start := start_for_a_fork(client, request)) is None:
                 client.close()
-                continue
-            if not (pid := os.fork()):
+            elif pid := os.fork():
+                forks[os.pidfd_open(pid)] = pid, client
+            else:
                 for one in (listener, client, *clients):
                     one.close()
-                return take_over(streams, *json.loads(request))
+                return take_over(streams, *start)
             for stream in streams:
                 os.close(stream)
-            forks[os.pidfd_open(pid)] = pid, client
+
+
+def start_for_a_fork(client, request):
+    """Return arguments, folder and variables; or None, and name another program to the client."""
+    if not request:  # it was ended at once
+        return None
+    words, folder, variables = ast.literal_eval(request.decode())
+    variables = {os.fsdecode(name): os.fsdecode(value) for name, value in variables.items()}
+    if can_fork(words, variables):
+        return words, folder, variables
+    with suppress(OSError):
+        client.send(os.fsencode("\0".join([*PLAN["otherwise"], ""])))
+    return None
+
+
+def can_fork(words, variables):
+    """Return whether a new Blender with these arguments and variables would begin as this one."""
+    if IS_INSTALLED and sorted(READ_AT_START.intersection(words)) not in PLAN["options"]:
+        return False
+    if (own := PLAN["variables"]) is None or "--version" in words:
+        return True
+    names = [name for name in (*variables, *own) if name.startswith(("BLENDER_", "OCIO"))]
+    if "--factory-startup" not in words:
+        names += "HOME", "XDG_CONFIG_HOME"
+    return all(variables.get(name) == own.get(name) for name in names)
 
 
 def read_colour_tables():
@@ -106,7 +142,12 @@ def take_over(streams, words, folder, variables):
 def go_on_with(words):
     """Replace the arguments that Blender has not executed yet: those from `--` on."""
     first = sys.argv.index("--")
-    rest = [*(word for word in words if word not in sys.argv[1 : first - 2]), "--"]
+    if "-y" in sys.argv[:first] and "-y" not in words:
+        bpy.context.preferences.filepaths.use_scripts_auto_execute = False  # this revokes `-y`
+    rest = [*(word for word in words if word not in READ_AT_START), "--"]
+    if PLAN["variables"] is not None:  # Blender's cleaning up takes longer than a small frame
+        sys.end_fork = end_fork
+        rest[rest.index("--") : rest.index("--")] = "--python-expr", "import sys; sys.end_fork(0)"
     if first + len(rest) > len(sys.argv):
         sys.exit("Error: too many arguments for a forked Blender")
     stack = int(Path("/proc/self/stat").read_text().rpartition(")")[2].split()[25])
@@ -117,8 +158,24 @@ def go_on_with(words):
     sys.argv[1:] = words
 
 
-if "--" in sys.argv:
-    go_on_with(serve())
-else:
-    sys.argv[:] = sys.argv[1], *serve()
-    runpy.run_path(sys.argv[0], run_name="__main__")
+def run_script(words):
+    """Do what `python` does with these arguments, but end without Python's slow cleaning up."""
+    sys.argv[:], status = words, 0
+    try:
+        runpy.run_path(words[0], run_name="__main__")
+    except Exception:
+        traceback.print_exc()
+        status = 1
+    end_fork(status)
+
+
+def end_fork(status):
+    sys.stdout.flush()
+    sys.stderr.flush()
+    LIBC.fflush(None)
+    with suppress(OSError):
+        Path(bpy.app.tempdir).rmdir()
+    os._exit(status)
+
+
+(go_on_with if IS_INSTALLED else run_script)(serve())

@@ -3,56 +3,85 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import shlex
-import shutil
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.worker import programs
 from flamenco_p2p.worker.blender.devices import ask_for_devices
-from tests.forked_blender import forking
+from flamenco_p2p.worker.programs import find_blenders
+from tests.forked_blender import (
+    stand_in_for_installed,
+    stand_ins_for_embedded,
+    using_embedded,
+    using_installed,
+)
+from tests.forked_nodes import STARTER, starter
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm, smaller_scene
-from tests.projects.blenders import BOTH, make
+from tests.projects.blenders import BOTH, NEW, make
 
-FORKS = """#!/bin/sh
-[ "$*" = --version ] && echo Blender {version} && exit
-exec {command} "$@"
-"""
-"""Each submission asks for the version, as that of a script is not remembered."""
+
+def _remember_devices() -> None:
+    """Ask the Blenders once. Nodes of short tests would each begin to ask."""
+    asyncio.run(ask_for_devices(asyncio.run(find_blenders())))
 
 
 @pytest.fixture(scope="session")
-def _folder_of_forked_blender(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path | None]:
-    if (path := shutil.which("blender")) is None:
+def installed_stand_in() -> Iterator[Path | None]:
+    with stand_in_for_installed() as folder:
+        with using_installed(folder):
+            _remember_devices()
+        yield folder
+
+
+@pytest.fixture(scope="session")
+def embedded_stand_ins(installed_stand_in: Path | None) -> Iterator[Path | None]:
+    """Return the folder. By now a new `bpy` has named its devices, which the machine remembers."""
+    with stand_ins_for_embedded() as folder:
+        yield folder
+
+
+@pytest.fixture(scope="session")
+def node_starter() -> Iterator[str | None]:
+    if sys.platform != "linux":
         yield None
         return
-    installed = asyncio.run(programs.probe_blender("installed", path))
-    assert isinstance(installed, programs.BlenderProgram), installed
-    script = tmp_path_factory.mktemp("forked") / "blender"
-    with forking([path], ("-b", "-y")) as argv:
-        version = programs.format_version(installed.version)
-        script.write_text(FORKS.format(version=version, command=shlex.join(argv)), "utf-8")
-        script.chmod(0o755)
-        # Asked here, it is remembered. Nodes of short tests would each begin to ask.
-        forked = programs.BlenderProgram(installed.version, "installed", (str(script),), "")
-        asyncio.run(ask_for_devices(programs.Programs(blenders=(forked,))))
-        yield script.parent
+    with starter() as address:
+        yield address
 
 
 @pytest.fixture(scope="module")
-def forked_blender(_folder_of_forked_blender: Path | None) -> Iterator[None]:
+def forked_blender(installed_stand_in: Path | None) -> Iterator[None]:
     """Let the installed Blender start at once in a module; `tests.forked_blender` has the limits.
 
     Name it in `pytestmark`, so that it comes before the module's nodes.
     """
-    with pytest.MonkeyPatch.context() as patch:
-        if _folder_of_forked_blender is not None:
-            patch.setenv("PATH", str(_folder_of_forked_blender), prepend=os.pathsep)
+    with using_installed(installed_stand_in):
         yield
+
+
+@pytest.fixture(scope="module")
+def forked_bpy(embedded_stand_ins: Path | None) -> Iterator[None]:
+    """Do the same for the embedded Blender."""
+    with using_embedded(embedded_stand_ins):
+        yield
+
+
+@pytest.fixture(scope="module")
+def forked_nodes(node_starter: str | None) -> Iterator[None]:
+    """Do the same for nodes and commands; `tests.forked_nodes` has the limits."""
+    with pytest.MonkeyPatch.context() as patch:
+        if node_starter is not None:
+            patch.setenv(STARTER, node_starter)
+        yield
+
+
+@pytest.fixture
+def new_processes(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Start the nodes and commands of a test as usual, although its module forks them."""
+    monkeypatch.delenv(STARTER, raising=False)
 
 
 @pytest.fixture
@@ -96,9 +125,10 @@ def farm(shared: Farm, tmp_path: Path) -> Iterator[Farm]:
 
 
 @pytest.fixture(scope="session")
-def small_scene(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def small_scene(installed_stand_in: Path | None, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return the example scene with few pixels, so that it renders quickly."""
-    return smaller_scene(tmp_path_factory.mktemp("small"), percent=10)
+    with using_installed(installed_stand_in):
+        return smaller_scene(tmp_path_factory.mktemp("small"), percent=10)
 
 
 @pytest.fixture(scope="session", params=BOTH)
@@ -106,5 +136,9 @@ def projects(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
     """Return a folder with a project and unusual scenes, made by an old and by a new Blender."""
     folder = tmp_path_factory.mktemp("made")
     scripts = ("make_project", "make_oddities", "make_warnings", "make_views", "list_paths")
-    make(request.param, folder, *scripts)
+    using, stand_in = using_installed, "installed_stand_in"
+    if request.param == NEW:
+        using, stand_in = using_embedded, "embedded_stand_ins"
+    with using(request.getfixturevalue(stand_in)):
+        make(request.param, folder, *scripts)
     return folder

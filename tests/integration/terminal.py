@@ -23,6 +23,7 @@ from click.testing import CliRunner, Result
 
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.cli.program import program
+from tests.forked_nodes import start_process
 from tests.integration.api.requests import eventually
 from tests.integration.running import ROOT
 
@@ -50,7 +51,7 @@ class Farm:
 
     def start(self, *options: str) -> None:
         """Start a node; return once it has printed its start messages and its worker is awake."""
-        self.node = subprocess.Popen(
+        self.node = start_process(
             command("--host", "127.0.0.1", "--port", "0", "--name", "anna", "--solo", *options),
             env=environment(self.data_dir),
             cwd="/",  # as services do, and not in the folder of the commands
@@ -91,15 +92,9 @@ class Farm:
 
     def run_apart(self, *arguments: str, expect: int = 0) -> subprocess.CompletedProcess[str]:
         """Run a command as a separate process; for nodes, and for commands that start nodes."""
-        done = subprocess.run(
-            command(*arguments),
-            env=environment(self.data_dir),
-            cwd=self.folder,
-            text=True,
-            capture_output=True,
-            timeout=LIMIT_S,
-            check=False,
-        )
+        with self.running(*arguments, stderr=subprocess.PIPE) as process:
+            output = process.communicate(timeout=LIMIT_S)
+        done = subprocess.CompletedProcess(process.args, process.returncode, *output)
         assert done.returncode == expect, f"{done.returncode}\n{done.stdout}\n{done.stderr}"
         assert "Traceback" not in done.stderr
         return done
@@ -114,22 +109,23 @@ class Farm:
         return {**others, "FLAMENCO_P2P_DATA_DIR": str(self.data_dir)}
 
     @contextmanager
-    def running(self, *arguments: str) -> Iterator[subprocess.Popen[str]]:
-        """Run a command in the background; stdout and stderr are one stream."""
-        process = subprocess.Popen(
+    def running(
+        self, *arguments: str, stderr: int = subprocess.STDOUT
+    ) -> Iterator[subprocess.Popen[str]]:
+        """Run a command in the background; by default, stdout and stderr are one stream."""
+        process = start_process(
             command(*arguments),
             env=environment(self.data_dir),
             cwd=self.folder,
             text=True,
             stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
+            stderr=stderr,
         )
         try:
             yield process
         finally:
-            if process.poll() is None:
+            with process:
                 process.kill()
-            process.communicate()
 
 
 def smaller_scene(folder: Path, percent: int) -> Path:

@@ -13,7 +13,7 @@ from PIL import Image, ImageChops
 from tests.integration.studio import copy_known_blenders
 from tests.integration.terminal import LIMIT_S, Farm
 
-pytestmark = pytest.mark.blender
+pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
 
 FRAME = 3
 ADDON = """
@@ -171,6 +171,6 @@ def test_frames_are_those_of_the_artists_blender(
     (expected,) = tmp_path.glob("expected*.png")
     assert looks_as(artist.submits(farm, scene, "--with-addons"), expected)
     if uses != HAS_SCRIPT:
-        elsewhere = Artist(tmp_path, {"HOME": str(tmp_path / "nobody")})
-        elsewhere.blender(str(scene), "-o", f"{tmp_path}/elsewhere", "-f", str(FRAME))
+        plain = ("--factory-startup", str(scene), "-o", f"{tmp_path}/elsewhere", "-f", str(FRAME))
+        Artist(tmp_path, {"HOME": str(tmp_path / "nobody")}).blender(*plain)
         assert not looks_as(next(tmp_path.glob("elsewhere*.png")), expected)

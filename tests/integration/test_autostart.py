@@ -13,6 +13,8 @@ from tests.integration.api.requests import Farm as ApiFarm
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm, environment
 
+pytestmark = pytest.mark.usefixtures("forked_bpy", "forked_nodes")
+
 PATH = "/api/p2p/v1/node/autostart"
 
 

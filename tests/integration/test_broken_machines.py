@@ -12,12 +12,13 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+from tests.forked_nodes import start_process
 from tests.integration.api import requests
 from tests.integration.api.requests import eventually
 from tests.integration.studio import patiently
 from tests.integration.terminal import LIMIT_S, Farm, command, environment
 
-pytestmark = pytest.mark.blender
+pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
 
 FRAMES = 16
 SPOILS = """
@@ -57,7 +58,7 @@ def broken(shared: Farm, tmp_path_factory: pytest.TempPathFactory) -> Iterator[P
     script = f"--python '{folder / 'spoil.py'}'"
     blender.write_text(f'#!/bin/sh\nexec {shutil.which("blender")} {script} "$@"\n')
     blender.chmod(0o755)
-    node = subprocess.Popen(
+    node = start_process(
         command("--host", "127.0.0.1", "--port", "0", "--no-discovery", "--name", "berta",
                 "--join", address(shared).removeprefix("http://")),
         env=environment(folder / "data") | {"PATH": f"{folder}{os.pathsep}{os.environ['PATH']}"},

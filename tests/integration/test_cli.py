@@ -18,6 +18,8 @@ from flamenco_p2p import __version__
 from flamenco_p2p.cli.demo import command as demo
 from tests.integration.terminal import LIMIT_S, ORRERY, Farm, read_until
 
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
+
 ECHO = ("submit", "--type", "echo-sleep-test", "--set", "message=hello")
 
 
@@ -32,6 +34,7 @@ def test_a_node_prints_its_name_address_folder_and_programs(farm: Farm) -> None:
     assert (farm.data_dir / "flamenco-p2p.toml").is_file()
 
 
+@pytest.mark.usefixtures("new_processes")
 def test_a_node_stops_cleanly_on_sigterm_and_sigint(stopped: Farm) -> None:
     for how in (signal.SIGTERM, signal.SIGINT):
         stopped.start("--no-worker")
@@ -94,6 +97,7 @@ def test_without_a_node_commands_say_how_to_start_one(stopped: Farm) -> None:
         )
 
 
+@pytest.mark.usefixtures("new_processes")
 def test_the_version_is_printed(stopped: Farm) -> None:
     assert stopped.run_apart("--version").stdout == f"flamenco-p2p {__version__}\n"
 

@@ -5,8 +5,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
+import pytest
+
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import Farm
+
+pytestmark = pytest.mark.usefixtures("forked_nodes")
 
 ECHO = ("submit", "--type", "echo-sleep-test", "--set", "message=hello")
 

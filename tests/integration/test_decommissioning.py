@@ -13,6 +13,8 @@ from tests.integration.api.requests import Farm as ApiFarm
 from tests.integration.studio import copy_known_blenders, patiently
 from tests.integration.terminal import LIMIT_S, Farm
 
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
+
 
 @pytest.fixture
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:

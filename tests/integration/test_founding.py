@@ -6,7 +6,11 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from tests.integration.terminal import Farm
+
+pytestmark = pytest.mark.usefixtures("forked_nodes")
 
 
 def test_a_new_farm_gets_one_id(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from tests.integration.api import requests
 from tests.integration.studio import patiently
 from tests.integration.terminal import Farm
 
-pytestmark = pytest.mark.usefixtures("forked_blender")
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
 STUCK = """
 const JOB_TYPE = { label: "Stuck", settings: [{ key: "exe", type: "string", required: true }] };

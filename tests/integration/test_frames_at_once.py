@@ -14,6 +14,8 @@ from flamenco_p2p.rules.frames.batches import BATCH_S
 from flamenco_p2p.worker.blender.idle_cores import IdleCores
 from tests.integration.studio import before_each_frame, save_scene, studio_in
 
+pytestmark = pytest.mark.usefixtures("forked_blender")
+
 FRAMES: Final = 10
 ATTEMPTS: Final = "/api/p2p/v1/tasks/{}/attempts"
 ONE_THREAD: Final = 'scene.render.threads_mode, scene.render.threads = "FIXED", 1\n'

@@ -10,6 +10,8 @@ import pytest
 from tests.integration.terminal import Farm
 from tests.small_disk import small_disk
 
+pytestmark = pytest.mark.usefixtures("forked_nodes")
+
 
 def test_a_node_starts_on_a_full_disk(tmp_path: Path) -> None:
     with small_disk(tmp_path / "disk", 64) as disk:

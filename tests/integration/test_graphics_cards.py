@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import shutil
 from pathlib import Path
 from typing import Final
 
 import pytest
+from msgspec import structs
 
 from flamenco_p2p.graphics_drivers import GraphicsDrivers
 from flamenco_p2p.worker.blender import devices
+from flamenco_p2p.worker.programs import find_blenders
 from tests.integration.studio import (
     copy_known_blenders,
     patiently,
@@ -18,6 +21,8 @@ from tests.integration.studio import (
     save_scene,
     studio_in,
 )
+
+pytestmark = pytest.mark.usefixtures("forked_blender")
 
 CARD: Final = {"type": "CUDA", "name": "Test Card", "id": "CUDA_Test Card_0000:01:00"}
 WRAPPER: Final = """#!/bin/sh
@@ -37,10 +42,13 @@ _cycles.available_devices = lambda kind: (("Test Card", "CUDA", "CUDA_Test Card"
 @pytest.fixture
 def blender(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return a Blender that lists a graphics card, on a machine that may have one."""
+    others = asyncio.run(devices.ask_for_devices(asyncio.run(find_blenders()))).blenders
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     copy_known_blenders(tmp_path / "cache")
     drivers = GraphicsDrivers(may_render=True, identity="test")
     monkeypatch.setattr(devices, "graphics_drivers", lambda: drivers)
+    for other in others:  # with new drivers they would be asked again, which takes seconds
+        devices._remember(other, drivers, structs.replace(other.devices, cards=()))
     (tmp_path / "cards.py").write_text(CARDS)
     path = tmp_path / "blender"
     path.write_text(

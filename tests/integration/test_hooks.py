@@ -24,7 +24,7 @@ from tests.integration.terminal import LIMIT_S, environment, read_until
 from tests.integration.terminal import Farm as Terminal
 from tests.integration.three_nodes import NAMES, three_nodes
 
-pytestmark = pytest.mark.usefixtures("forked_blender")
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 IS_LONG = bool(os.environ.get("FLAMENCO_TEST_LONG_HOOKS"))

@@ -17,6 +17,8 @@ from tests.integration.studio import before_each_frame, save_scene
 from tests.integration.terminal import LIMIT_S, Farm
 from tests.on_disk import files_below
 
+pytestmark = pytest.mark.usefixtures("forked_nodes")
+
 FRAMES = 6
 KILLED_AFTER = (2, 4)  # frames: within the first task, and within the second
 

@@ -25,7 +25,7 @@ from tests.integration.studio import copy_known_blenders, save_scene
 from tests.integration.terminal import LIMIT_S, read_until
 from tests.integration.three_nodes import NAMES, three_nodes
 
-pytestmark = pytest.mark.usefixtures("forked_blender")
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
 ECHO = {"message": "Hello", "sleep_duration_seconds": 0}
 
@@ -90,10 +90,11 @@ def test_a_submission_continues_at_another_node_if_its_own_is_killed(
     monkeypatch.setattr(script_submission, "_PROBE_INTERVAL_S", 0.05)
     submit_scene = script_submission.submit_scene
     with three_nodes(tmp_path) as nodes:
+        alive = [nodes.processes["anna"].pid]
 
         def kill_first(*arguments):
-            if (process := nodes.processes.get("anna")) is not None:
-                os.kill(process.pid, signal.SIGKILL)
+            if alive:
+                os.kill(alive.pop(), signal.SIGKILL)
             return submit_scene(*arguments)
 
         monkeypatch.setattr(script_submission, "submit_scene", kill_first)

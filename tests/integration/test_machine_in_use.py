@@ -25,6 +25,8 @@ from tests.integration.api.requests import Farm, eventually
 from tests.integration.desktops import write_authority, x_server
 from tests.integration.studio import before_each_frame, patiently, save_scene, studio_in
 
+pytestmark = pytest.mark.usefixtures("forked_nodes")
+
 LIMIT_S: Final = 120.0
 GIVES_WAY_S: Final = 2.0
 SHIFT: Final = 50

@@ -24,7 +24,7 @@ from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, eventually
 from tests.integration.terminal import LIMIT_S, ORRERY
 
-pytestmark = pytest.mark.blender
+pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 
 SEQUENCES = int(os.environ.get("FLAMENCO_TEST_SEQUENCES", "12"))
 SHORT_S, LONG_S = 0.004, 0.15

@@ -14,12 +14,15 @@ import pytest
 from aiohttp import web
 
 from flamenco_p2p.integrations.provider.end_warning import wait_for_warning
+from tests.forked_nodes import start_process
 from tests.integration.api.requests import eventually
 from tests.integration.running import ROOT
 from tests.integration.studio import Studio, save_scene, studio_in
 from tests.integration.terminal import LIMIT_S, command, environment
 from tests.integration.terminal import Farm as Terminal
 from tests.integration.test_hooks import Receiver, submit
+
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
 RECORD = "import os, sys; print(os.environ['FLAMENCO_JOIN'], sys.stdin.read(), file=open(%r, 'a'))"
 
@@ -43,7 +46,7 @@ def test_a_requested_machine_renders_hands_over_and_is_forgotten(
     join, request = calls.read_text().split(" ", 1)
     assert json.loads(request)["machines"] == 1
     options = ("--host", "127.0.0.1", "--port", "0", "--no-discovery", "--name", "cloud")
-    with subprocess.Popen(
+    with start_process(
         command("--temporary", "--join", join, *options), env=environment(tmp_path / "cloud")
     ) as node:
         try:

@@ -15,16 +15,21 @@ from flamenco_p2p.node import RunningNode
 from tests.integration.nodes import node
 from tests.integration.studio import before_each_frame, run_command, save_scene
 
-pytestmark = pytest.mark.blender
+pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_bpy")]
 
 RENDERS: Final = {"worker": True, "use": "always"}
 LIMIT_S: Final = 240.0
 FRAMES: Final = 8
 GATE = """
-while scene.frame_current > 1 and not os.path.exists({path!r}):
+while scene.frame_current > int(os.readlink({path!r})):
     time.sleep(0.05)
 """
-"""Keeps a job from ending before the test has paused it."""
+"""Keeps a job from ending too early: frames after the one that a link names have to wait."""
+
+
+def allow_frames(gate: Path, last: int) -> None:
+    gate.with_suffix(".new").symlink_to(str(last))
+    gate.with_suffix(".new").replace(gate)
 
 
 async def ask(node: RunningNode, path: str, body: Any = None) -> Any:
@@ -75,6 +80,7 @@ async def test_all_frames_of_a_job_come_from_one_blender(
     installed, scene, gate = shutil.which("blender"), tmp_path / "a.blend", tmp_path / "gate"
     assert installed is not None
     await asyncio.to_thread(save_scene, scene, before_each_frame(GATE.format(path=str(gate))))
+    await asyncio.to_thread(allow_frames, gate, 1)
     monkeypatch.setenv("PATH", str(tmp_path))  # there, nodes find no Blender
     async with node(tmp_path, "first", blenders=(installed,), **RENDERS) as first:
 
@@ -91,10 +97,18 @@ async def test_all_frames_of_a_job_come_from_one_blender(
         await until(has_begun)
         pause, go_on = ({"status": one, "reason": "test"} for one in ("paused", "active"))
         await ask(first, f"/api/v3/jobs/{job}/setstatus", pause)
-        await asyncio.to_thread(gate.touch)
+        await asyncio.to_thread(allow_frames, gate, FRAMES)
         async with node(tmp_path, "late", join=first, **RENDERS):
             await until(lambda: are_awake(2))
             await ask(first, f"/api/v3/jobs/{job}/setstatus", go_on)
             assert await who_rendered(first, job) == {("first", "installed")}
+            await asyncio.to_thread(allow_frames, gate, 0)
             later = await submit(first, tmp_path, scene)
+
+            async def both_render() -> bool:
+                tasks = (await ask(first, f"/api/v3/jobs/{later}/tasks"))["tasks"]
+                return {one["worker"]["name"] for one in tasks} >= {"first", "late"}
+
+            await until(both_render)
+            await asyncio.to_thread(allow_frames, gate, FRAMES)
             assert await who_rendered(first, later) == {("first", "embedded"), ("late", "embedded")}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import shutil
-import sys
+import subprocess
 from collections.abc import Callable
 from contextlib import AsyncExitStack, closing
 from pathlib import Path
@@ -17,10 +17,11 @@ from PIL import Image
 
 from tests.bench.callers import Submitter
 from tests.bench.many_workers import farm_of
-from tests.integration.terminal import LIMIT_S, Farm
+from tests.forked_nodes import start_process
+from tests.integration.terminal import LIMIT_S, Farm, command
 from tests.projects.blenders import BOTH, run_script
 
-pytestmark = pytest.mark.usefixtures("forked_blender")
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
 
 IN_ROWS = {
     *("few_samples", "adaptive", "all_passes", "cryptomatte", "samples_of_a_layer"),
@@ -113,16 +114,18 @@ async def test_a_machine_that_is_killed_costs_only_its_range(tmp_path: Path, ima
     async with AsyncExitStack() as stack:
         home, other = await farm_of(2, tmp_path, stack, worker=True)
         client = stack.enter_context(closing(Submitter(home.url)))
-        submit = await asyncio.create_subprocess_exec(
-            Path(sys.executable).with_name("flamenco-p2p"), "submit", folder / "shot.blend",
-            "--still", "--wait", "--data-dir", home.folder, "--output", folder / "farm",
-            stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT,
+        submit = start_process(
+            command("submit", str(folder / "shot.blend"), "--still", "--wait",
+                    "--data-dir", str(home.folder), "--output", str(folder / "farm")),
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
         )  # fmt: skip
+        stack.enter_context(submit)
+        stack.callback(submit.kill)
         async with asyncio.timeout(LIMIT_S):
-            while submit.returncode is None and not any(other.folder.rglob("samples-*.exr")):  # noqa: ASYNC110 -- other processes
+            while submit.poll() is None and not any(other.folder.rglob("samples-*.exr")):  # noqa: ASYNC110 -- other processes
                 await asyncio.sleep(0.01)
-            await other.kill()
-            output = (await submit.communicate())[0].decode()
+        await other.kill()
+        output, _ = await asyncio.to_thread(submit.communicate, timeout=LIMIT_S)
         assert submit.returncode == 0, output
         (job,) = (await client.get("/api/v3/jobs"))["jobs"]
         tasks = (await client.get(f"/api/v3/jobs/{job['id']}/tasks"))["tasks"]

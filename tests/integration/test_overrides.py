@@ -14,7 +14,7 @@ from flamenco_p2p.rules.frames.overrides import override_script
 from tests.integration.studio import ONE_TRY, patiently
 from tests.integration.terminal import Farm
 
-pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
+pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
 
 OTHER_ENGINE = """
 import bpy, sys

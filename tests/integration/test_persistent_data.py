@@ -2,39 +2,21 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from msgspec import structs
 
-from flamenco_p2p.worker import programs
 from tests.browser.test_same_everywhere import in_terminal
-from tests.forked_blender import forking
 from tests.integration.api.requests import Farm
 from tests.integration.studio import patiently, run_command, studio_in
 from tests.projects.blenders import BOTH, make
 
-pytestmark = pytest.mark.usefixtures("forked_blender", "forked_embedded_blender")
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy")
 
 LOGGER = "flamenco_p2p.manager.frames.persistent_data"
-
-
-@pytest.fixture(scope="module")
-def forked_embedded_blender() -> Iterator[None]:
-    """Let the other Blender start at once, too: a comparison starts it three times."""
-    embedded = asyncio.run(programs._embedded_blender())
-    assert isinstance(embedded, programs.BlenderProgram), embedded
-    with forking(embedded.argv) as argv, pytest.MonkeyPatch.context() as patch:
-
-        async def forked() -> programs.BlenderProgram:
-            return structs.replace(embedded, argv=argv)
-
-        patch.setattr(programs, "_embedded_blender", forked)
-        yield
 
 
 @pytest.fixture(scope="module", params=BOTH)

@@ -22,7 +22,7 @@ from flamenco_p2p.own_wheel import wheel_contents
 from flamenco_p2p.software import copies
 from tests.integration.api.requests import eventually
 from tests.integration.nodes import node
-from tests.integration.studio import patiently
+from tests.integration.studio import patiently, run_command
 from tests.integration.test_one_blender import LIMIT_S, ask, until
 
 PROGRAM = (sys.executable, "-m", "flamenco_p2p.cli")
@@ -167,9 +167,13 @@ def command(folder: Path, *words: str) -> str:
 
 def test_a_node_updates_itself_in_its_own_process_and_commands_follow(tmp_path: Path) -> None:
     files = wheel_contents() | {"flamenco_p2p/_version.py": b"__version__ = '90.0.0'\n"}
+    # With its bytecode, which stays valid for the files that are not written again.
+    shutil.copytree(Path(updates.__file__).parent, tmp_path / "new" / "flamenco_p2p")
     for name, content in files.items():
-        (tmp_path / "new" / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / "new" / name).write_bytes(content)
+        file = tmp_path / "new" / name
+        if not file.exists() or file.read_bytes() != content:
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(content)
     anna, bert = tmp_path / "anna", tmp_path / "bert"
 
     def report() -> Any:
@@ -180,8 +184,8 @@ def test_a_node_updates_itself_in_its_own_process_and_commands_follow(tmp_path: 
         joins = ("--join", url.removeprefix("http://"))
         with process(bert, *joins, FLAMENCO_P2P_UPDATES="always") as running:
             patiently(lambda: report()["offer"] == "Update 1 machine to 90.0.0")
-            command(anna, "settings", "update_trial", "0s")
-            command(anna, "update")
+            run_command(anna, "settings", "update_trial", "0s")
+            run_command(anna, "update")
             eventually(lambda: updates.read_state(bert).current, LIMIT_S)
             patiently(lambda: report()["headline"].startswith("All machines have"))
             assert command(bert, "--version").split() == ["flamenco-p2p", "90.0.0"]

@@ -13,7 +13,7 @@ from tests.integration.studio import patiently
 from tests.integration.terminal import LIMIT_S, Farm
 from tests.projects.blenders import run_script
 
-pytestmark = pytest.mark.usefixtures("forked_blender")
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
 ECHO = ("submit", "--type", "echo-sleep-test", "--set", "message=hello", "--set", "sleep_repeats=0")
 CHAINED = ("--output", "scene", "--way", "peer", "--no-missing-ok", "--set", "fps=0")

@@ -9,6 +9,8 @@ import pytest
 
 from tests.integration.running import run_module
 
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
+
 SEEDS = {"3.4": (1, 3), "5": (2, 40, 47)}
 
 

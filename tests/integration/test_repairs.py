@@ -28,6 +28,11 @@ for path in Path({folder!r}).glob("*.hdr"):
     color = mix.inputs[2]
 """
 INSTALLED: Final = shutil.which("blender")  # not a fork, which would not get the limit
+SMALL: Final = """#!/bin/sh
+case "$*" in --version | *list_devices* | *read_scene.py*) exec '{forked}' "$@";; esac
+ulimit -v {kb}
+exec '{new}' "$@"
+"""
 MEMORY_KB: Final = 1_700_000  # Blender alone needs about half of it
 TEXTURES: Final = 36  # of 32 MiB each
 
@@ -56,10 +61,10 @@ def scenes(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def small_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Give the installed Blender as much memory as a small machine has."""
+    """Give the Blenders that render as much memory as a small machine has."""
     small = tmp_path / "bin" / "blender"
     small.parent.mkdir()
-    small.write_text(f'#!/bin/sh\nulimit -v {MEMORY_KB}\nexec {INSTALLED} "$@"\n')
+    small.write_text(SMALL.format(forked=shutil.which("blender"), kb=MEMORY_KB, new=INSTALLED))
     small.chmod(0o755)
     monkeypatch.setenv("PATH", f"{small.parent}{os.pathsep}{os.environ['PATH']}")
 

@@ -4,21 +4,19 @@ from __future__ import annotations
 
 import os
 import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.forked_blender import forking_in_path
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm
 from tests.projects.blenders import HERE as PROJECTS
 
-pytestmark = pytest.mark.blender
+pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
 
 SCENE = """
 import bpy, sys
-bpy.ops.wm.read_factory_settings()
+bpy.ops.wm.read_homefile(use_factory_startup=True)
 scene = bpy.context.scene
 scene.render.engine = "CYCLES"
 scene.cycles.samples, scene.cycles.use_denoising = 1, False
@@ -29,12 +27,6 @@ scene.render.use_overwrite = {overwrite}
 {more}
 bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
-
-
-@pytest.fixture(scope="module", autouse=True)
-def _blender_starts_at_once() -> Iterator[None]:
-    with forking_in_path():
-        yield
 
 
 def scene(folder: Path, path: str, *, overwrite: bool = True, more: str = "") -> Path:

@@ -6,8 +6,12 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm
+
+pytestmark = pytest.mark.usefixtures("forked_nodes")
 
 WRITTEN = Path(__file__).parent / "written_by_0_1_0"  # its node was killed while it ran
 

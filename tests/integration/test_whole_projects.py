@@ -14,6 +14,8 @@ from flamenco_p2p.submit.file_upload import write_edited_blend
 from tests.integration.terminal import Farm
 from tests.projects.blenders import BOTH, make, run_script
 
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
+
 RENDERED = {
     "caches": "flag.blend",
     "slate": "seq010/sh0470/v012.blend",

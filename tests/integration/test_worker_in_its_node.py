@@ -19,6 +19,8 @@ from tests.integration.api.requests import Farm as Doors
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm
 
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
+
 ALONE = ("--host", "127.0.0.1", "--port", "0", "--name", "anna", "--solo")
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from flamenco_p2p.node_search import read_address
+from tests.forked_nodes import start_process
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, command, environment
 
@@ -27,7 +28,7 @@ class ThreeNodes:
     def start(self, name: str, *options: str) -> None:
         (self.folder / name / "address").unlink(missing_ok=True)
         usual = ("--host", "127.0.0.1", "--port", "0", "--no-discovery", "--name", name)
-        self.processes[name] = subprocess.Popen(
+        self.processes[name] = start_process(
             command(*usual, *options), env=environment(self.folder / name),
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
         )  # fmt: skip

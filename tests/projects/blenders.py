@@ -6,22 +6,18 @@ There are two Blenders: an old one that is installed, and a new one as the Pytho
 from __future__ import annotations
 
 import subprocess
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 import pytest
 
+from tests.forked_blender import python_with_bpy
+
 HERE: Final = Path(__file__).parent
 OLD: Final = pytest.param("installed", marks=pytest.mark.blender)
 NEW: Final = "embedded"
 BOTH: Final = [OLD, NEW]
-
-_RUN: Final = (
-    "import runpy, sys; paths = sys.argv[1 : sys.argv.index('--')]; "
-    "[runpy.run_path(path, run_name='__main__') for path in paths]"
-)
 
 
 def make(blender: str, folder: Path, *scripts: str) -> None:
@@ -40,7 +36,7 @@ def _run(blender: str, scripts: Sequence[str], arguments: Sequence[object], trie
         argv = ["blender", "-b", "--factory-startup", "--python-exit-code", "3"]
         argv += [word for path in paths for word in ("--python", path)]
     else:
-        argv = [sys.executable, "-c", _RUN, *paths]
+        argv = [python_with_bpy(), str(HERE / "in_turn.py"), *paths]
     for _ in range(tries):
         process = subprocess.run(
             [*argv, "--", *map(str, arguments)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,

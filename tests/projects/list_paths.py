@@ -28,7 +28,7 @@ def main(folder: Path) -> None:
         if prop.type == "STRING" and prop.subtype in PATHS
     }
     (folder / "properties.json").write_text(json.dumps(sorted(found)), encoding="utf-8")
-    bpy.ops.wm.read_factory_settings(use_empty=True)
+    bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True)
     bpy.ops.wm.save_as_mainfile(filepath=str(folder / "empty.blend"), compress=False)
 
 

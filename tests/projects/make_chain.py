@@ -19,7 +19,7 @@ FOLDER, FRAMES = Path(sys.argv[-1]), 2
 
 
 def new_scene(name):
-    bpy.ops.wm.read_factory_settings()
+    bpy.ops.wm.read_homefile(use_factory_startup=True)
     scene = bpy.context.scene
     set_quick_rendering(scene, 8)
     scene.frame_end, scene.render.filepath = FRAMES, f"//{name}/####"

@@ -103,7 +103,7 @@ def volumes(folder: Path) -> None:
 def main(folder: Path, more: Callable[[Path], None] = lambda _: None) -> None:
     """Create the file. `more`: adds more to it."""
     folder.mkdir(parents=True)
-    bpy.ops.wm.read_factory_settings(use_empty=True)
+    bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True)
     blendfile = str(folder / "odd.blend")
     bpy.ops.wm.save_as_mainfile(filepath=blendfile, relative_remap=False)
     for add_part in (simulations, nodes, clips, volumes, more):

@@ -46,7 +46,7 @@ def save_picture(path: Path) -> Path:
 
 def start_file() -> None:
     """Start an empty file that renders 64 x 64 pixels quickly."""
-    bpy.ops.wm.read_factory_settings(use_empty=True)
+    bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True)
     scene = bpy.context.scene
     set_quick_rendering(scene, 64)
     scene.render.image_settings.file_format = "PNG"

@@ -9,7 +9,7 @@ from pathlib import Path
 import bpy
 
 folder = Path(sys.argv[-1])
-bpy.ops.wm.read_factory_settings()
+bpy.ops.wm.read_homefile(use_factory_startup=True)
 scene, cube = bpy.context.scene, bpy.data.objects["Cube"]
 scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
 scene.render.resolution_x, scene.render.resolution_y, scene.frame_end = 32, 18, 2000

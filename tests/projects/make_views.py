@@ -122,7 +122,7 @@ def main(folder: Path) -> None:
     for problem, functions in FILES.items():
         (folder / problem).mkdir(parents=True)
         for prepare in functions:
-            bpy.ops.wm.read_factory_settings(use_empty=True)
+            bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True)
             prepare(bpy.context.scene)
             path = folder / problem / f"{prepare.__name__}.blend"
             bpy.ops.wm.save_as_mainfile(filepath=str(path))

@@ -118,7 +118,7 @@ def add_instanced_asset(excluded_collection: Any, visible: Any) -> None:
 
 def start_file() -> Any:
     """Start an empty file with a camera."""
-    bpy.ops.wm.read_factory_settings(use_empty=True)
+    bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True)
     scene = bpy.context.scene
     scene.frame_start, scene.frame_end = 1, 2
     scene.camera = add_camera(scene)

@@ -55,7 +55,7 @@ def Xform "wall" ( references = @{}@ )
 
 def new_scene(frames: int = 1) -> Any:
     """Empty the file; return its scene, which sees one plane in orange."""
-    bpy.ops.wm.read_factory_settings(use_empty=True)
+    bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True)
     scene = bpy.context.scene
     set_quick_rendering(scene, PIXELS)
     scene.frame_end = frames

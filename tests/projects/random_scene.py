@@ -21,7 +21,7 @@ class Scene:
     """A scene that is being made. `objects`: those that everything may be done to."""
 
     def __init__(self, random: Random, folder: Path) -> None:
-        bpy.ops.wm.read_factory_settings(use_empty=True)
+        bpy.ops.wm.read_homefile(use_empty=True, use_factory_startup=True)
         self.random, self.folder = random, folder
         self.scene = bpy.context.scene
         self.pool = Pool()

@@ -6,6 +6,7 @@ import asyncio
 import os
 import re
 import shutil
+import subprocess
 import sys
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -15,9 +16,12 @@ from typing import Final
 from flamenco_p2p.bundled_files import bundled_folder
 from tests.bench.many_workers import farm_of
 from tests.bench.own_node import python_environment
+from tests.forked_blender import python_with_bpy
+from tests.forked_nodes import start_process
 
 PROJECTS: Final = Path(__file__).parents[1] / "projects"
 VERSIONS: Final = ("3.4", "5")
+PROGRAM: Final = (sys.executable, "-m", "flamenco_p2p.cli")
 FRAMES: Final = "######"
 WITHIN_S: Final = 120.0
 
@@ -46,24 +50,22 @@ def _blender(version: str, script: str, *arguments: object) -> list[str]:
     """Return the command that runs a script of `tests/projects` in a Blender."""
     path = str(PROJECTS / f"{script}.py")
     start = ["blender", "-b", "--factory-startup", "--python-exit-code", "3", "--python", path]
-    return [*(start if version == "3.4" else [sys.executable, path]), "--", *map(str, arguments)]
+    return [*(start if version == "3.4" else [python_with_bpy(), path]), "--", *map(str, arguments)]
 
 
 async def run_program(argv: Sequence[str]) -> str:
     """Run a program, and return its output. Raises `BlenderFailed`."""
-    process = await asyncio.create_subprocess_exec(
-        *argv, stdin=asyncio.subprocess.DEVNULL, stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.STDOUT, env=python_environment(),
+    process = start_process(
+        argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        env=python_environment(), errors="replace",
     )  # fmt: skip
     try:
-        async with asyncio.timeout(WITHIN_S):
-            output = (await process.communicate())[0].decode(errors="replace")
-    except TimeoutError:
+        output, _ = await asyncio.to_thread(process.communicate, timeout=WITHIN_S)
+    except subprocess.TimeoutExpired:
         raise BlenderFailed("it takes too long") from None
     finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
+        process.kill()
+        await asyncio.to_thread(process.wait)
     if process.returncode:
         raise BlenderFailed(f"status {process.returncode}\n{output[-1500:]}")
     return output
@@ -103,10 +105,9 @@ class Farm:
 
     async def render(self, scene: Path, output: Path) -> None:
         """Render a scene, and wait for its files. Raises `BlenderFailed`."""
-        program = Path(sys.executable).with_name("flamenco-p2p")
         await run_program(
             [
-                *(str(program), "submit", str(scene), "--name", scene.parent.name, "--wait"),
+                *(*PROGRAM, "submit", str(scene), "--name", scene.parent.name, "--wait"),
                 *("--data-dir", str(self._data_folder), "--way", "peer", "--missing-ok"),
                 *("--output", str(output), "--set", "fps=0"),  # without a video
                 # Blender renders the frames of a task in one call, as those of a batch.
