@@ -111,8 +111,8 @@ def _write_program(path: Path, argv: Sequence[str], before: str = "") -> None:
 def stand_in_for_installed() -> Iterator[Path | None]:
     """Yield a folder for `PATH` with a `blender` that forks; None if there can be none.
 
-    Its forks have the factory's preferences. With another home folder, or with variables for
-    Blender or its colours, it starts a new Blender.
+    Its forks have the factory's preferences, and end without Blender's cleaning up. With another
+    home folder, or with variables for Blender or its colours, it starts a new Blender.
     """
     if sys.platform != "linux" or (installed := shutil.which("blender")) is None:
         yield None

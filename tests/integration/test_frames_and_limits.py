@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
+import time
 from pathlib import Path
 
 import psutil
@@ -50,6 +51,8 @@ def test_re_rendering_a_frame_changes_no_other_file(
     farm.run("submit", str(small_scene), *job, "--way", way, "--wait")
     before = written(frames)
     assert len(before) == 3
+    # The farm marks its files in the fraction of the second, so only whole seconds differ.
+    patiently(lambda: time.time_ns() // 10**9 > max(before.values()) // 10**9)
     answer = farm.answer("frames", "last", "2, 5")
     assert len(answer["added"]) == 1  # frame 5, or both in one task of their own
     patiently(lambda: is_done(farm))
