@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 from msgspec import structs
 
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram
-from tests.forked_blender import forking
+from tests.forked_blender import OPTIONS, forking
 from tests.projects.blenders import BOTH
 
 _MAKE_SCENE = """
@@ -24,6 +26,7 @@ scene.cycles.use_denoising = False
 scene.render.resolution_x, scene.render.resolution_y = 64, 36
 scene.render.resolution_percentage = 100
 scene.render.use_overwrite = False
+scene.view_settings.view_transform = "Standard"  # a new Blender need not read colour tables
 bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
 
@@ -45,7 +48,11 @@ def embedded_blender() -> BlenderProgram:
 @pytest.fixture(scope="session")
 def forked_installed(installed_blender: BlenderProgram) -> Iterator[BlenderProgram]:
     """Return the installed Blender as one that starts at once; see `tests.forked_blender`."""
-    with forking(installed_blender.argv) as argv:
+    with ExitStack() as stack:
+        with pytest.MonkeyPatch.context() as patch:
+            # Else the threads that simulate cloth spin, for seconds on a busy machine.
+            patch.setenv("OMP_WAIT_POLICY", "passive")
+            argv = stack.enter_context(forking(installed_blender.argv))
         yield structs.replace(installed_blender, argv=argv)
 
 
@@ -64,14 +71,26 @@ def forked(request: pytest.FixtureRequest) -> BlenderProgram:
 
 @pytest.fixture
 def program(request: pytest.FixtureRequest, forked: BlenderProgram) -> BlenderProgram:
-    """Return each Blender: forked, unless the test is marked with `not_forked`."""
-    if getattr(request, "param", "forked") == "forked":
+    """Return each Blender: forked, unless the test has `not_forked` or the parameter "first new".
+
+    With the latter, only the first start is a usual one, for a test that sends it signals.
+    """
+    how = getattr(request, "param", "forked")
+    if how == "forked":
         return forked
-    return request.getfixturevalue(f"{forked.kind}_blender")
+    new: BlenderProgram = request.getfixturevalue(f"{forked.kind}_blender")
+    if how == "new":
+        return new
+    mark = request.getfixturevalue("tmp_path") / "has started"
+    script = (
+        f'mkdir "$0" 2>/dev/null && exec {shlex.join(new.argv)} "$@"; '
+        f'exec {shlex.join(forked.argv)} "$@"'
+    )
+    return structs.replace(new, argv=("sh", "-c", script, str(mark)))
 
 
 @pytest.fixture(scope="session")
-def small_scene(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def small_scene(forked_installed: BlenderProgram, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a scene that renders in milliseconds and does not overwrite files.
 
     The installed Blender has saved it.
@@ -80,6 +99,6 @@ def small_scene(tmp_path_factory: pytest.TempPathFactory) -> Path:
     script = folder / "make.py"
     script.write_text(_MAKE_SCENE, encoding="utf-8")
     file = folder / "scene.blend"
-    argv = ["blender", "-b", "--factory-startup", "--python", str(script), "--", str(file)]
+    argv = [*forked_installed.argv, *OPTIONS, "--python", str(script), "--", str(file)]
     subprocess.run(argv, check=True, capture_output=True, timeout=60)
     return file

@@ -171,7 +171,7 @@ async def test_a_slow_callback_gets_all_output() -> None:
         count += 1
         await asyncio.sleep(0)
 
-    script = "for i in range(200_000): print('x' * 20, i)"
+    script = "print(''.join(f'{i:27}\\n' for i in range(200_000)), end='')"
     status = await process.run(
         (sys.executable, "-c", script), on_line=slow, on_start=lambda _: None, on_end=lambda _: None
     )

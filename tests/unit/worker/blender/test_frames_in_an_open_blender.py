@@ -50,6 +50,8 @@ independent_scenes = pytest.mark.parametrize(
     [(name, "new" if name == "animated" else "forked") for name in INDEPENDENT],
     indirect=["program"],
 )
+# Signals do not reach a fork, but one can replace the Blender that got them.
+first_not_forked = pytest.mark.parametrize("program", ["first new"], indirect=True)
 
 
 @pytest.fixture(scope="module")
@@ -330,7 +332,7 @@ async def test_the_file_is_opened_again_after_it_was_saved(
     assert len(context.started) == 2
 
 
-@not_forked
+@first_not_forked
 async def test_a_blender_that_dies_costs_one_frame(
     context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -408,7 +410,7 @@ def test_blender_ends_with_the_program_that_started_it(
     pytest.fail("Blender still runs after a second")
 
 
-@not_forked
+@first_not_forked
 async def test_a_stuck_blender_is_replaced(
     context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -487,12 +489,12 @@ async def test_a_job_with_other_arguments_gets_a_blender_of_its_own(
 ) -> None:
     await start_early(program, context)
     command = render(scenes / "animated" / "scene.blend", tmp_path, 1)
-    command["exeArgs"] = "-b -y --factory-startup --threads 1"
+    command["exeArgs"] = "-b -y --factory-startup --python-expr pass"
     await run_command("blender-render", command, context)
     assert len(context.started) == 2
 
 
-@not_forked
+@first_not_forked
 async def test_a_new_blender_takes_over_when_the_early_one_dies(
     program: BlenderProgram,
     context: RecordingContext,

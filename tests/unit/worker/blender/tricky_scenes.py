@@ -87,7 +87,7 @@ bpy.ops.view3d.view_all()
 
 
 def start():
-    bpy.ops.wm.read_factory_settings()
+    bpy.ops.wm.read_homefile(use_factory_startup=True)
     scene = bpy.context.scene
     scene.render.engine = "CYCLES"
     scene.cycles.samples = 2
@@ -305,7 +305,8 @@ def growing(folder):
 
 def sparkling(folder):
     """Particles that were not baked, and cloth."""
-    _, cube = start()
+    scene, cube = start()
+    scene.view_settings.view_transform = "Standard"  # a new Blender need not read colour tables
     cube.modifiers.new("Particles", "PARTICLE_SYSTEM")
     settings = cube.particle_systems[0].settings
     settings.count, settings.frame_start, settings.frame_end = 40, 1, 20
@@ -402,7 +403,8 @@ def smooth(folder):
     scene.eevee.gi_cubemap_resolution = "128"
     bpy.data.lights["Light"].use_shadow = False
     if hasattr(scene.eevee, "use_shadows"):
-        scene.eevee.use_shadows = False
+        scene.eevee.use_shadows, scene.eevee.shadow_pool_size = False, "16"
+        scene.world.probe_resolution = "128"
     bpy.data.objects.remove(cube)
     bpy.ops.mesh.primitive_monkey_add(size=4)
     bpy.ops.object.shade_smooth()

@@ -6,7 +6,6 @@ import asyncio
 import os
 import re
 import signal
-import subprocess
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -274,20 +273,13 @@ async def test_a_task_does_not_count_the_memory_of_a_blender_that_waits(
     farm: FakeManager,
     tmp_path: Path,
     installed_blender: BlenderProgram,
+    small_scene: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    scene, slot = tmp_path / "scene.blend", Slot(ProcessRegistry(tmp_path))
-    save = (
-        "import bpy; scene = bpy.context.scene; scene.render.engine = 'CYCLES'; "
-        "scene.cycles.samples, scene.cycles.use_denoising = 1, False; "
-        "scene.render.resolution_percentage = 2; "
-        f"bpy.ops.wm.save_as_mainfile(filepath={str(scene)!r})"
-    )
-    argv = (installed_blender.path, "-b", "--factory-startup", "--python-expr", save)
-    await asyncio.to_thread(subprocess.run, argv, check=True, capture_output=True)
+    slot = Slot(ProcessRegistry(tmp_path))
     values = {
         "exe": installed_blender.path, "exeArgs": "-b --factory-startup", "argsBefore": [],
-        "blendfile": str(scene),
+        "blendfile": str(small_scene),
         "args": [
             "--render-output", f"{tmp_path}/#", "--render-frame", "1",
         ],

@@ -86,12 +86,12 @@ bpy.app.handlers.frame_change_pre.append(place)
 
 @pytest.mark.blender
 def test_only_handlers_that_follow_the_frames_number_forget_frames(
-    embedded_blender: BlenderProgram, tmp_path: Path
+    forked_embedded: BlenderProgram, tmp_path: Path
 ) -> None:
     script = tmp_path / "read_all.py"
     script.write_text(READ_ALL)
     texts = [HANDLER.format(code=code.strip()) for code in (*FORGET, *MAY_REMEMBER)]
-    argv = [*embedded_blender.argv, "-b", "--factory-startup", "--python", script, "--"]
+    argv = [*forked_embedded.argv, "-b", "--factory-startup", "--python", script, "--"]
     output = subprocess.run(
         [*argv, SCRIPT, json.dumps(texts)], check=True, capture_output=True, text=True, timeout=60
     ).stdout

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from tests.projects.blenders import BOTH
+from tests.forked_blender import OPTIONS
 from tests.unit.worker.recording_context import RecordingContext
 
 FORMATS = {
@@ -23,18 +21,16 @@ NAMES = (
 )  # fmt: skip
 
 
-@pytest.mark.parametrize("blender", BOTH)
 async def test_every_format_and_folder_name_works(
-    blender: str, request: pytest.FixtureRequest, small_scene: Path, tmp_path: Path
+    program: BlenderProgram, small_scene: Path, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
     context = RecordingContext(programs=Programs((program,)))
     args: list[str] = []
     for name in FORMATS:
         args += ["--render-output", f"{tmp_path}/{name}/#", "--render-format", name, "-f", "1"]
     for name in NAMES:
         args += ["-o", f"{tmp_path}/{name}/#", "-F", "PNG", "-f", "1"]
-    values = {"exe": "blender", "exeArgs": "-b -y", "blendfile": str(small_scene), "args": args}
-    await run_command("blender-render", values, context)
+    values = {"exe": "blender", "exeArgs": " ".join(OPTIONS), "blendfile": str(small_scene)}
+    await run_command("blender-render", {**values, "args": args}, context)
     expected = [f"{tmp_path}/{name}/1.{extension}" for name, extension in FORMATS.items()]
     assert context.files == expected + [f"{tmp_path}/{name}/1.png" for name in NAMES]
