@@ -21,6 +21,7 @@ from tests.network.lab.studio import Studio
 
 HERE = Path(__file__).parent
 LIMIT_S = 900
+SLOWEST_POLL_S = 0.5  # answers take processor time
 
 
 def pytest_cmdline_main(config: pytest.Config) -> int | None:
@@ -65,4 +66,6 @@ def _node_starter() -> None:
 def make_studio(tmp_path: Path) -> Iterator[Callable[..., Studio]]:
     """Return a factory of studios, which are removed after the test."""
     with ExitStack() as stack:
-        yield lambda size, **options: stack.enter_context(Studio(tmp_path, size, **options))
+        yield lambda size, **options: stack.enter_context(
+            Studio(tmp_path, size, slowest_poll_s=SLOWEST_POLL_S, **options)
+        )

@@ -97,5 +97,6 @@ def noise(rng: Random) -> bytes:
     """Return a picture of about 3 MB."""
     size = (1000, 1000)
     content = BytesIO()
-    Image.frombytes("RGB", size, rng.randbytes(3 * size[0] * size[1])).save(content, "PNG")
+    picture = Image.frombytes("RGB", size, rng.randbytes(3 * size[0] * size[1]))
+    picture.save(content, "PNG", compress_level=0)
     return content.getvalue()

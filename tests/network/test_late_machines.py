@@ -11,7 +11,7 @@ import pytest
 from flamenco_p2p.bundled_files import bundled_folder
 from tests.network.lab.ledger import databases_agree
 from tests.network.lab.machine import Machine
-from tests.network.lab.scripted_jobs import start, submit
+from tests.network.lab.scripted_jobs import stand_in_for_blender, start, submit
 from tests.network.lab.studio import LONG_S, Studio
 
 SCENE = bundled_folder("examples") / "orrery.blend"
@@ -47,6 +47,7 @@ def test_machines_that_join_or_return_after_rendering_have_the_same_rows(
     anna, bert, carl = studio.machines
     start(anna, bert, worker=True)
     studio.wait_one_farm([anna, bert], LONG_S)
+    stand_in_for_blender(anna, tmp_path)
     Job(studio, anna, tmp_path / "first", 8).wait_delivered()
     start(carl, worker=True)
     wait_same_rows(studio, studio.machines)

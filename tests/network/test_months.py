@@ -23,7 +23,7 @@ def test_after_a_week_every_frame_lies_where_it_belongs(
     make_studio: Callable[..., Studio], tmp_path: Path
 ) -> None:
     studio = make_studio(4)
-    with closing(Months(studio, tmp_path, Random(1), say)) as months:
+    with closing(Months(studio, tmp_path, Random(1), say, real_blenders=False)) as months:
         live(studio, months, days=8)
 
 

@@ -21,7 +21,7 @@ from flamenco_p2p.bundled_files import bundled_folder
 from tests.network.lab.growth import History
 from tests.network.lab.lapsed_clock import SECOND_NS
 from tests.network.lab.machine import Machine, NoAnswer
-from tests.network.lab.scripted_jobs import start, submit
+from tests.network.lab.scripted_jobs import stand_in_for_blender, start, submit
 from tests.network.lab.studio import LONG_S, Studio
 from tests.network.lab.time_lapse import DAY_S
 
@@ -100,16 +100,21 @@ class Disk:
 
 
 class Months:
-    """Lets the days pass. `say` gets a line for each event."""
+    """Lets the days pass. `say` gets a line for each event.
+
+    `real_blenders`: whether those that workers start in vain are real; they leave files behind.
+    """
 
     def __init__(
-        self, studio: Studio, folder: Path, random: Random, say: Callable[[str], None]
-    ) -> None:
+        self, studio: Studio, folder: Path, random: Random, say: Callable[[str], None],
+        *, real_blenders: bool = True,
+    ) -> None:  # fmt: skip
         self._time = studio.begin_time_lapse()
         self._morning_s = self._time.monotonic()
         self._studio = studio
         self._random = random
         self._say = say
+        self._real_blenders = real_blenders
         self._disk = Disk(folder / "frames")
         self._disks = {each.name: Disk(folder / f"{each.name}.disk") for each in studio.machines}
         for machine in studio.machines:
@@ -225,6 +230,8 @@ class Months:
         return [job for job in self.jobs if job.id not in self.deleted]
 
     def _submit(self, artist: Machine) -> None:
+        if not self.jobs and not self._real_blenders:
+            stand_in_for_blender(artist, self._scene.parent)
         name, count = f"shot{len(self.jobs) + 1:03}", self._random.randint(1, 4)
         script = RENDER.format(name=name, seconds=round(self._random.uniform(0, 0.05), 2))
         folder = self._disk.place / name

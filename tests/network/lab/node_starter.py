@@ -15,17 +15,20 @@ from pathlib import Path
 from pkgutil import walk_packages
 from typing import Any
 
+from aiohttp import web
 from PIL import Image
 
 from flamenco_p2p import api, cli
+from flamenco_p2p.api.operations.table import OPERATIONS
 from tests.network.lab.enter import enter
 from tests.network.lab.lapsed_clock import LapsedClock
 
 PARTS = (
     "cli.program", "cli.node.run", "cli.farm_requests", "node", "cluster.discovery.mdns",
-    "worker.service", "presence.linux",
+    "worker.service", "presence.linux", "cli.hand_over", "cli.early_announcement", "cli.cluster",
+    "library.own_node",
 )  # fmt: skip
-LIBRARIES = ("nacl.signing", "nacl.secret")
+LIBRARIES = ("nacl.signing", "nacl.secret", "encodings.idna", "encodings.ascii")
 
 
 def serve() -> dict[str, Any]:
@@ -50,6 +53,8 @@ def main() -> None:
     for name in (*(f"flamenco_p2p.{part}" for part in PARTS), *handlers, *LIBRARIES):
         import_module(name)
     Image.init()
+    for operation in OPERATIONS:
+        web.UrlDispatcher().add_resource(operation.path)  # `re` keeps the compiled pattern
     gc.freeze()
     node = serve()
     for number, file in enumerate((os.open(os.devnull, os.O_RDONLY), *[node["output"]] * 2)):

@@ -34,6 +34,19 @@ def start(*machines: Machine, worker: bool) -> None:
         machine.start(worker=worker)
 
 
+def stand_in_for_blender(machine: Machine, folder: Path) -> None:
+    """Let the farm's Blender be a program in `folder` that only waits.
+
+    A worker starts one for each job that is submitted at its machine; scripts never use it.
+    """
+    program = folder / "waiting-blender"
+    program.write_text("#!/bin/sh\nexec cat >/dev/null\n")
+    program.chmod(0o755)
+    variable = {"values": [{"platform": "all", "value": str(program)}]}
+    answer = machine.ask("PATCH", f"{P2P}/settings", {"variables.blender": variable})
+    assert answer.status == 204, answer.body
+
+
 def submit(machine: Machine, scene: Path, output: Path, script: str, frames: int) -> str:
     """Submit a scene from the artist's machine; return the job's id.
 

@@ -5,15 +5,17 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 from typing import Self, TypeVar
 
 from tests.network.lab.lan import Kind, Lan
-from tests.network.lab.machine import Machine, NoAnswer, View
+from tests.network.lab.machine import Machine, NoAnswer
 from tests.network.lab.time_lapse import TimeLapse
 
 NAMES = ("anna", "bert", "carl", "dora", "emil")
 POLL_S = 0.1
+POLL_SHARE = 0.1  # of the time that a wait has taken so far
 LAPSED_POLL_S = 0.5
 SOON_S = 120.0  # upper limit for a few seconds' work on a busy machine
 LONG_S = 240.0
@@ -22,9 +24,15 @@ T = TypeVar("T")
 
 
 class Studio:
-    """Machines on one network, at first not started. Use it as a context manager."""
+    """Machines on one network, at first not started. Use it as a context manager.
 
-    def __init__(self, folder: Path, size: int, *, kind: Kind = "bridge") -> None:
+    `slowest_poll_s`: how seldom long waits look; more than the default spoils measurements.
+    """
+
+    def __init__(
+        self, folder: Path, size: int, *, kind: Kind = "bridge", slowest_poll_s: float = POLL_S
+    ) -> None:
+        self._slowest_poll_s = slowest_poll_s
         self.folder = folder
         self.lan = Lan(size, kind=kind)
         names = [*NAMES, *(f"node{number}" for number in range(len(NAMES), size))]
@@ -110,14 +118,15 @@ class Studio:
         `NoAnswer` counts as false.
         """
         clock = self._time_lapse or time
-        deadline = clock.monotonic() + within_s
+        began_s = clock.monotonic()
         while True:
             with suppress(NoAnswer):
                 if held := holds():
                     return held
-            if clock.monotonic() > deadline:
+            if (waited_s := clock.monotonic() - began_s) > within_s:
                 raise AssertionError(f"not within {within_s:.0f} s: {what}\n{self.state_report()}")
-            clock.sleep(POLL_S if self._time_lapse is None else LAPSED_POLL_S)
+            pause_s = min(max(POLL_S, POLL_SHARE * waited_s), self._slowest_poll_s)
+            clock.sleep(pause_s if self._time_lapse is None else LAPSED_POLL_S)
 
     def state_report(self) -> str:
         """Return each machine's view of the farm and the end of its log."""
@@ -134,15 +143,15 @@ class Studio:
 def is_one_farm(machines: Sequence[Machine]) -> bool:
     """Return whether these machines are one farm, all online and up to date."""
     names = {machine.name for machine in machines}
-    views: list[View] = [machine.cluster() for machine in machines]
-    first = views[0]
+    views = (machine.cluster() for machine in machines)  # each is asked only if it matters
+    first = next(views)
     return all(
         (view.farm_id, view.generation, view.manager)
         == (first.farm_id, first.generation, first.manager)
         and view.manager in names
         and view.online == names
         and view.lag == 0
-        for view in views
+        for view in chain([first], views)
     )
 
 
