@@ -257,7 +257,10 @@ async def _run_node(
         if node.temporary is not None and node.temporary.reason.done():
             return _announce_leaving(node.temporary.reason.result())
         if stop.is_set() or not node.update.done():
-            print_note("Stopping; running frames are requeued. Press Ctrl+C again to stop at once.")
+            print_note(
+                "Stopping; running frames are requeued. Press Ctrl+C again to stop at once, "
+                "without saving the newest ones."
+            )
     if stop.is_set() or node.stop_requested.is_set():
         return 0
     return _Update(

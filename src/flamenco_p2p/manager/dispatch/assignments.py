@@ -27,15 +27,13 @@ from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
 from flamenco_p2p.manager.workers.trials import Trials
 from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_video
+from flamenco_p2p.rules.jobs import reservations
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.store.reads.farm import RejectionReason
 
 RESERVED_S: Final = 12.0
 """Workers renew a reservation long before, while they need it."""
-
-
-_MOST_UNASSIGNED: Final = 1000
 
 
 class Reservation(NamedTuple):
@@ -72,7 +70,6 @@ class Dispatch(ManagerPart):
         self._second_attempts = second_attempts
         self._choice_lock = asyncio.Lock()
         self._reserved: dict[WorkerId, Reservation] = {}
-        self._unassigned: dict[tuple[WorkerId, AttemptId | None], Assignment] = {}  # oldest first
 
     async def next_task(
         self,
@@ -89,6 +86,8 @@ class Dispatch(ManagerPart):
         """
         deadline = clock.steady_s() + wait_s
         self._comparisons.end(worker_id)  # it has forgotten its last one
+        if not running:
+            self._batches.expect_no_report(worker_id)
         with self._wake_ups.subscribe((WORK_AVAILABLE, worker_id)) as waiter:
             while is_connected():
                 worker = await self._require_awake(worker_id)
@@ -152,7 +151,9 @@ class Dispatch(ManagerPart):
         """Release the batch of an assignment unless the worker has just this one."""
         if first is not None:
             lease = self._live_state.lease_of(worker, first.task)
-            if lease is None or lease.attempt != first.attempt:
+            if lease is None and not self._batches.is_image(first.task.job):
+                self._batches.expect_report(worker, first.task)  # it may have begun
+            elif lease is None or lease.attempt != first.attempt:
                 self._batches.release(first.task)
 
     async def _require_awake(self, worker_id: WorkerId) -> Worker:
@@ -252,9 +253,8 @@ class Dispatch(ManagerPart):
         not the reserved one.
         """
         async with self._choice_lock:
-            reservation = None if job else self._reserved.pop(worker.id, None)
+            reservation = None if job else self._end_reservation(worker.id)
             if reservation is not None:
-                reservation.expiry.cancel()
                 return reservation.candidate, reservation.assignment
             chosen = await self._ready_tasks.take(worker)
             if chosen is not None and job not in (None, chosen.job):
@@ -283,11 +283,13 @@ class Dispatch(ManagerPart):
 
         The worker may have rendered some before the job was paused, for example. 0: none count.
         """
-        reserved = self._unassigned.get((worker, attempt))
-        if reserved is None or reserved.task != task:
+        lease = self._live_state.lease_of(worker, task)
+        if attempt is None or (lease is not None and lease.attempt == attempt):
             return 0
-        job = await self._reads.job(task.job)
-        return 0 if job is None or _is_outdated(reserved, job) else reserved.epoch
+        found = await self._reads.task(task)
+        if found is None or any(one.id == attempt for one in await self._history.attempts(task)):
+            return 0
+        return reservations.reserved_epoch(attempt, worker, task, found[0].epoch, found[1])
 
     async def reserve_next(
         self, worker_id: WorkerId, present: TaskKey, batch: int = 1
@@ -334,13 +336,16 @@ class Dispatch(ManagerPart):
     def _reserve(
         self, worker: WorkerId, chosen: Candidate, assignment: Assignment, present: TaskKey
     ) -> None:
-        if (held := self._reserved.get(worker)) is not None:
-            held.expiry.cancel()
+        self._end_reservation(worker)
         expiry = asyncio.get_running_loop().call_later(RESERVED_S, self._release, worker)
         self._reserved[worker] = Reservation(chosen, assignment, present, expiry)
-        self._unassigned[worker, assignment.attempt] = structs.replace(assignment, batch=())
-        if len(self._unassigned) > _MOST_UNASSIGNED:
-            del self._unassigned[next(iter(self._unassigned))]
+        self._ready_tasks.reserved[chosen.task] = chosen
+
+    def _end_reservation(self, worker: WorkerId) -> Reservation | None:
+        if (held := self._reserved.pop(worker, None)) is not None:
+            held.expiry.cancel()
+            self._ready_tasks.reserved.pop(held.candidate.task, None)
+        return held
 
     async def _expected_assignment(self, worker: Worker, chosen: Candidate) -> Assignment | None:
         """Return the assignment that `next_task` would return, if the job's files are copied."""
@@ -352,13 +357,14 @@ class Dispatch(ManagerPart):
             return None
         knows_devices = await self._reads.level() >= DEVICE_NEEDS
         device = job.spec.device_of_frames if knows_devices else CPU_ALLOWED
-        return Assignment.with_copied_files(job, task, clock.fresh_attempt_id(), device)
+        fresh = clock.fresh_attempt_id()
+        attempt = reservations.reserved_attempt(fresh, worker.id, task.key, task.epoch, job)
+        return Assignment.with_copied_files(job, task, attempt, device)
 
     def _release(self, worker: WorkerId) -> None:
         """Give others the task that is reserved for a worker, if there is one."""
-        if (held := self._reserved.pop(worker, None)) is not None:
-            held.expiry.cancel()
-            self._batches.release(held.candidate.task)
+        if (held := self._end_reservation(worker)) is not None:
+            self._batches.expect_report(worker, held.candidate.task)
             self._put_back(held.candidate)
 
     def _put_back(self, chosen: Candidate) -> None:
@@ -375,7 +381,6 @@ class Dispatch(ManagerPart):
         )  # fmt: skip
         assignment = (await self._proposer.propose(decision)).assignment
         assert assignment is not None  # noqa: S101 -- an applied decision has one
-        self._unassigned.pop((worker, attempt), None)
         if (lease := self._live_state.lease_of(worker, task)) is not None:
             lease.last_report_ms = clock.now_ms()
         return assignment

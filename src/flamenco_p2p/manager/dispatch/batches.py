@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable
-from typing import Final, NamedTuple
+from typing import Final
 
-from msgspec import structs
+from msgspec import Struct, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import JobRemoved, TaskChanged, TaskLeaseChanged
+from flamenco_p2p.farm.events import JobRemoved, TaskChanged, TaskLeaseChanged, WorkerChanged
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, BatchTask
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
@@ -27,15 +27,19 @@ from flamenco_p2p.rules.frames.batches import following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices
 from flamenco_p2p.store.database import BATCHES
 
-REPORT_S: Final = 2.0
-"""So long a worker that has lost a task may still report the finished frames of its batch."""
+REPORT_S: Final = 10.0
+"""So long at most, a batch waits for a worker that has lost it to report the finished frames."""
 
 _Following = Callable[[bytes, Iterable[bytes]], list[int]]
 
 
-class _Batch(NamedTuple):
-    first: TaskKey
+class _Batch(Struct):
+    """`reporting`: the worker that has lost it, and may still report frames."""
+
+    first: Candidate
     others: list[TaskKey]
+    reporting: WorkerId | None = None
+    is_completed: bool = False
 
 
 class Batches(ManagerPart):
@@ -49,7 +53,7 @@ class Batches(ManagerPart):
         self._image_ranges = image_ranges
         self._ready_tasks = ready_tasks
         self._batches: dict[TaskKey, _Batch] = {}
-        self._reserved: dict[TaskKey, Candidate] = {}
+        self._reserved = ready_tasks.reserved
         self._without_pause: set[JobId] = set()
 
     def reset(self) -> None:
@@ -84,7 +88,8 @@ class Batches(ManagerPart):
         finally:
             self._put_back(taken[len(batch) :])
         self.release(first.task)  # a worker that has lost it may have had other ones
-        self._batches[first.task] = _Batch(first.task, [one.task for one in taken[: len(batch)]])
+        own = Candidate(first.task.job, first.type, (-first.priority, first.task.no))
+        self._batches[first.task] = _Batch(own, [one.task for one in taken[: len(batch)]])
         self._reserved |= {one.task: one for one in taken[: len(batch)]}
         return structs.replace(first, batch=batch)
 
@@ -122,9 +127,25 @@ class Batches(ManagerPart):
         if first in self._batches:
             self._release(self._batches[first])
 
+    def expect_report(self, worker: WorkerId, first: TaskKey) -> None:
+        """Keep a batch that a worker has lost, or will not get, until that one has reported."""
+        batch = self._batches.get(first)
+        if batch is None or batch.reporting is not None or batch.is_completed:
+            return
+        batch.reporting = worker
+        if batch.others and not self.is_image(first.job):
+            batch.others.append(first)
+            self._reserved[first] = batch.first
+        asyncio.get_running_loop().call_later(REPORT_S, self._release, batch)
+
+    def expect_no_report(self, worker: WorkerId) -> None:
+        """Release the batches that a worker has lost. It reports them before anything else."""
+        for batch in [one for one in self._batches.values() if one.reporting == worker]:
+            self._release(batch)
+
     def _release(self, batch: _Batch) -> None:
-        if self._batches.get(batch.first) is batch:  # else that is done
-            del self._batches[batch.first]
+        if self._batches.get(batch.first.task) is batch:  # else that is done
+            del self._batches[batch.first.task]
             found = (self._reserved.pop(key, None) for key in batch.others)
             self._put_back([one for one in found if one is not None])
 
@@ -134,14 +155,17 @@ class Batches(ManagerPart):
         if tasks:
             self._wake_ups.wake(WORK_AVAILABLE)
 
-    def on_event(self, event: TaskLeaseChanged | TaskChanged | JobRemoved) -> None:
+    def on_event(self, event: TaskLeaseChanged | TaskChanged | WorkerChanged | JobRemoved) -> None:
         """Update from an event."""
         match event:
-            case TaskLeaseChanged(task=key, attempt=None) if key in self._batches:
-                asyncio.get_running_loop().call_later(REPORT_S, self._release, self._batches[key])
+            case TaskLeaseChanged(task=key, attempt=None, worker=worker):
+                self.expect_report(worker, key)
+            case WorkerChanged(worker=changed) if changed.status is not WorkerStatus.AWAKE:
+                asyncio.get_running_loop().call_soon(self.expect_no_report, changed.id)
             case TaskChanged(key=key, status=TaskStatus.COMPLETED):
                 self._reserved.pop(key, None)
                 if key in self._batches:  # the events of its other tasks follow
+                    self._batches[key].is_completed = True
                     asyncio.get_running_loop().call_soon(self._release, self._batches[key])
             case JobRemoved(job=job):
                 for key in [key for key in self._batches if key.job == job]:

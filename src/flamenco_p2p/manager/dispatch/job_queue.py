@@ -109,8 +109,9 @@ class Candidate(NamedTuple):
 class Queue:
     """The ready tasks of one job, and which workers cannot have them."""
 
-    def __init__(self, job: Job) -> None:
+    def __init__(self, job: Job, reserved: Container[TaskKey]) -> None:
         self.job = job
+        self._reserved = reserved
         self._windows: dict[str, Window] = {}
         self._failed: dict[WorkerId, dict[int, Candidate]] = {}
         self._blocked: set[tuple[str, WorkerId]] = set()
@@ -169,9 +170,12 @@ class Queue:
     def _pop(self, task_type: str) -> QueuePosition | None:
         """Take out the first loaded task that passes the gates; put those before it aside."""
         window = self.window(task_type)
-        while (position := window.pop()) is not None and not self._passes(position):
-            self._gated[position[1]] = task_type, position
-        return position
+        while (position := window.pop()) is not None:
+            if not self._passes(position):
+                self._gated[position[1]] = task_type, position
+            elif TaskKey(self.job.id, position[1]) not in self._reserved:
+                return position
+        return None
 
     def _passes(self, position: QueuePosition) -> bool:
         return not self.gates or all(gate.allows(position[1]) for gate in self.gates)

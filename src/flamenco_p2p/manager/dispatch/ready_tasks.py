@@ -17,7 +17,7 @@ from flamenco_p2p.farm.events import (
     TaskChanged,
     TasksReady,
 )
-from flamenco_p2p.farm.ids import JobId, WorkerId
+from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
@@ -31,7 +31,11 @@ from flamenco_p2p.store.reads.farm import FarmReads
 
 
 class ReadyTasks:
-    """All schedulable jobs with their ready tasks, in the order in which they get workers."""
+    """All schedulable jobs with their ready tasks, in the order in which they get workers.
+
+    `reserved`: tasks that nobody gets until they are put back, even if their job is read anew, as
+    after a pause.
+    """
 
     def __init__(
         self,
@@ -50,6 +54,7 @@ class ReadyTasks:
         self._capable_workers = capable_workers
         self._queues: dict[JobId, Queue] = {}
         self.held_back: frozenset[JobId] = frozenset()
+        self.reserved: dict[TaskKey, Candidate] = {}
 
     def load(self, jobs: Sequence[Job]) -> None:
         """Start over with these jobs."""
@@ -187,6 +192,6 @@ class ReadyTasks:
         if not is_schedulable(job):
             self._queues.pop(job.id, None)
         elif queue is None:
-            self._queues[job.id] = Queue(job)
+            self._queues[job.id] = Queue(job, self.reserved)
         else:
             queue.job = job

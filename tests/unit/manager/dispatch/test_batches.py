@@ -10,9 +10,9 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.conditions import Link
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import OutputFile, TaskResult
-from flamenco_p2p.farm.ids import TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.dispatch import batches
 from flamenco_p2p.manager.queue import fair_queue
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
@@ -53,9 +53,11 @@ async def report(farm: SmallFarm, worker: WorkerId, batch: Assignment, others: i
         )
         for one in batch.batch[:others]
     )
+    epoch = await farm.manager.dispatch.reserved_epoch(worker, batch.task, batch.attempt)
     update = TaskUpdate(
-        status=TaskStatus.COMPLETED, attempt=batch.attempt, files=made(2), batch=results
-    )
+        status=TaskStatus.COMPLETED, attempt=batch.attempt, files=made(2), batch=results,
+        reserved_epoch=epoch,
+    )  # fmt: skip
     await farm.manager.task_updates.handle(worker, batch.task, update)
 
 
@@ -186,3 +188,62 @@ async def test_no_batch_hurries_past_test_frames(farm: SmallFarm, workers) -> No
     first = await farm.gets(workers[0])
     second = await farm.manager.dispatch.reserve_next(workers[0], first, 10)
     assert (second.task, second.batch) == (TaskKey(job, 2), ())
+
+
+async def interrupt(farm: SmallFarm, job: JobId, status: JobStatus) -> None:
+    await farm.manager.job_control.set_job_status(job, status, "", clock.fresh_request_id())
+
+
+@pytest.mark.parametrize("status", [JobStatus.PAUSED, JobStatus.CANCELED])
+async def test_nobody_else_gets_the_tasks_of_batches_after_a_short_interruption(
+    farm: SmallFarm, workers, status: JobStatus
+) -> None:
+    anna, berta = workers
+    batch = await begin_batch(farm, anna)
+    following = await farm.manager.dispatch.reserve_next(anna, batch.task, 4)
+    assert [one.frame for one in following.batch] == [7, 8, 9]
+    await interrupt(farm, batch.task.job, status)
+    await interrupt(farm, batch.task.job, JobStatus.QUEUED)
+    assert [task.no for task in await farm.does_all(berta)] == [*range(10, FRAMES + 1)]
+
+
+@pytest.mark.parametrize("has_frames", [False, True])
+async def test_a_batch_that_was_not_assigned_waits_for_the_report_of_its_worker(
+    farm: SmallFarm, workers, monkeypatch: pytest.MonkeyPatch, has_frames: bool
+) -> None:
+    monkeypatch.setattr(batches, "REPORT_S", 3600)
+    anna, berta = workers
+    first = await farm.gets(anna)
+    batch = await farm.manager.dispatch.reserve_next(anna, first, 4)
+    await farm.completes(anna, first)
+    await interrupt(farm, first.job, JobStatus.PAUSED)
+    assert await farm.gets(anna) is None
+    await interrupt(farm, first.job, JobStatus.QUEUED)
+    assert [task.no for task in await farm.does_all(berta)] == [*range(6, FRAMES + 1)]
+    if has_frames:
+        await report(farm, anna, batch, others=1)
+    left = [task.no for task in await farm.does_all(anna)]
+    assert left == ([4, 5] if has_frames else [2, 3, 4, 5])
+
+
+async def test_the_batch_of_a_worker_that_has_signed_off_goes_to_others_at_once(
+    farm: SmallFarm, workers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(batches, "REPORT_S", 3600)
+    anna, berta = workers
+    await begin_batch(farm, anna)
+    await farm.manager.worker_sessions.sign_off(anna, clock.fresh_request_id())
+    assert [task.no for task in await farm.does_all(berta)] == [*range(2, FRAMES + 1)]
+
+
+async def test_a_new_manager_takes_a_batch_that_was_only_reserved(farm: SmallFarm, workers) -> None:
+    anna, berta = workers
+    first = await farm.gets(anna)
+    batch = await farm.manager.dispatch.reserve_next(anna, first, 4)
+    farm.manager.dispatch._reserved.pop(anna).expiry.cancel()  # another node never had it
+    await farm.manager.stop_managing()
+    await farm.manager.start_managing()
+    with pytest.raises(Conflict, match="never given"):
+        await report(farm, berta, batch)
+    await report(farm, anna, batch)
+    assert await results(farm, batch) == {no: f"{no}.png" for no in (2, 3, 4, 5)}

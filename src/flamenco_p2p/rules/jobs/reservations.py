@@ -1,0 +1,37 @@
+"""Recognize an attempt that was only reserved, without a record of it.
+
+Its id ends with a digest of what was reserved. So any manager can take the frames that a worker has
+rendered in advance, and none takes frames with outdated settings.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from typing import Final
+
+import msgspec
+
+from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId
+from flamenco_p2p.farm.jobs import Job
+
+_DIGEST_BYTES: Final = 6
+
+
+def reserved_attempt(
+    attempt: AttemptId, worker: WorkerId, task: TaskKey, epoch: int, job: Job
+) -> AttemptId:
+    """Return a new id with the digest of a reservation. One that has it already stays the same."""
+    own = attempt[:-_DIGEST_BYTES]
+    facts = own, worker, task, epoch, job.spec.overrides, job.spec.blender_of_frames
+    digest = hashlib.sha256(msgspec.json.encode(facts, order="deterministic")).digest()
+    return AttemptId(own + digest[:_DIGEST_BYTES])
+
+
+def reserved_epoch(
+    attempt: AttemptId, worker: WorkerId, task: TaskKey, epoch: int, job: Job
+) -> int:
+    """Return the epoch, up to the present one, in which a task was reserved; 0: in none."""
+    earlier = range(epoch, 0, -1)
+    return next(
+        (n for n in earlier if reserved_attempt(attempt, worker, task, n, job) == attempt), 0
+    )
