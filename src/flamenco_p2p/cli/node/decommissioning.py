@@ -71,7 +71,7 @@ def leave(*, yes: bool, lose_results: bool) -> None:
 
 def _with_way_out(error: FarmError, command: str) -> Refused:
     """Return an error that also says how to lose results knowingly."""
-    remedy = f"{error.remedy} To {command} anyway: flamenco-p2p {command} {_LOSE_RESULTS_FLAG}"
+    remedy = f"{error.remedy} To {command} anyway, add {_LOSE_RESULTS_FLAG}."
     return Refused(error.problem, remedy=remedy.strip())
 
 
@@ -184,8 +184,8 @@ def _running_node(target: TargetNode) -> Iterator[tuple[TargetNode, str]]:
             if node.poll() is not None or clock.steady_s() - since_s > _START_TIMEOUT_S:
                 raise InternalError(
                     "This machine's node does not start, so it cannot copy its data elsewhere.",
-                    remedy="Find the reason with `flamenco-p2p`. To uninstall anyway: "
-                    f"flamenco-p2p uninstall {_LOSE_RESULTS_FLAG}",
+                    remedy="Find the reason with `flamenco-p2p`. To uninstall anyway, add "
+                    f"{_LOSE_RESULTS_FLAG}.",
                 )
             time.sleep(_POLL_INTERVAL_S)
         yield _local_node("uninstall")
