@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import sys
+import threading
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -14,6 +16,7 @@ from random import Random
 import pytest
 
 from flamenco_p2p.farm.job_decisions import HandBackTasks
+from flamenco_p2p.manager.dispatch import batches as reserved_batches
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
@@ -106,6 +109,46 @@ def test_no_frame_is_rendered_twice_or_thrown_away(node: NodeInAThread, tmp_path
         rendered = Counter(map(int, (folder / "rendered").read_text().split()))
         assert {frame for frame in frames if rendered[frame] != 1} <= disturbed, (seed, rendered)
     farm.close()
+
+
+@pytest.mark.parametrize(("away", "back"), [("paused", "queued"), ("canceled", "requeueing")])
+def test_two_machines_repeat_no_batch_after_a_short_interruption(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, away: str, back: str
+) -> None:
+    monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
+    monkeypatch.setattr(reserved_batches, "REPORT_S", LIMIT_S)
+    monkeypatch.setattr(IdleCores, "measure", lambda _: 0)
+    folder, frames = tmp_path / "job", range(1, 401)
+    finished, interrupted, report = threading.Event(), threading.Event(), batch.Batch.report
+
+    async def report_late(self: batch.Batch, peak_bytes: int) -> None:
+        finished.set()
+        await asyncio.to_thread(interrupted.wait, LIMIT_S)
+        await report(self, peak_bytes)
+
+    monkeypatch.setattr(batch.Batch, "report", report_late)
+
+    def rendered() -> list[int]:
+        return [*map(int, (folder / "rendered").read_text().split())]
+
+    with NodeInAThread(tmp_path / "anna", worker=True, name="anna") as anna:
+        joins = {"solo": False, "discovery": False, "join": (anna.url.removeprefix("http://"),)}
+        # Without a vote it cannot become the manager, however busy this machine is.
+        with NodeInAThread(tmp_path / "bert", worker=True, name="bert", temporary=True, **joins):
+            farm, token = Farm(anna.url), (tmp_path / "anna" / "token").read_text().strip()
+            workers = anna.farm.manager.live_state.workers
+            eventually(
+                lambda: [one.status for one in [*workers.values()]] == ["awake"] * 2, LIMIT_S
+            )
+            job = submit(farm, token, folder, dict.fromkeys(frames, SHORT_S))
+            assert finished.wait(LIMIT_S)
+            farm.set_job(job, away)
+            farm.set_job(job, back)
+            interrupted.set()
+            eventually(lambda: {*farm.statuses(job)} == {"completed"}, LIMIT_S)
+            farm.close()
+    assert {*rendered()} == {*frames}
+    assert len(rendered()) <= len(frames) + 4  # a single frame of each machine, and its next one
 
 
 class TwoLongBatches(FramesAtOnce):
