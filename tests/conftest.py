@@ -47,6 +47,8 @@ settings.load_profile("any machine")
 
 
 gc.set_threshold(*GC_THRESHOLD)  # as in the program; this saves a third of the collection of tests
+# Else Blender's threads that simulate cloth spin, for seconds on a busy machine.
+os.environ["OMP_WAIT_POLICY"] = "passive"
 
 
 def pytest_configure() -> None:

@@ -191,6 +191,8 @@ def add_volume(path: Path) -> None:
     links.new(nodes["Emission"].outputs[0], nodes["Material Output"].inputs["Volume"])
     links.remove(nodes["Material Output"].inputs["Surface"].links[0])
     volume.materials.append(material)
+    if hasattr(bpy.context.scene.cycles, "volume_biased"):  # else a frame takes seconds
+        bpy.context.scene.cycles.volume_biased = True
     obj = bpy.data.objects.new("cloud", volume)
     obj.location = next_position()
     bpy.context.scene.collection.objects.link(obj)

@@ -49,10 +49,7 @@ def embedded_blender() -> BlenderProgram:
 def forked_installed(installed_blender: BlenderProgram) -> Iterator[BlenderProgram]:
     """Return the installed Blender as one that starts at once; see `tests.forked_blender`."""
     with ExitStack() as stack:
-        with pytest.MonkeyPatch.context() as patch:
-            # Else the threads that simulate cloth spin, for seconds on a busy machine.
-            patch.setenv("OMP_WAIT_POLICY", "passive")
-            argv = stack.enter_context(forking(installed_blender.argv))
+        argv = stack.enter_context(forking(installed_blender.argv))
         yield structs.replace(installed_blender, argv=argv)
 
 
