@@ -24,7 +24,8 @@ def _axe() -> str:
 
 def serious_violations(page: Page) -> list[str]:
     """Return the serious problems: the rule, and where it is violated."""
-    page.evaluate(_axe())
+    if not page.evaluate("'axe' in window"):
+        page.evaluate(_axe())
     found: list[dict[str, Any]] = page.evaluate(_RUN, SERIOUS)
     return [
         f"{one['id']}: {node['html'][:150]} {[why['message'][:150] for why in node['any']]}"

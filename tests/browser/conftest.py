@@ -2,7 +2,7 @@
 
 A page costs three times as much in a new tab, or from a new address, since the browser then loads
 and compiles all its modules again. So tests get emptied tabs of earlier ones, and `node` keeps its
-port.
+port. Even so, loading takes most of the time: see `tabs` for ways around it.
 
 A test fails if the browser's console shows an error, also for an image that does not exist: some
 names on the farm contain markup that would load one.
@@ -13,7 +13,7 @@ from __future__ import annotations
 import shutil
 import socket
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -29,7 +29,8 @@ from playwright.sync_api import (
     sync_playwright,
 )
 
-from tests.browser.farm import FLAGS, LIMIT_S, Farm
+from tests.browser.farm import FLAGS, LIMIT_S, Farm, forked_blenders
+from tests.browser.tabs import Interceptor
 from tests.conftest import leaving_nothing_behind
 from tests.integration.api.node_in_a_thread import NodeInAThread
 
@@ -59,7 +60,14 @@ def nothing_left_behind() -> Iterator[None]:
 
 
 @pytest.fixture(scope="package")
-def farm(nothing_left_behind: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+def forked_blender(nothing_left_behind: None) -> Iterator[None]:
+    """Let the Blenders of nodes start at once."""
+    with forked_blenders():
+        yield
+
+
+@pytest.fixture(scope="package")
+def farm(forked_blender: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
     """Three nodes that render."""
     farm = Farm(tmp_path_factory.mktemp("farm"))
     try:
@@ -81,8 +89,10 @@ def browser(nothing_left_behind: None) -> Iterator[Browser]:
 
 @pytest.fixture(scope="package")
 def desk(browser: Browser) -> BrowserContext:
-    """A large screen with the dark theme."""
-    return browser.new_context(viewport={"width": 1440, "height": 900}, color_scheme="dark")
+    """A large screen with the dark theme, and without animations: each one takes many frames."""
+    return browser.new_context(
+        viewport={"width": 1440, "height": 900}, color_scheme="dark", reduced_motion="reduce"
+    )
 
 
 @pytest.fixture(scope="package")
@@ -144,6 +154,7 @@ def _empty(page: Page, size: ViewportSize) -> None:
             page.evaluate(FORGET_WHEN_LEFT)
             page.goto(BLANK)
         page.unroute_all(behavior="ignoreErrors")
+        page.set_extra_http_headers({})
         page.mouse.move(-1, -1)  # or it would hover over something on the next page
         if page.viewport_size != size:
             page.set_viewport_size(size)
@@ -155,6 +166,13 @@ def _empty(page: Page, size: ViewportSize) -> None:
 def page(open_tab: OpenTab, desk: BrowserContext) -> Page:
     """A tab on the large screen."""
     return open_tab(desk)
+
+
+@pytest.fixture
+def intercept(open_tab: OpenTab) -> Iterator[Interceptor]:
+    """Return the function that holds requests until the test ends."""
+    with closing(Interceptor()) as interceptor:
+        yield interceptor
 
 
 @pytest.fixture(scope="package")

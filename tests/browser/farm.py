@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import hashlib
 import json
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -13,6 +15,7 @@ import urllib.error
 import urllib.request
 import uuid
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
@@ -20,6 +23,9 @@ from typing import Any, Final
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile, encode_manifest
+from flamenco_p2p.worker.blender.devices import ask_for_devices
+from flamenco_p2p.worker.programs import find_blenders
+from tests.forked_blender import forking_in_path
 from tests.integration.running import ROOT
 
 HOSTILE: Final = "<img src=x onerror=alert(1)> {{7*7}}"
@@ -31,6 +37,12 @@ FLAGS: Final = (  # of the browser
     *("--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu"),
     # Tabs that share a process share the compiled modules.
     *("--renderer-process-limit=1", "--disable-site-isolation-trials"),
+    "--in-process-gpu",
+    # No page lives long enough to gain from optimized code or from collecting garbage early.
+    "--js-flags=--no-turbofan --no-maglev --single-threaded-gc --min-semi-space-size=32",
+    # A new page keeps the tab's frame. This list replaces Playwright's, which has the other two.
+    "--enable-features=RenderDocument:level/crashed-frame,"
+    "CDPScreenshotNewSurface,SkipListAccountsWithoutGaiaCookies",
 )
 JOB_TYPES: Final = Path(__file__).parent / "job_types"
 SCENE: Final = bundled_folder("examples") / "orrery.blend"
@@ -42,6 +54,20 @@ def eventually(condition: Callable[[], object], within_s: float = LIMIT_S) -> No
     while not condition():
         assert time.monotonic() < deadline, "the condition did not become true"
         time.sleep(0.1)
+
+
+@contextmanager
+def forked_blenders() -> Iterator[None]:
+    """Let the installed Blender, if there is one, start at once for nodes that start meanwhile."""
+    if shutil.which("blender") is None:
+        yield
+        return
+    with forking_in_path():
+        # Asked here, it is remembered. Otherwise each node would ask. Playwright's event loop may
+        # run in this thread.
+        with ThreadPoolExecutor(1) as pool:
+            pool.submit(lambda: asyncio.run(ask_for_devices(asyncio.run(find_blenders())))).result()
+        yield
 
 
 class Farm:

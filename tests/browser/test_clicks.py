@@ -9,13 +9,14 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from tests.browser.farm import Farm, eventually
+from tests.browser.tabs import follow_link
 from tests.browser.test_page import message, rows
 
 SETTLED_MS = 700  # later clicks do not count as repeated
 
 
 @pytest.fixture(scope="module")
-def farm(nothing_left_behind: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+def farm(forked_blender: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
     """One node, on a system without systemd and with empty settings."""
     folder = tmp_path_factory.mktemp("clicks")
     (folder / "systemctl").write_text("#!/bin/sh\nexit 1\n")
@@ -148,9 +149,9 @@ def test_a_click_lets_processors_render_a_job_that_waits_for_a_graphics_card(
         assert farm.job(job)["status"] == "queued"
         waiting.get_by_role("button", name="Render on CPUs").click()
         eventually(lambda: farm.job(job)["status"] == "completed")
-    page.goto(f"{farm.url}/jobs/{job}?tab=details")
+    follow_link(page, f"/jobs/{job}?tab=details")
     expect(page.locator(".details").first).to_contain_text("GPU, or CPU")
-    page.goto(f"{farm.url}/machines/{farm.workers()['anna']['id']}")
+    follow_link(page, f"/machines/{farm.workers()['anna']['id']}")
     expect(page.get_by_text("Cycles", exact=True).locator("+ dd")).to_have_text("processor")
 
 

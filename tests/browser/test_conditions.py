@@ -5,6 +5,7 @@ from __future__ import annotations
 from playwright.sync_api import Page, expect
 
 from tests.browser.farm import Farm, eventually
+from tests.browser.tabs import follow_link
 from tests.browser.test_rows import paused, rows
 
 
@@ -15,7 +16,7 @@ def test_a_job_that_is_dropped_on_another_waits_until_it_continues_anyway(
     page.goto(f"{farm.url}/jobs")
     rows(page, "Jobs", "glow").drag_to(rows(page, "Jobs", "smoke"))
     expect(page.get_by_text("“glow” waits for “smoke”.")).to_be_visible()
-    page.goto(f"{farm.url}/jobs/{sim}")
+    follow_link(page, f"/jobs/{sim}")
     job = page.get_by_role("region", name="Job", exact=True)
     job.get_by_role("button", name="Delete", exact=True).click()
     expect(job.get_by_role("button", name="Delete: “glow” will not start")).to_be_visible()

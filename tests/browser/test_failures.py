@@ -9,6 +9,7 @@ from playwright.sync_api import Page, expect
 
 from flamenco_p2p import clock
 from tests.browser.accessibility import serious_violations
+from tests.browser.tabs import follow_link
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, Worker
@@ -45,7 +46,7 @@ def test_failed_frames_are_named_and_tried_again_with_one_click(
     item.get_by_role("button", name="Try again").click()
     expect(item).to_have_count(0)
     work(node, anna, lambda _: False)
-    page.goto(f"{node.url}/jobs/{job}")
+    follow_link(page, f"/jobs/{job}")
     expect(page.locator("job-summary")).to_contain_text("8 frames")
 
 
@@ -91,9 +92,9 @@ def test_the_whole_reason_and_its_button_are_where_people_look_first(
         anna.report(task.json()["uuid"], taskStatus="failed", activity=f"Failed: {reason}")
         node.look(clock.now_ms())
     assert f"{reason} {button}: flamenco-p2p repair" in in_terminal(node.url, "status")
-    page.set_viewport_size({"width": 1440, "height": 900})
+    page.goto(node.url)
     for path, shown in (("", ".cause"), (f"jobs/{job}", ".cause"), ("jobs", ".table-row .reason")):
-        page.goto(f"{node.url}/{path}")
+        follow_link(page, f"/{path}")
         expect(page.locator(shown)).to_contain_text(reason)
         assert not page.locator(shown).evaluate(IS_CUT)
         expect(page.locator("button, .fix").filter(has_text=button).first).to_be_visible()
@@ -165,7 +166,7 @@ def test_the_rest_of_a_job_is_rendered_by_another_blender_with_one_click(
     work(node, bert, lambda _: False)
     assert farm.job(job)["status"] == "completed"
     expect(item).to_have_count(0)
-    page.goto(f"{node.url}/jobs/{job}")
+    follow_link(page, f"/jobs/{job}")
     expect(page.locator("job-summary")).to_contain_text("this file of Blender 3.4, as ")
 
 
@@ -223,7 +224,7 @@ def test_a_machine_that_fails_what_others_complete_is_used_again_with_one_click(
         assert f"bert: {TROUBLE} To use it again: flamenco-p2p worker bert wake" in in_terminal(
             node.url, command
         )
-    page.goto(f"{node.url}/machines/{bert.id}")
+    follow_link(page, f"/machines/{bert.id}")
     expect(page.locator("machine-view .lead")).to_contain_text("failing")
     assert serious_violations(page) == []
     page.get_by_role("button", name="Use it again").click()

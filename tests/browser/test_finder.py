@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from flamenco_p2p.api.pages.help_search import stem
@@ -51,9 +50,13 @@ def test_ctrl_k_finds_and_does_everything(page: Page, node: NodeInAThread) -> No
     expect(setting).to_have_value("31 days")
 
 
-@pytest.mark.parametrize(
-    ("text", "found"),
-    [
+def test_settings_are_found_by_what_people_call_them(page: Page, node: NodeInAThread) -> None:
+    Farm(node.url).worker("bert", "blender")
+    page.goto(f"{node.url}/machines")
+    expect(page.get_by_text("bert").first).to_be_visible()
+    page.keyboard.press("Control+k")
+    field = page.get_by_role("combobox", name="Find a job")
+    for text, found in (
         ("notify", "Notifications"),
         ("notifying", "Notifications"),
         ("email", "Mail server"),
@@ -62,17 +65,12 @@ def test_ctrl_k_finds_and_does_everything(page: Page, node: NodeInAThread) -> No
         ("webhook", "Chat room"),  # only its description has this word
         ("nas", "Shared folder"),
         ("shortcut", "Single-key shortcuts"),
-    ],
-)
-def test_settings_are_found_by_what_people_call_them(
-    page: Page, node: NodeInAThread, text: str, found: str
-) -> None:
-    Farm(node.url).worker("bert", "blender")
-    page.goto(f"{node.url}/machines")
-    expect(page.get_by_text("bert").first).to_be_visible()
-    page.keyboard.press("Control+k")
-    page.get_by_role("combobox", name="Find a job").fill(text)
-    expect(page.get_by_role("option").filter(has_text=found).first).to_be_visible()
+    ):
+        option = page.get_by_role("option").filter(has_text=found)
+        field.fill("xyzzy")
+        expect(option).to_have_count(0)
+        field.fill(text)
+        expect(option.first, text).to_be_visible()
 
 
 def test_a_setting_of_this_browser_is_opened(page: Page, node: NodeInAThread) -> None:

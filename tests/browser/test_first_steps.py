@@ -6,12 +6,11 @@ import re
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Page, expect
 
 from flamenco_p2p.api.cluster import machines
 from flamenco_p2p.api.pages import farm_page
 from tests.browser.accessibility import serious_violations
-from tests.browser.conftest import OpenTab
 from tests.browser.test_failures import render, work
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
@@ -25,10 +24,9 @@ def config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_an_add_on_that_was_installed_in_another_way_is_noticed(
-    open_tab: OpenTab, browser: Browser, node: NodeInAThread, config: Path
+    page: Page, node: NodeInAThread, config: Path
 ) -> None:
     (config / "blender/4.5/extensions/user_default/flamenco_p2p").mkdir(parents=True)
-    page = open_tab(browser.new_context())
     page.goto(node.url)
     expect(page.get_by_text("The add-on is installed")).to_be_visible()
     expect(page.get_by_text("Install the add-on")).to_have_count(0)

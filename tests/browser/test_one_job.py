@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 import pytest
-from playwright.sync_api import Page, Route, expect
+from playwright.sync_api import Page, expect
 
 from tests.browser.farm import LIMIT_S, Farm, eventually
+from tests.browser.tabs import HeldRequest, Interceptor
 
 
 class JobUrls(NamedTuple):
@@ -20,7 +21,7 @@ class JobUrls(NamedTuple):
 
 
 @pytest.fixture(scope="module")
-def jobs(nothing_left_behind: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JobUrls]:
+def jobs(forked_blender: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JobUrls]:
     """Two jobs that have ended."""
     farm = Farm(tmp_path_factory.mktemp("one-job"), ("anna",))
     try:
@@ -42,13 +43,15 @@ def test_another_job_opens_without_the_selected_task(page: Page, jobs: JobUrls) 
     expect(page.get_by_role("log")).to_contain_text("Saved")
 
 
-def test_the_log_tab_shows_the_failed_task_first(page: Page, jobs: JobUrls) -> None:
-    tasks: list[Route] = []
-    page.route("**/cells?*", tasks.append)
+def test_the_log_tab_shows_the_failed_task_first(
+    page: Page, intercept: Interceptor, jobs: JobUrls
+) -> None:
+    tasks: list[HeldRequest] = []
+    intercept(page, "*/cells?*", tasks.append)
     page.goto(f"{jobs.broken}?tab=log")
     expect(page.get_by_role("heading", level=1)).to_have_text("Fern, close")
     eventually(lambda: page.title() and tasks)  # the tasks arrive last
-    tasks[0].continue_()
+    tasks[0].pass_on()
     expect(page.get_by_role("log")).to_contain_text("cannot read")
     page.get_by_role("slider", name="Frames").press("Home")
     expect(page.get_by_role("log")).to_contain_text("Saved")

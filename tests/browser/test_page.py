@@ -9,11 +9,12 @@ import os
 import re
 
 import pytest
-from playwright.sync_api import Browser, BrowserContext, Locator, Page, Route, expect
+from playwright.sync_api import BrowserContext, Locator, Page, expect
 
 from tests.browser.accessibility import serious_violations
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import HOSTILE, NAMES, Farm, eventually
+from tests.browser.tabs import HeldRequest, Interceptor, follow_link
 
 VIEWS = (
     "/",
@@ -40,7 +41,7 @@ def message(page: Page, text: str) -> Locator:
 
 
 def test_a_new_farm_renders_test_frames(
-    open_tab: OpenTab, desk: BrowserContext, farm: Farm
+    open_tab: OpenTab, desk: BrowserContext, intercept: Interceptor, farm: Farm
 ) -> None:
     farm.delete_all_jobs()  # of other files' tests
     page = open_tab(desk, allowed="Failed to load resource")  # pictures of the deleted jobs
@@ -48,16 +49,16 @@ def test_a_new_farm_renders_test_frames(
     expect(page.get_by_role("heading", level=1)).to_contain_text("ready for its first frame")
     for name in NAMES:
         expect(page.locator(".test", has_text=name)).to_be_visible()
-    asked: list[Route] = []
-    page.route("**/test-frame", asked.append)
+    asked: list[HeldRequest] = []
+    intercept(page, "*/test-frame", asked.append)
     page.get_by_role("button", name="Render a test frame on every machine").click()
     eventually(lambda: page.title() and len(asked) == len(NAMES))  # a call lets events arrive
     nodes = {one["name"]: one["id"] for one in farm.ask("GET", "/api/p2p/v1/cluster")["nodes"]}
-    by_node = {route.request.url.split("/")[-2]: route for route in asked}
+    by_node = {request.url.split("/")[-2]: request for request in asked}
     assert by_node.keys() == {nodes[name] for name in NAMES}
     for name in NAMES[:-1]:  # each frame takes seconds
-        by_node[nodes[name]].fulfill(status=409, json={"message": "Not now."})
-    by_node[nodes[NAMES[-1]]].continue_()
+        by_node[nodes[name]].answer({"message": "Not now."}, 409)
+    by_node[nodes[NAMES[-1]]].pass_on()
     picture = page.get_by_role("img", name=f"The test frame of {NAMES[-1]}")
     expect(picture).to_be_visible()
     assert picture.evaluate("picture => picture.decode().then(() => picture.naturalWidth)") > 100
@@ -205,14 +206,12 @@ def test_settings_take_effect_when_saved_and_names_are_not_markup(page: Page, fa
 
 
 def test_a_read_only_visitor_is_told_why_changes_fail(
-    open_tab: OpenTab, browser: Browser, farm: Farm
+    open_tab: OpenTab, desk: BrowserContext, farm: Farm
 ) -> None:
     node = farm.urls[farm.manager()]
-    visitor = browser.new_context(
-        # All nodes run on this machine and trust each other's forwarded addresses.
-        extra_http_headers={"X-Flamenco-Forwarded": "a node", "X-Forwarded-For": "10.9.9.9"}
-    )
-    page = open_tab(visitor, allowed="Failed to load resource")
+    page = open_tab(desk, allowed="Failed to load resource")
+    # All nodes run on this machine and trust each other's forwarded addresses.
+    page.set_extra_http_headers({"X-Flamenco-Forwarded": "a node", "X-Forwarded-For": "10.9.9.9"})
     job = farm.submit("a visitor's job", "1-2", paused=True)
     farm.ask("PATCH", "/api/p2p/v1/settings", {"guests_only_look": True})
     page.goto(f"{node}/jobs/{job}")
@@ -221,7 +220,6 @@ def test_a_read_only_visitor_is_told_why_changes_fail(
     expect(message(page, "Use one of the farm's own machines")).to_be_visible()
     farm.ask("PATCH", "/api/p2p/v1/settings", {"guests_only_look": None})
     expect(message(page, "You are a read-only visitor")).to_have_count(0)
-    visitor.close()
 
 
 def wait_for_layout(page: Page) -> None:
@@ -356,9 +354,11 @@ def test_the_doctor_shows_problems_of_a_machine(page: Page, farm: Farm) -> None:
 
 def test_all_views_are_accessible(page: Page, farm: Farm) -> None:
     found = {}  # tests/unit/web checks the colours of the other theme
+    page.goto(farm.url)
+    expect(page.locator("farm-status")).to_contain_text("connected")
     for view in all_views(farm):
-        page.goto(farm.url + view)
-        expect(page.locator("farm-status")).to_contain_text("connected")
+        follow_link(page, view)
+        expect(page).to_have_url(farm.url + view)
         if serious := serious_violations(page):
             found[view] = serious
     assert found == {}
@@ -367,7 +367,7 @@ def test_all_views_are_accessible(page: Page, farm: Farm) -> None:
 def test_all_views_fit_on_a_phone(open_tab: OpenTab, phone: BrowserContext, farm: Farm) -> None:
     page = open_tab(phone)
     for view in all_views(farm):
-        page.goto(farm.url + view)
+        page.goto(farm.url + view)  # here each view is also the first one of a page
         expect(page.get_by_role("navigation", name="Views")).to_be_visible()
         expect(page.locator("farm-status")).to_contain_text("connected")
         assert page.evaluate("document.documentElement.scrollWidth") <= 360, view

@@ -8,22 +8,21 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from tests.browser.accessibility import serious_violations
-from tests.integration.api.node_in_a_thread import NodeInAThread
-from tests.integration.api.requests import Farm
+from tests.integration.studio import studio_in
 from tests.integration.test_persistent_data import submit
 from tests.projects.blenders import make
 
 
 @pytest.mark.blender
+@pytest.mark.usefixtures("forked_blender")
 def test_one_click_renders_the_rest_with_persistent_data(
     page: Page, tmp_path: Path, port: int
 ) -> None:
     make("installed", tmp_path, "make_slow_preparation")
-    with NodeInAThread(tmp_path / "node", port=port, worker=True, job_types="") as node:
-        farm = Farm(node.url)
+    with studio_in(tmp_path / "node", port=port, worker=True) as farm:
         options = ("--set", "test_first=true", "--override", "samples=2")
         job, _ = submit(farm, tmp_path, tmp_path / "heavy.blend", *options)
-        page.goto(f"{node.url}/jobs/{job}")
+        page.goto(f"{farm.url}/jobs/{job}")
         offer = page.locator("job-summary .speed-up")
         expect(offer).to_contain_text("With Persistent Data this job would be about")
         assert serious_violations(page) == []
@@ -31,5 +30,4 @@ def test_one_click_renders_the_rest_with_persistent_data(
         expect(offer).to_contain_text("With Persistent Data this job is about")
         expect(offer.get_by_role("button")).to_have_count(0)
         assert farm.job(job)["overrides"] == {"samples": 2, "render.use_persistent_data": True}
-        farm.close()
         page.goto("about:blank")

@@ -6,11 +6,12 @@ import re
 from urllib.parse import quote
 
 import pytest
-from playwright.sync_api import BrowserContext, Locator, Page, Route, expect
+from playwright.sync_api import BrowserContext, Locator, Page, expect
 
 from flamenco_p2p.manager import state_sync
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import Farm, eventually
+from tests.browser.tabs import HeldRequest, Interceptor
 from tests.integration.api import requests
 from tests.integration.api.node_in_a_thread import NodeInAThread
 
@@ -121,20 +122,22 @@ def test_permanent_deletion_asks_for_confirmation(
     expect(page.get_by_role("heading", name="Job not found")).to_be_visible()
 
 
-def test_a_late_answer_does_not_restore_a_deleted_job(page: Page, farm: Farm) -> None:
+def test_a_late_answer_does_not_restore_a_deleted_job(
+    page: Page, intercept: Interceptor, farm: Farm
+) -> None:
     job = paused(farm, "mole")
     bin_ = f"/api/p2p/v1/jobs/{job}/bin"
     farm.ask("POST", bin_)
 
-    def answer_late(route: Route) -> None:
+    def answer_late(request: HeldRequest) -> None:
         farm.ask("DELETE", bin_)
-        answer = route.fetch()
+        answer = farm.job(job)
         farm.ask("POST", bin_)
         paused(farm, "after the mole")
         expect(rows(page, "Jobs", "after the mole")).to_be_visible()
-        route.fulfill(response=answer)
+        request.answer(answer)
 
-    page.route(f"**/api/v3/jobs/{job}", answer_late, times=1)
+    intercept(page, f"*/api/v3/jobs/{job}", answer_late, once=True)
     page.goto(f"{farm.url}/jobs/{job}")
     expect(page.get_by_text("This job was deleted")).to_be_visible()
 

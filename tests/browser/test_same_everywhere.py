@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from click.testing import CliRunner
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import BrowserContext, Page, expect
 
 from blender_addon.core.find_node import Node
 from blender_addon.core.formatting import job_text
@@ -202,11 +202,12 @@ def in_terminal(url: str, command: str, *arguments: str) -> str:
 
 
 def test_page_terminal_and_add_on_say_the_same(
-    open_tab: OpenTab, browser: Browser, node: NodeInAThread, watch: Watch
+    open_tab: OpenTab, desk: BrowserContext, node: NodeInAThread, watch: Watch
 ) -> None:
-    narrow = browser.new_context(viewport={"width": 600, "height": 900})
     gone = "Failed to load resource"  # requests about a job that was deleted meanwhile
-    home, jobs = open_tab(narrow, allowed=gone), open_tab(narrow, allowed=gone)
+    home, jobs = open_tab(desk, allowed=gone), open_tab(desk, allowed=gone)
+    for tab in (home, jobs):
+        tab.set_viewport_size({"width": 600, "height": 900})
     home.goto(f"{node.url}/")
     jobs.goto(f"{node.url}/jobs?sort=name")
     wrong = []
@@ -219,7 +220,6 @@ def test_page_terminal_and_add_on_say_the_same(
             wrong.append(f"after “{events}”: {str(error).partition('Call log')[0]}")
         finally:
             clear(node, farm)
-    narrow.close()
     assert wrong == []
 
 

@@ -18,6 +18,7 @@ from flamenco_p2p import clock
 from tests.browser.accessibility import serious_violations
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import Farm, eventually
+from tests.browser.tabs import HeldRequest, Interceptor, follow_link
 from tests.browser.test_page import message, rows
 
 MORE_THAN_BROWSER_CONNECTIONS = 7
@@ -25,7 +26,7 @@ JOURNAL_PAGE = 100  # lines that are loaded at once
 
 
 @pytest.fixture(scope="module")
-def farm(nothing_left_behind: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+def farm(forked_blender: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
     """Two nodes that render."""
     farm = Farm(tmp_path_factory.mktemp("pair"), ("anna", "bert"))
     try:
@@ -61,9 +62,9 @@ def hidden_tab(open_tab: OpenTab, desk: BrowserContext) -> Page:
     [("", "follow"), ("jobs", "follow"), ("machines", "follow"), ("jobs?show=bin", "bin=true")],
 )
 def test_a_view_says_nothing_of_the_farm_before_it_knows_it(
-    farm: Farm, page: Page, view: str, answer: str
+    farm: Farm, page: Page, intercept: Interceptor, view: str, answer: str
 ) -> None:
-    page.route(re.compile(rf"/api/.*{answer}"), lambda _: None)  # it takes long
+    intercept(page, f"*/api/*{answer}*", lambda _: None)  # it takes long
     page.goto(f"{farm.url}/{view}")
     expect(page.locator("main")).to_contain_text("Loading…")
     expect(page.locator("main")).not_to_contain_text(re.compile("No (deleted )?jobs|No machine"))
@@ -230,8 +231,8 @@ def test_editing_a_variable_keeps_its_value_for_workers(page: Page, farm: Farm) 
     assert {one["value"] for one in values} == {"/farm", "/render", "F:\\"}
 
 
-def test_a_failed_request_is_repeated(page: Page, farm: Farm) -> None:
-    page.route("**/api/p2p/v1/settings", lambda route: route.abort(), times=1)
+def test_a_failed_request_is_repeated(page: Page, intercept: Interceptor, farm: Farm) -> None:
+    intercept(page, "*/api/p2p/v1/settings", HeldRequest.break_off, once=True)
     page.goto(f"{farm.url}/settings/patience")
     expect(page.get_by_label("Attempts per frame")).to_be_visible()
 
@@ -287,7 +288,7 @@ def test_the_page_works_with_the_keyboard_alone(page: Page, farm: Farm) -> None:
     page.keyboard.press("/")
     expect(page).to_have_url(re.compile("/jobs$"))
     expect(page.get_by_role("searchbox").first).to_be_focused()
-    page.goto(f"{farm.url}/settings/patience")
+    follow_link(page, "/settings/patience")
     tries = page.get_by_label("Attempts per frame")
     tries.fill("7")
     tries.press("Enter")
@@ -295,7 +296,7 @@ def test_the_page_works_with_the_keyboard_alone(page: Page, farm: Farm) -> None:
     page.get_by_role("link", name="Timeouts").focus()
     page.keyboard.press("Control+z")
     expect(tries).to_have_value("3")
-    page.goto(f"{farm.url}/settings/you")
+    follow_link(page, "/settings/you")
     page.get_by_label("Single-key shortcuts").uncheck()
     page.get_by_role("link", name="Timeouts").focus()
     page.keyboard.press("m")

@@ -9,6 +9,7 @@ from playwright.sync_api import Page, expect
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import format_id
+from tests.browser.tabs import Interceptor, follow_link
 from tests.browser.test_failures import render, work
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.api.files.test_outputs import PICTURE, give
@@ -38,9 +39,11 @@ def test_people_read_frame_and_machine(page: Page, node: NodeInAThread) -> None:
         *(f"jobs/{job}?tab={tab}" for tab in TABS),
     ]
     found = {}
+    page.goto(node.url)
+    expect(page.locator("farm-status")).to_contain_text("connected")
     for view in views:
-        page.goto(f"{node.url}/{view}")
-        expect(page.locator("farm-status")).to_contain_text("connected")
+        follow_link(page, f"/{view}")
+        expect(page).to_have_url(f"{node.url}/{view}")
         expect(page.locator("#main")).not_to_contain_text("Loading")
         if words := JARGON.findall(page.locator("#main").evaluate(TEXT)):
             found[view] = words
@@ -129,7 +132,11 @@ def test_an_idle_machine_sleeps_at_once_and_says_so_once(page: Page, node: NodeI
     ("unknown", "text"), [(36, None), (0, re.compile("All jobs finish between .+ and .+"))]
 )
 def test_the_end_of_all_jobs_is_shown_only_if_it_is_known(
-    page: Page, node: NodeInAThread, unknown: int, text: re.Pattern[str] | None
+    page: Page,
+    intercept: Interceptor,
+    node: NodeInAThread,
+    unknown: int,
+    text: re.Pattern[str] | None,
 ) -> None:
     farm = Farm(node.url)
     render(farm, "Kitchen")
@@ -137,7 +144,7 @@ def test_the_end_of_all_jobs_is_shown_only_if_it_is_known(
     node.look(clock.now_ms())
     eta = {"earliest_s": 8000, "likely_s": 9600, "latest_s": 14000}
     outlook = {"eta": eta, "unknown": unknown, "jobs": {}}
-    page.route("**/api/p2p/v1/outlook", lambda route: route.fulfill(json=outlook))
+    intercept(page, "*/api/p2p/v1/outlook", lambda request: request.answer(outlook))
     with page.expect_response("**/api/p2p/v1/outlook"):
         page.goto(node.url)
     expect(page.locator(".headline h1")).to_contain_text("Rendering")
@@ -169,7 +176,9 @@ def test_a_missing_texture_is_reported_once(page: Page, node: NodeInAThread) -> 
     assert (text.count("wood.png"), text.count("new.png")) == (1, 1)
 
 
-def test_a_job_says_why_its_end_is_unknown(page: Page, node: NodeInAThread) -> None:
+def test_a_job_says_why_its_end_is_unknown(
+    page: Page, intercept: Interceptor, node: NodeInAThread
+) -> None:
     farm = Farm(node.url)
     job = render(farm, "Kitchen")
     farm.worker("anna", "blender", "misc", "ffmpeg").gets()
@@ -180,7 +189,7 @@ def test_a_job_says_why_its_end_is_unknown(page: Page, node: NodeInAThread) -> N
 
     details = farm.ask("GET", f"/api/p2p/v1/jobs/{job}").json()
     earlier = details | {"at_work": [], "eta": {"why": "No machine is working on it now."}}
-    page.route(f"**/api/p2p/v1/jobs/{job}", lambda route: route.fulfill(json=earlier))
+    intercept(page, f"*/api/p2p/v1/jobs/{job}", lambda request: request.answer(earlier))
     with page.expect_response(f"**/api/p2p/v1/jobs/{job}"):
         page.reload()
     expect(summary).to_contain_text("rendering")

@@ -27,6 +27,15 @@ for event in (X.KeyPress, X.KeyRelease):
     xtest.fake_input(screen, event, screen.keysym_to_keycode(XK.XK_Escape))
 screen.sync()
 """
+# The farm's Blender then takes minutes for the image, but leaves the processor to others.
+SLOWLY = """
+import bpy, time
+def wait(scene, *_):
+    if scene.cycles.samples > 1:  # not for the sketch
+        time.sleep(150 * (scene.render.border_max_y - scene.render.border_min_y))
+wait.forgets_frames = True
+bpy.app.handlers.render_pre.append(wait)
+"""
 SEEN = Path(sys.argv[-1])
 seen = {}
 
@@ -54,9 +63,9 @@ def steps():
     window = bpy.context.window_manager.windows[0]
     scene = window.scene
     yield lambda: True
-    # The endless images take all threads that they get, for as long as the steps last.
-    scene.render.threads_mode, scene.render.threads = "FIXED", 1
-    samples, scene.cycles.samples = scene.cycles.samples, 20_000
+    slowly = bpy.data.texts.new("slowly.py")
+    slowly.write(SLOWLY)
+    slowly.use_module = True
     click(bpy.ops.flamenco_p2p.render_image)
     yield has_ranges
     screenshot("growing")
@@ -67,13 +76,13 @@ def steps():
     subprocess.run([os.environ["TEST_PYTHON"], "-c", ESCAPE], check=True)
     yield lambda: newest_status() == ["canceled"]
 
-    scene.cycles.samples = samples
+    slowly.use_module = False
     click(bpy.ops.flamenco_p2p.render_image)
     yield lambda: Finished.has_begun and not Finished.is_registered
     screenshot("finished")
     bpy.data.images["Render Result"].save_render(str(SEEN.with_name("saved.png")))
 
-    scene.cycles.samples = 20_000
+    slowly.use_module = True
     first = Growing.work
     click(bpy.ops.flamenco_p2p.render_image)
     yield lambda: Growing.work is not first and Growing.has_begun

@@ -1,0 +1,95 @@
+"""Cheap ways to do what would make the browser load all modules of the page again."""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from playwright.sync_api import CDPSession, Error, Page
+
+_FOLLOW_LINK = """async (href) => {
+  const ask = window.fetch, asked = [];
+  window.fetch = (...request) => {
+    const answer = ask(...request);
+    asked.push(answer.then((one) => one.clone().blob()));
+    return answer;
+  };
+  const link = document.body.appendChild(Object.assign(document.createElement('a'), { href }));
+  link.click();
+  link.remove();
+  do {
+    await Promise.allSettled(asked.splice(0));
+    for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
+  } while (asked.length);
+  window.fetch = ask;
+}"""
+
+
+def follow_link(page: Page, address: str) -> None:
+    """Open another view of the loaded page; return when what it requests is drawn."""
+    page.evaluate(_FOLLOW_LINK, address)
+
+
+class HeldRequest:
+    """A request that waits until one of these methods is called."""
+
+    def __init__(self, session: CDPSession, event: dict[str, Any]) -> None:
+        self._session = session
+        self._id = event["requestId"]
+        self.url: str = event["request"]["url"]
+
+    def pass_on(self) -> None:
+        """Send it to the node."""
+        self._end("continueRequest")
+
+    def break_off(self) -> None:
+        """Let its connection fail."""
+        self._end("failRequest", errorReason="Failed")
+
+    def answer(self, body: object, status: int = 200) -> None:
+        """Answer with JSON in place of the node."""
+        headers = [{"name": "Content-Type", "value": "application/json"}]
+        encoded = base64.b64encode(json.dumps(body).encode()).decode()
+        self._end("fulfillRequest", responseCode=status, responseHeaders=headers, body=encoded)
+
+    def _end(self, how: str, **details: object) -> None:
+        with suppress(Error):  # the page has given it up
+            self._session.send(f"Fetch.{how}", {"requestId": self._id, **details})
+
+
+class Interceptor:
+    """Holds requests of a tab. Unlike `Page.route`, it leaves the browser's cache on."""
+
+    def __init__(self) -> None:
+        self._sessions: list[CDPSession] = []
+
+    def __call__(
+        self,
+        page: Page,
+        pattern: str,
+        handle: Callable[[HeldRequest], object],
+        *,
+        once: bool = False,
+    ) -> None:
+        """Give `handle` the requests whose address matches; `*` stands for any text."""
+        session = page.context.new_cdp_session(page)
+        self._sessions.append(session)
+        handlers = [handle]
+
+        def hold(event: dict[str, Any]) -> None:
+            handler = handlers[-1]
+            if once:
+                handlers.append(HeldRequest.pass_on)
+            handler(HeldRequest(session, event))
+
+        session.on("Fetch.requestPaused", hold)
+        session.send("Fetch.enable", {"patterns": [{"urlPattern": pattern}]})
+
+    def close(self) -> None:
+        """Let all requests pass again."""
+        for session in self._sessions:
+            with suppress(Error):  # its tab is closed
+                session.detach()
