@@ -29,7 +29,10 @@ _FOLLOW_LINK = """async (href) => {
 
 
 def follow_link(page: Page, address: str) -> None:
-    """Open another view of the loaded page; return when what it requests is drawn."""
+    """Open another view of the loaded page; return when what it requests is drawn.
+
+    The page still knows the last click: another one at the same place may count as a double click.
+    """
     page.evaluate(_FOLLOW_LINK, address)
 
 

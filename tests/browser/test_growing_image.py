@@ -12,28 +12,29 @@ from tests.browser.accessibility import serious_violations
 from tests.integration.studio import before_each_frame, save_scene, studio_in
 from tests.integration.terminal import ORRERY
 
-SAMPLES = 64
-# The image takes minutes, but leaves the processor to others.
-SLOWLY = before_each_frame(
-    "rows = scene.render.border_max_y - scene.render.border_min_y\n"
-    f"time.sleep(150 * rows * scene.cycles.samples / {SAMPLES})"
-)
-
 
 @pytest.mark.blender
 @pytest.mark.usefixtures("forked_blender")
 def test_an_image_is_shown_while_it_grows(page: Page, tmp_path: Path, port: int) -> None:
-    scene = tmp_path / "orrery.blend"
-    save_scene(scene, f"bpy.ops.wm.open_mainfile(filepath={str(ORRERY)!r})\n{SLOWLY}")
+    scene, ticket = tmp_path / "orrery.blend", tmp_path / "ticket"
+    one_range_for_each_ticket = before_each_frame(
+        f"while not os.path.exists({str(ticket)!r}): time.sleep(0.05)\nos.remove({str(ticket)!r})"
+    )
+    opened = f"bpy.ops.wm.open_mainfile(filepath={str(ORRERY)!r})"
+    save_scene(scene, f"{opened}\n{one_range_for_each_ticket}")
+    ticket.touch()
     with studio_in(tmp_path / "node", port=port, worker=True) as farm:
-        overrides = ("--override", f"samples={SAMPLES}", "--override", "size=20%")
+        overrides = ("--override", "samples=64", "--override", "size=20%")
         with ThreadPoolExecutor(1) as pool:  # this thread has Playwright's event loop
             options = ("--still", *overrides, "--output", tmp_path)
             pool.submit(farm.run, "submit", scene, *options).result()
         (job,) = farm.get("/jobs")["jobs"]
         page.goto(f"{farm.url}/jobs/{job['id']}")
         picture = page.locator("frame-view img")
-        expect(picture).not_to_have_attribute("src", picture.get_attribute("src"))
+        expect(picture).to_be_visible()
+        sketch = picture.get_attribute("src")
+        ticket.touch()
+        expect(picture).not_to_have_attribute("src", sketch)
         expect(page.locator("job-summary")).to_contain_text("of 66 parts")
         expect(page.locator("job-task")).to_contain_text("Machines render it together.")
         assert serious_violations(page) == []

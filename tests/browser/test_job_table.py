@@ -8,7 +8,6 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from tests.browser.farm import Farm, eventually
-from tests.browser.tabs import follow_link
 
 
 def rows(page: Page) -> Locator:
@@ -159,10 +158,10 @@ def test_one_button_pauses_the_whole_farm(page: Page, farm: Farm) -> None:
     try:
         expect(page.get_by_role("heading", level=1)).to_contain_text("The farm is paused")
         job = farm.submit("held back", "1")
-        follow_link(page, f"/jobs/{job}")
+        page.goto(f"{farm.url}/jobs/{job}")
         expect(page.locator(".lead")).to_contain_text("The whole farm is paused")
         assert farm.job(job)["tally"]["ready"] == 1
     finally:
-        follow_link(page, "/")
+        page.goto(farm.url)
         page.get_by_role("button", name="Resume farm").click()
     eventually(lambda: farm.job(job)["status"] == "completed")

@@ -27,12 +27,12 @@ for event in (X.KeyPress, X.KeyRelease):
     xtest.fake_input(screen, event, screen.keysym_to_keycode(XK.XK_Escape))
 screen.sync()
 """
-# The farm's Blender then takes minutes for the image, but leaves the processor to others.
-SLOWLY = """
+# The farm's Blender then renders a sketch and the first rows, and no more.
+ENDLESS = """
 import bpy, time
 def wait(scene, *_):
-    if scene.cycles.samples > 1:  # not for the sketch
-        time.sleep(150 * (scene.render.border_max_y - scene.render.border_min_y))
+    if scene.render.border_min_y > 0.01:
+        time.sleep(600)
 wait.forgets_frames = True
 bpy.app.handlers.render_pre.append(wait)
 """
@@ -63,9 +63,9 @@ def steps():
     window = bpy.context.window_manager.windows[0]
     scene = window.scene
     yield lambda: True
-    slowly = bpy.data.texts.new("slowly.py")
-    slowly.write(SLOWLY)
-    slowly.use_module = True
+    endless = bpy.data.texts.new("endless.py")
+    endless.write(ENDLESS)
+    endless.use_module = True
     click(bpy.ops.flamenco_p2p.render_image)
     yield has_ranges
     screenshot("growing")
@@ -76,13 +76,13 @@ def steps():
     subprocess.run([os.environ["TEST_PYTHON"], "-c", ESCAPE], check=True)
     yield lambda: newest_status() == ["canceled"]
 
-    slowly.use_module = False
+    endless.use_module = False
     click(bpy.ops.flamenco_p2p.render_image)
     yield lambda: Finished.has_begun and not Finished.is_registered
     screenshot("finished")
     bpy.data.images["Render Result"].save_render(str(SEEN.with_name("saved.png")))
 
-    slowly.use_module = True
+    endless.use_module = True
     first = Growing.work
     click(bpy.ops.flamenco_p2p.render_image)
     yield lambda: Growing.work is not first and Growing.has_begun

@@ -17,6 +17,9 @@ from window import area, click, open_panels, run
 
 SEEN = Path(sys.argv[-1])
 PATIENCE_S = 200
+GO_ON = SEEN.with_name("go on")
+# The farm's Blender waits when it opens the file, or a job could end before it was seen running.
+WAITS = f"import os, time\nwhile not os.path.exists({str(GO_ON)!r}): time.sleep(0.05)"
 seen = {}
 
 
@@ -139,6 +142,9 @@ def steps():
     scene.render.filepath, scene.frame_end = "//render/shot_", 2
     scene.render.resolution_percentage = 5
     seen["dirty"] = bpy.data.is_dirty
+    waits = bpy.data.texts.new("waits.py")
+    waits.write(WAITS)
+    waits.use_module = True
     frames = Path(bpy.data.filepath).parent / "render"
     frames.mkdir()
     (frames / "shot_0002.png").write_text("painted")
@@ -147,16 +153,20 @@ def steps():
     yield lambda: seen.get("FLAMENCO_P2P_OT_replace_frames")
     seen["before the answer"] = (frames / "shot_0002.png").read_text()
     press("RET")
-    yield lambda: newest() and newest().status == "completed" and not newest().missing
+    yield lambda: any("of 2 frames" in text for text in seen["status bar"])
+    GO_ON.touch()
+    yield lambda: newest().status == "completed" and not newest().missing
     place.spaces.active.context = "OUTPUT"
     seen["frames"] = sorted(path.name for path in frames.glob("*.png"))
     seen["replaced"] = (frames / "shot_0002.png").read_bytes()[1:4].decode()
 
     scene.camera = None
     first = newest().id
+    GO_ON.unlink()
     bpy.ops.flamenco_p2p.submit_job("EXEC_DEFAULT", missing_ok=True)  # as scripts do
-    yield lambda: newest().id != first and newest().status == "failed"
-    yield lambda: seen.get("FLAMENCO_P2P_OT_job_failed")
+    yield lambda: newest().id != first
+    GO_ON.touch()
+    yield lambda: newest().status == "failed" and seen.get("FLAMENCO_P2P_OT_job_failed")
     seen["why"], seen["button"] = newest().why, newest().repair and newest().repair.label
     press("ESC")
     click(bpy.ops.flamenco_p2p.repair_job, job=newest().id, repair=newest().repair.kind)
