@@ -38,8 +38,8 @@ FLAGS: Final = (  # of the browser
     # Tabs that share a process share the compiled modules.
     *("--renderer-process-limit=1", "--disable-site-isolation-trials"),
     "--in-process-gpu",
-    # No page lives long enough to gain from optimized code or from collecting garbage early.
-    "--js-flags=--no-turbofan --no-maglev --single-threaded-gc --min-semi-space-size=32",
+    # No page lives long enough to gain from the best compiler or from collecting garbage early.
+    "--js-flags=--no-turbofan --single-threaded-gc --min-semi-space-size=32",
     # A new page keeps the tab's frame. This list replaces Playwright's, which has the other two.
     "--enable-features=RenderDocument:level/crashed-frame,"
     "CDPScreenshotNewSurface,SkipListAccountsWithoutGaiaCookies",
