@@ -92,14 +92,10 @@ def _find_image_editor():
 
 def _open_image_editor():
     """Open an Image Editor in a new window; None if Blender does not allow it."""
-    manager = bpy.context.window_manager
-    if not hasattr(bpy.context, "temp_override"):  # Blender 3.1
+    if not bpy.ops.wm.window_new.poll():
         return None
-    with bpy.context.temp_override(window=manager.windows[0]):
-        if not bpy.ops.wm.window_new.poll():
-            return None
-        bpy.ops.wm.window_new()
-    area = manager.windows[-1].screen.areas[0]
+    bpy.ops.wm.window_new()
+    area = bpy.context.window_manager.windows[-1].screen.areas[0]
     area.type = "IMAGE_EDITOR"
     return area.spaces.active
 

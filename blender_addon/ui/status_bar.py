@@ -42,9 +42,12 @@ def show_message(text, level="INFO"):
 
 
 def click(operator, **arguments):
-    """Run an operator as if it was clicked in the first window."""
+    """Run an operator as if it was clicked in the present window, or in the first one."""
     window = bpy.context.window_manager.windows[0]
-    if hasattr(bpy.context, "temp_override"):
+    # Timers have a window, too. With an override, Blender may crash while another thread runs.
+    if bpy.context.window is not None:
+        operator("INVOKE_DEFAULT", **arguments)
+    elif hasattr(bpy.context, "temp_override"):
         with bpy.context.temp_override(window=window):
             operator("INVOKE_DEFAULT", **arguments)
     else:  # Blender 3.1

@@ -52,14 +52,14 @@ def has_ranges():
 def screenshot(name):
     """Save what the screen shows, if somebody wants to look at it."""
     if folder := os.environ.get("SCREENSHOTS"):
-        with bpy.context.temp_override(window=bpy.context.window_manager.windows[0]):
-            bpy.ops.screen.screenshot(filepath=f"{folder}/{name}.png")
+        bpy.ops.screen.screenshot(filepath=f"{folder}/{name}.png")
 
 
 def steps():
     """Yield the condition to wait for before each next step."""
     bpy.context.preferences.view.show_splash = False
     bpy.context.preferences.view.render_display_type = "AREA"
+    bpy.types.Context.temp_override = None  # it may crash Blender beside the add-on's threads
     window = bpy.context.window_manager.windows[0]
     scene = window.scene
     yield lambda: True

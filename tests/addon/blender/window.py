@@ -19,10 +19,8 @@ def area(window=None):
 
 
 def click(operator, **arguments):
-    """Click on a button."""
-    window, place = area()
-    with bpy.context.temp_override(window=window, area=place, region=place.regions[-1]):
-        operator("INVOKE_DEFAULT", **arguments)
+    """Click on a button. With an override of the context, Blender could crash beside threads."""
+    operator("INVOKE_DEFAULT", **arguments)
 
 
 def open_panels(widths):
