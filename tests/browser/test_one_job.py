@@ -95,7 +95,7 @@ def test_the_times_tab_steps_through_frames_with_keys(page: Page, jobs: JobUrls)
     expect(page.locator(".frame-cards li")).to_have_text(
         [re.compile("Selected.*Frame 1.* on anna"), re.compile("Fastest"), re.compile("Slowest")]
     )
-    took = re.compile(r" on anna, (\d+ MB|\d\.\d GB) of memory")
+    took = re.compile(r" on anna, (\d+|\d\.\d) [MG]B of memory")  # a fork seems small
     expect(page.locator(".frame-cards li")).to_have_text([took, took, took])
     times.hover(position={"x": 2, "y": 2})
     expect(page.locator(".frame-cards li").first).to_contain_text("Pointed atFrame 1")

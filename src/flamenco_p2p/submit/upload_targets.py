@@ -46,7 +46,6 @@ class LocalUploadTarget:
     def __init__(self, blobs: BlobStore, node: str, disk_space: DiskSpace) -> None:
         self.node = node
         self._blobs = blobs
-        self.put_file = blobs.put_file
         self.keep_incoming = disk_space.keep_incoming
         self.spare_bytes = disk_space.spare_bytes
         self.make_room = disk_space.make_room
@@ -54,6 +53,10 @@ class LocalUploadTarget:
     def has_each(self, blobs: Sequence[Blob]) -> Sequence[bool]:
         """Return for each blob whether it exists here, and mark those that do as used."""
         return [self._blobs.touch_intact(blob) for blob in blobs]
+
+    def put_file(self, path: str, on_progress: Callable[[int], None]) -> Blob:
+        """Store the present content of a file."""
+        return self._blobs.put_file(path, on_progress)
 
     def put_manifest(self, files: Iterable[ManifestFile]) -> Blob:
         """Store a list of files."""
