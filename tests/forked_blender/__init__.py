@@ -20,6 +20,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from itertools import product
 from pathlib import Path
@@ -117,7 +118,8 @@ def stand_in_for_installed() -> Iterator[Path | None]:
     if sys.platform != "linux" or (installed := shutil.which("blender")) is None:
         yield None
         return
-    found = asyncio.run(programs.probe_blender("installed", installed))
+    with ThreadPoolExecutor(1) as pool:  # Playwright's event loop may run in this thread
+        found = pool.submit(asyncio.run, programs.probe_blender("installed", installed)).result()
     assert isinstance(found, programs.BlenderProgram), found
     # Each submission asks, as the version of a script is never remembered.
     version = f"echo Blender {programs.format_version(found.version)}"
