@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 
 from flamenco_p2p.farm.ids import RequestId
 from tests.unit.store.in_memory_farm import FarmOnPaper
@@ -42,6 +42,9 @@ def apply_moves(farm: FarmOnPaper, history: RandomHistory, moves: list[Move]) ->
 
 @SOME
 @given(moves=MOVES)
+@example(  # a reserved batch of a job whose files are not copied
+    moves=[("render", 0, 0, 0), ("assign", 0, 0, 0), *[("render", 0, 0, 0)] * 5, ("make", 0, 6, 1)]
+)
 def test_every_derived_column_and_every_event_agrees_with_a_recalculation(
     moves: list[Move],
 ) -> None:

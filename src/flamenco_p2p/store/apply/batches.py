@@ -23,13 +23,14 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
     """
     first = work.task(TaskKey(decision.job, decision.task))
     row = work.db.execute(TASKS["attempt_start"], (*first.key, decision.attempt)).fetchone()
-    if row is None and decision.reserved_epoch:
-        _complete_reserved(work, first, decision)
-        return
-    if row is None or row[0] != decision.worker:
+    was_given = bool(decision.reserved_epoch) if row is None else row[0] == decision.worker
+    if not was_given:
         raise Conflict("This task was never given to this worker.")
     if first.job.spec.checkout is None:
         raise Refused("The files of this job do not travel; its paths are real ones.")
+    if row is None:
+        _complete_reserved(work, first, decision)
+        return
     _, epoch, started_ms = row
     others = [found for one in decision.batch if (found := _still_wanted(work, first, one))]
     each_ms = max(0, work.now_ms - started_ms) // (1 + len(others))
