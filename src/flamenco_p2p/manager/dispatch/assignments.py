@@ -362,7 +362,7 @@ class Dispatch(ManagerPart):
         return Assignment.with_copied_files(job, task, attempt, device)
 
     def _release(self, worker: WorkerId) -> None:
-        """Give others the task that is reserved for a worker, if there is one."""
+        """Give others the task that is reserved for a worker; with a batch, after its report."""
         if (held := self._end_reservation(worker)) is not None:
             self._batches.expect_report(worker, held.candidate.task)
             self._put_back(held.candidate)
