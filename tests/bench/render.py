@@ -38,6 +38,7 @@ from tests.bench.own_node import OwnNode, on_core
 SCENES = Path(__file__).with_name("render_scenes.py")
 RENDER_TIME = re.compile(rb"RenderTime\0(\d\d):(\d\d\.\d\d)")
 WAIT_S = 3600.0
+LOOK_EVERY_S = 5.0  # seldom, as each look takes time from the frames
 QUIET_S = 3.0  # after a job, a worker starts a Blender for the next one
 
 
@@ -160,7 +161,7 @@ def on_farm(file: Path, case: Case, nodes: Sequence[OwnNode], *, is_first: bool)
             *(program, "submit", copy, "--frames", f"1-{frames}", "--way", "peer"),
             *("--data-dir", nodes[0].folder, "--output", output, *case.options),
         )
-        await until_idle(nodes)
+        await until_idle(nodes, pause_s=LOOK_EVERY_S if frames > 1 else 1)
         delivered = [path.stat().st_ctime for path in output.rglob("*.png")]  # of their renaming
         if len(delivered) != frames:
             raise RuntimeError(f"{len(delivered)} of {frames} frames are in {output}.")
@@ -176,7 +177,7 @@ def close_blenders(node: OwnNode) -> None:
             child.kill()
 
 
-async def until_idle(nodes: Sequence[OwnNode]) -> None:
+async def until_idle(nodes: Sequence[OwnNode], pause_s: float = 1) -> None:
     """Return when all jobs have ended, and the nodes have started what waits for the next one."""
     with closing(Submitter(nodes[0].url)) as client:
         async with asyncio.timeout(WAIT_S):
@@ -184,7 +185,7 @@ async def until_idle(nodes: Sequence[OwnNode]) -> None:
                 job["status"] not in ("completed", "failed")
                 for job in (await client.get("/api/v3/jobs"))["jobs"]
             ):
-                await asyncio.sleep(1)
+                await asyncio.sleep(pause_s)
     await asyncio.sleep(QUIET_S)
 
 

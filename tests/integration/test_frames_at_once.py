@@ -10,7 +10,7 @@ from typing import Final
 import psutil
 import pytest
 
-from flamenco_p2p.rules.frames.batches import BATCH_S
+from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.worker.blender.idle_cores import IdleCores
 from tests.integration.studio import before_each_frame, save_scene, studio_in
 
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.usefixtures("forked_blender")
 FRAMES: Final = 10
 ATTEMPTS: Final = "/api/p2p/v1/tasks/{}/attempts"
 ONE_THREAD: Final = 'scene.render.threads_mode, scene.render.threads = "FIXED", 1\n'
-FRAME_S: Final = 0.55 * BATCH_S  # too long for batches, whose frames also run at the same time
+FRAME_S: Final = 1.1
 
 
 @pytest.mark.blender
@@ -28,6 +28,7 @@ def test_frames_with_one_thread_are_rendered_at_the_same_time(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(IdleCores, "measure", lambda _: math.inf)  # other tests use the cores
+    monkeypatch.setattr(batches, "BATCH_S", FRAME_S)  # no batches: their attempts overlap, too
     scene, frames = tmp_path / "shot.blend", tmp_path / "frames"
     save_scene(scene, ONE_THREAD + before_each_frame(f"time.sleep({FRAME_S})"))
     with studio_in(tmp_path / "node", worker=True) as farm:

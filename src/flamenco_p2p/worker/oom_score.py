@@ -6,8 +6,6 @@ in the same way.
 
 from __future__ import annotations
 
-import asyncio
-import shutil
 import sys
 from collections.abc import Sequence
 from typing import Final
@@ -19,14 +17,8 @@ IS_SUPPORTED: Final = sys.platform == "linux"
 _SET_SCORE_AND_EXEC: Final = 'echo "$0" > /proc/self/oom_score_adj; exec "$@"'
 
 
-async def with_oom_score(argv: Sequence[str], score: int | None) -> Sequence[str]:
-    """Return the command that starts `argv` with this score (0 to 1000); None: `argv` itself.
-
-    If the program does not exist, this also returns `argv`, so that the start fails with a clear
-    error.
-    """
+def with_oom_score(argv: Sequence[str], score: int | None) -> Sequence[str]:
+    """Return the command that starts `argv` with this score (0 to 1000); None: `argv` itself."""
     if score is None or not IS_SUPPORTED:
-        return argv
-    if await asyncio.to_thread(shutil.which, argv[0]) is None:
         return argv
     return ("/bin/sh", "-c", _SET_SCORE_AND_EXEC, str(score), *argv)

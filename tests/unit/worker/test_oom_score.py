@@ -51,6 +51,6 @@ async def test_the_error_still_names_a_program_that_cannot_be_started(exe: str, 
     assert exe in str(failed.value)
 
 
-async def test_other_systems_than_linux_ignore_the_score(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_systems_than_linux_ignore_the_score(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(oom_score, "IS_SUPPORTED", False)
-    assert await oom_score.with_oom_score(("cat",), 640) == ("cat",)
+    assert oom_score.with_oom_score(("cat",), 640) == ("cat",)

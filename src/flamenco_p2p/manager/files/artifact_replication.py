@@ -97,7 +97,7 @@ class ArtifactReplicator:
                 await asyncio.sleep(BATCH_DELAY_S)  # collects more for one request
             try:
                 await self.replicate()
-                if self._pending:
+                if self._pending and self.choose_replica() is not None:
                     self._wake.set()
             except FarmError as error:
                 log.debug("logs and pictures are not replicated yet: %s", error)

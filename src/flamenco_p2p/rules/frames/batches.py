@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
-BATCH_S: Final = 2.0
+BATCH_S: Final = 4.0
 """So long a batch should take: its frames appear together, and a crash loses them."""
 
 MOST_FRAMES: Final = 100

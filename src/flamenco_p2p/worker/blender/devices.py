@@ -41,6 +41,7 @@ from flamenco_p2p.worker.blender.blender_issues import (
     NO_DRAWING,
     lacking_features,
 )
+from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.program_cache import program_identity
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 
@@ -188,8 +189,7 @@ def _with_devices(programs: Programs, answers: Sequence[RenderDevices | None]) -
 
 async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevices:
     types = ",".join(CARD_TYPES) if drivers.may_render else ""
-    arguments = f"{types!r}, {','.join(FEATURES)!r}"
-    call = f"import runpy; runpy.run_path({str(SCRIPT)!r})['list_devices']({arguments})"
+    call = script_call_arguments(SCRIPT, "list_devices", types, ",".join(FEATURES))
     lines: list[str] = []
     answers: list[_Line] = []
 
@@ -203,7 +203,7 @@ async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevic
     try:
         async with asyncio.timeout(_ANSWER_LIMIT_S), idle_timeout(_IDLE_LIMIT_S) as watch:
             status = await process.run(
-                (*blender.argv, "-b", "--factory-startup", "--python-expr", call),
+                (*blender.argv, "-b", "--factory-startup", *call),
                 on_line=on_line, on_start=watch,
             )  # fmt: skip
     except TimeoutError:

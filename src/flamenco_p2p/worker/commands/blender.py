@@ -20,6 +20,7 @@ from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.worker.blender import artist_profile, devices, frame_files
 from flamenco_p2p.worker.blender.frame_requests import split_frame_request
+from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands.blender_choice import best_blender, run_best_blender
 from flamenco_p2p.worker.commands.blender_run import BlenderRun, OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
@@ -250,15 +251,6 @@ def _portable_arguments(args: Sequence[str]) -> list[str]:
             if not {"{", "}"}.isdisjoint(value):
                 portable += script_call_arguments(_SCENE_SCRIPT, "escape_output_path")
     return portable
-
-
-def script_call_arguments(script: Path, function: str, *values: str) -> tuple[str, str]:
-    """Return arguments with which Blender calls a function of one of our scripts."""
-    arguments = ", ".join(map(repr, values))
-    return (
-        "--python-expr",
-        f"import runpy; runpy.run_path({str(script)!r})[{function!r}]({arguments})",
-    )
 
 
 async def _move_stale_frames_aside(patterns: Sequence[str], context: CommandContext) -> None:

@@ -18,7 +18,7 @@ from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput
-from flamenco_p2p.worker.commands.blender import script_call_arguments
+from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands.blender_choice import run_best_blender
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
 from flamenco_p2p.worker.commands.program_runner import exit_status_text, run_logged

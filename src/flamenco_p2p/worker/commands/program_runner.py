@@ -71,9 +71,11 @@ async def with_task_rights(
     argv: Sequence[str], programs_begin: Sequence[str], oom_score_adjust: int | None
 ) -> Sequence[str]:
     """Return the arguments that start `argv`; see `TaskFolders` and `CommandContext`."""
-    if programs_begin and await asyncio.to_thread(shutil.which, argv[0]) is not None:
-        argv = (*programs_begin, *argv)
-    return await oom_score.with_oom_score(argv, oom_score_adjust)
+    limited = oom_score.with_oom_score((*programs_begin, *argv), oom_score_adjust)
+    # A program that does not exist is started as it is, for a clear error.
+    if len(limited) == len(argv) or await asyncio.to_thread(shutil.which, argv[0]) is None:
+        return argv
+    return limited
 
 
 def exit_status_text(status: int) -> str:

@@ -11,6 +11,8 @@ import aiohttp
 import msgspec
 import pytest
 
+from flamenco_p2p import clock
+from flamenco_p2p.background import background
 from flamenco_p2p.farm.ids import NodeId, TaskKey, format_id
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
 from flamenco_p2p.wire.files.artifact_replication import (
@@ -66,6 +68,24 @@ async def test_new_files_are_replicated_automatically(farm: list[Node]) -> None:
         run.cancel()
     async with anna.replication._peers:
         assert await berta.stored_parts() == await anna.stored_parts()
+
+
+async def test_a_manager_without_another_member_rests_although_nothing_is_replicated(
+    farm: list[Node], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, *others = farm
+    for node in others:
+        dies(node)
+    replicator, rests = anna.replication.replicator, asyncio.Queue()
+
+    async def wait(wake: asyncio.Event, _: float) -> bool:
+        rests.put_nowait(not wake.is_set())
+        return await wake.wait()
+
+    monkeypatch.setattr(clock, "aligned_wait", wait)
+    await anna.logs.append(TASK, "hello")
+    async with background(replicator.run()):
+        assert [await rests.get(), await rests.get()] == [False, True]
 
 
 async def test_a_log_is_complete_after_the_manager_has_died(

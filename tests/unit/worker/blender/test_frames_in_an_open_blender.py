@@ -25,8 +25,9 @@ from PIL import Image, ImageChops, ImageStat
 from flamenco_p2p.farm.task_file_provider import TaskFolders
 from flamenco_p2p.submit.scene_questions import ADDON_CORE, READ_SCENE
 from flamenco_p2p.worker.blender import early_blender, open_blender, resident_blender
+from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands import run_command
-from flamenco_p2p.worker.commands.blender import early_command_line, script_call_arguments
+from flamenco_p2p.worker.commands.blender import early_command_line
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram, Programs
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 from tests.forked_blender import not_forked

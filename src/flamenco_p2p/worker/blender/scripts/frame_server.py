@@ -19,7 +19,6 @@ import itertools
 import json
 import os
 import queue
-import runpy
 import sys
 import tempfile
 import threading
@@ -80,7 +79,7 @@ def _call(request: dict[str, Any]) -> None:
     script, function, arguments = request["call"]
     # An error leaves the caller without a result; its own Blender then tells the reason.
     with _silence(), _silence(2), suppress(Exception):
-        runpy.run_path(script)[function](*arguments)
+        _load(script)[function](*arguments)
     _end_answer(request["mark"])
 
 
@@ -159,11 +158,15 @@ def _silence(descriptor: int = 1) -> Iterator[None]:
 
 @functools.cache
 def _script(name: str) -> dict[str, Any]:
-    """Return what another script in this folder defines. Its compiled code is kept, if possible."""
-    path = str(Path(__file__).with_name(f"{name}.py"))
-    script = types.ModuleType(name)
+    """Return what another script in this folder defines."""
+    return _load(str(Path(__file__).with_name(f"{name}.py")))
+
+
+def _load(path: str) -> dict[str, Any]:
+    """Return what a script defines. Its compiled code is kept, if possible."""
+    script = types.ModuleType("script")
     script.__file__ = path
-    SourceFileLoader(name, path).exec_module(script)
+    SourceFileLoader("script", path).exec_module(script)
     return vars(script)
 
 
