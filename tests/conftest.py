@@ -39,11 +39,12 @@ ONLY_ROOT_INSTALLS = {
     "dbus-daemon": "A D-Bus daemon (dbus-daemon)",
 }
 
-# The speed and load of this machine must not fail a test.
+# Neither chance nor the speed and load of this machine must fail a test.
 settings.register_profile(
     "any machine", settings.default, deadline=None, suppress_health_check=[HealthCheck.too_slow]
 )
-settings.load_profile("any machine")
+settings.register_profile("seeded", settings.get_profile("any machine"), derandomize=True)
+settings.load_profile("seeded")
 
 
 gc.set_threshold(*GC_THRESHOLD)  # as in the program; this saves a third of the collection of tests

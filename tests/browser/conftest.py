@@ -14,7 +14,6 @@ import shutil
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
-from pathlib import Path
 from typing import Any, Protocol
 
 import pytest
@@ -47,7 +46,7 @@ expect.set_options(timeout=LIMIT_S * 1000)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Mark all of these tests: they need a browser and have a long time limit."""
     for item in items:
-        if Path(__file__).parent in item.path.parents:
+        if item.nodeid.startswith("tests/browser/"):
             item.add_marker("chromium-headless-shell")
             item.add_marker(pytest.mark.timeout(3 * LIMIT_S))
 

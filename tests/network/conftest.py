@@ -44,7 +44,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Mark all tests of this folder; skip them where no network can be created."""
-    ours = [item for item in items if HERE in item.path.parents]
+    ours = [item for item in items if item.nodeid.startswith("tests/network/")]
     for item in ours:
         item.add_marker(pytest.mark.network)
         item.add_marker(pytest.mark.timeout(LIMIT_S))
