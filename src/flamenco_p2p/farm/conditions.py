@@ -46,5 +46,3 @@ class ConditionsChange(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 NO_CHANGE: Final = ConditionsChange()
-
-AWAITED_JOB_DELETED: Final = "Paused, as a job that it waited for was deleted permanently"

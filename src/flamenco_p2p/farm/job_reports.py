@@ -9,18 +9,6 @@ from msgspec import Meta, Struct
 
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 
-TEST_FRAMES_READY: Final = "Its test frames are there: look at them, then let it go on"
-"""Why a job paused after its first frames."""
-
-
-ALL_FAIL_ALIKE: Final = "All its tasks fail alike"
-"""How the reason begins why a job was stopped: its scene cannot be rendered."""
-
-
-FAILED: Final = "Failed: "
-"""How the activity of a failed task or job begins."""
-
-
 CAMERA_TO_CHOOSE: Final = "has not chosen its camera, such as “"
 """In the warning of a job whose scene has cameras, but uses none; one of their names follows."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct, structs
 
+from flamenco_p2p.farm.activity import Cause, cause_of
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.conditions import NO_CONDITIONS, Conditions
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
@@ -131,6 +132,11 @@ class Job(Struct, frozen=True, kw_only=True):
     def is_deleted(self) -> bool:
         """Whether it was deleted, permanently or not."""
         return self.deleted_ms is not None or self.delete_requested_ms is not None
+
+    @property
+    def cause(self) -> Cause:
+        """Why the farm has paused or failed it; this applies only while it has that status."""
+        return cause_of(self.activity)
 
     def with_device(self, device: DeviceNeed) -> Job:
         """Return the job as it is if it needs these devices."""

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Final
 
 from msgspec import UNSET, Struct, UnsetType
 
 from flamenco_p2p.farm.devices import RenderDevices
 from flamenco_p2p.farm.ids import NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
+
+WAKES_WHEN_NEEDED: Final = "asleep, wakes when needed"
 
 
 class InstalledBlender(Struct, frozen=True, kw_only=True):
@@ -59,6 +62,11 @@ class Availability(Struct, frozen=True, kw_only=True):
     held: tuple[TaskKey, ...] = ()
     second_attempt: TaskKey | None = None
     trouble: str = ""
+
+    @property
+    def is_asleep(self) -> bool:
+        """Whether its machine sleeps, and can be woken over the network."""
+        return self.reason == WAKES_WHEN_NEEDED
 
 
 class StatusRequest(Struct, frozen=True, kw_only=True):

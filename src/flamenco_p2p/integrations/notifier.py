@@ -23,7 +23,7 @@ from flamenco_p2p.farm.decisions import ChangeSettings
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.farm.job_reports import TEST_FRAMES_READY
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.journal import JournalEntry
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import JobStatus
@@ -173,7 +173,7 @@ class Notifier:
         """Wake up when a job has ended, or waits for approval of its test frames."""
         if not event.previous:
             return
-        if event.job.status in JOB_END_ACTIONS or event.job.activity == TEST_FRAMES_READY:
+        if event.job.status in JOB_END_ACTIONS or event.job.cause is Cause.TEST_FRAMES:
             self._wake.set()
 
     async def run(self) -> None:

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.activity import failure_message
 from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, JobProgress, Task
 from flamenco_p2p.cli.jobs.progress_display import Display, TaskFailure
 from flamenco_p2p.cli.jobs.summary import offers_speed_up, speed_up_lines
@@ -156,7 +157,7 @@ async def _failure_details(farm: FarmClient, task: Task) -> TaskFailure:
     return TaskFailure(
         task=task.name,
         worker=details["worker"]["name"],
-        why=details["activity"].removeprefix("Failed: "),
+        why=failure_message(details["activity"]),
         final=task.status == "failed",
         log=lines[-LOG_LINES_SHOWN:],
     )

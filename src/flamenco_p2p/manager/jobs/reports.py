@@ -22,7 +22,6 @@ from flamenco_p2p.rules.jobs.machine_time import rendering_report
 from flamenco_p2p.rules.jobs.one_blender import version_remark
 from flamenco_p2p.rules.jobs.waiting_reasons import job_waiting_reasons, task_waiting_reasons
 from flamenco_p2p.rules.jobs.worker_eligibility import FarmContext
-from flamenco_p2p.rules.workers.wake_on_lan import WAKES_WHEN_NEEDED
 from flamenco_p2p.store.reads.lists import Lists
 from flamenco_p2p.store.reads.timeline import Timeline
 from flamenco_p2p.wire.jobs.job_reports import JobDetails, render_details
@@ -140,7 +139,7 @@ class JobReports(ManagerPart):
             in_use={
                 id_: availability.reason
                 for id_, availability in self._live_state.availability.items()
-                if availability.reason == WAKES_WHEN_NEEDED
+                if availability.is_asleep
                 or not self._worker_availability.renders(id_, job)
             },
             trouble={

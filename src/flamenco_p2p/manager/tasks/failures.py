@@ -12,7 +12,7 @@ from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTasks
-from flamenco_p2p.farm.job_reports import ALL_FAIL_ALIKE
+from flamenco_p2p.farm.activity import failure_message, scene_failure
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
@@ -135,7 +135,7 @@ class Failures(ManagerPart):
         workers = dict.fromkeys(one.worker for one in tries if one.cause == now.cause)
         known = [self._live_state.workers.get(one) for one in workers]
         names = join_names([one.name for one in known if one is not None])
-        return f"{ALL_FAIL_ALIKE}, on {names}: {activity.removeprefix('Failed: ')}"
+        return scene_failure(names, activity)
 
     async def _to_retry(
         self, worker: WorkerId, task: Task, verdict: FailureVerdict
@@ -196,7 +196,7 @@ class Failures(ManagerPart):
                 return False
         await self._proposer.propose(
             HandBackTasks(
-                worker=worker_id, attempt=attempt, activity=activity.removeprefix("Failed: ")
+                worker=worker_id, attempt=attempt, activity=failure_message(activity)
             ),
             request=request,
         )

@@ -10,10 +10,11 @@ from typing import Final
 
 import msgspec
 
+from flamenco_p2p.farm.activity import TEST_FRAMES_READY
 from flamenco_p2p.farm.events import JobChanged, TasksReady
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_decisions import SetDesiredState, SetPriority, SetTaskOutcome
-from flamenco_p2p.farm.job_reports import TEST_FRAMES_READY, JobState
+from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart

@@ -17,7 +17,7 @@ from flamenco_p2p.farm.events import WorkerChanged
 from flamenco_p2p.farm.ids import NodeId, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.workers import Takes, Worker
+from flamenco_p2p.farm.workers import WAKES_WHEN_NEEDED, Takes, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
@@ -25,7 +25,6 @@ from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable, job_sort_key
 from flamenco_p2p.rules.workers.wake_on_lan import (
     REST_S,
-    WAKES_WHEN_NEEDED,
     ReadyWork,
     WakeCalls,
     may_be_woken,
@@ -122,7 +121,7 @@ class MachineWaker(ManagerPart):
         for worker_id in [one for one in self._reasons if one not in asleep]:
             before = self._reasons.pop(worker_id)
             known = self._live_state.availability.get(worker_id)
-            if known and known.reason == WAKES_WHEN_NEEDED:  # else it has said more since
+            if known and known.is_asleep:  # else it has said more since
                 self._availability.set_reason(worker_id, before)
         for worker_id in asleep:
             if worker_id not in self._reasons:

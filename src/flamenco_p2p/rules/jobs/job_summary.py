@@ -8,15 +8,10 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from flamenco_p2p.farm.activity import Cause, failure_message, stop_text
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import WorkerId
-from flamenco_p2p.farm.job_reports import (
-    ALL_FAIL_ALIKE,
-    FAILED,
-    TEST_FRAMES_READY,
-    JobState,
-    JobSummary,
-)
+from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import end_sentence
@@ -88,8 +83,9 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
     is_final = is_stopped and job.spec.checkout is not None and needs_new_file(job.activity)
     failure, repair = ("", None) if obstacle is None else obstacle
     if job.status is JobStatus.FAILED:
-        cause = _cause(job)
-        failure, repair = end_sentence(first_sentence(cause)), repair_of_failure(cause, job)
+        names_error = is_stopped or job.cause is Cause.FAILED_TASK  # else it may be an old one
+        error = failure_message(job.activity) if names_error else ""
+        failure, repair = end_sentence(first_sentence(error)), repair_of_failure(error, job)
     return JobSummary(
         state=job_state(job, machines), done=done, total=total, noun=noun, machines=machines,
         failures=_failures(job, total - done if noun == "frame" else None, frames.test),
@@ -138,21 +134,7 @@ def _failures(job: Job, missing: int | None, test: str) -> str:
 
 def was_stopped(job: Job) -> bool:
     """Return whether a job failed before all its tasks were tried."""
-    return job.status is JobStatus.FAILED and (
-        job.tally.ready > 0 or job.activity.startswith(ALL_FAIL_ALIKE)
-    )
-
-
-def _cause(job: Job) -> str:
-    """Return the message of a failed job's tasks; "" if its activity is about something else."""
-    if job.activity.startswith(ALL_FAIL_ALIKE):
-        return job.activity.partition(": ")[2]
-    return job.activity if job.activity.startswith(FAILED) or was_stopped(job) else ""
-
-
-def stop_text(activity: str) -> str:
-    """Return the activity of a stopped job for people; stored jobs have the farm's words."""
-    return activity.replace(ALL_FAIL_ALIKE, "All its frames fail alike")
+    return job.status is JobStatus.FAILED and (job.tally.ready > 0 or job.cause is Cause.SCENE)
 
 
 @lru_cache(1024)
@@ -165,7 +147,7 @@ def job_state(job: Job, machines: int) -> JobState:
     """Return a job's state for people; `machines`: how many work on it."""
     if job.status is JobStatus.ACTIVE:
         return JobState.RENDERING if machines else JobState.WAITING
-    if job.status is JobStatus.PAUSED and job.activity == TEST_FRAMES_READY:
+    if job.status is JobStatus.PAUSED and job.cause is Cause.TEST_FRAMES:
         return JobState.APPROVAL
     return _STATES.get(job.status, JobState.WAITING)
 

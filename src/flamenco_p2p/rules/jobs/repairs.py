@@ -12,8 +12,9 @@ from typing import Final, NamedTuple
 
 from msgspec import UNSET, structs
 
+from flamenco_p2p.farm.activity import failure_message
 from flamenco_p2p.farm.blender_features import DENOISER
-from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE, FAILED, Repair, RepairKind
+from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE, Repair, RepairKind
 from flamenco_p2p.farm.jobs import Job, Overrides
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import WorkerStatus
@@ -62,7 +63,7 @@ class Obstacle(NamedTuple):
 
 def first_sentence(message: str) -> str:
     """Return the first sentence of why a task has failed, without its program's exit code."""
-    text = _EXIT_CODE.sub("", message.removeprefix(FAILED))
+    text = _EXIT_CODE.sub("", failure_message(message))
     return _END_OF_SENTENCE.split(text, maxsplit=1)[0]
 
 

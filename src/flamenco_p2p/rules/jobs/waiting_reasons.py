@@ -12,10 +12,9 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.conditions import AWAITED_JOB_DELETED
+from flamenco_p2p.farm.activity import Cause, stop_text
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import (
-    TEST_FRAMES_READY,
     Code,
     Reason,
     WorkerCode,
@@ -25,7 +24,7 @@ from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text, stop_text, was_stopped
+from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text, was_stopped
 from flamenco_p2p.rules.jobs.no_suitable_worker import PERMANENT_OBSTACLES, no_suitable_worker
 from flamenco_p2p.rules.jobs.worker_eligibility import (
     FarmContext,
@@ -156,13 +155,13 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
                 sentence="The job was canceled.",
                 remedy="Requeue it: finished frames are kept.",
             )
-        case JobStatus.PAUSED if job.activity == TEST_FRAMES_READY:
+        case JobStatus.PAUSED if job.cause is Cause.TEST_FRAMES:
             return Reason(
                 code=Code.PAUSED,
                 sentence="The job waits for approval of its test frames.",
                 remedy="Look at them, then resume or cancel the job.",
             )
-        case JobStatus.PAUSED if job.activity == AWAITED_JOB_DELETED:
+        case JobStatus.PAUSED if job.cause is Cause.AWAITED_JOB_DELETED:
             return Reason(
                 code=Code.PAUSED,
                 sentence="The job is paused, as a job that it waited for was deleted permanently.",

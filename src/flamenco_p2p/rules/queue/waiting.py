@@ -18,21 +18,30 @@ from flamenco_p2p.farm.text import DAY_NAMES, count_noun, join_names
 
 _ENDED: Final = "a job that has just ended"
 _CONTINUE: Final = "let this job continue anyway"
+_STANDSTILLS: Final = {
+    JobStatus.FAILED: ("has failed", "Requeue"),
+    JobStatus.CANCELED: ("was canceled", "Requeue"),
+    JobStatus.PAUSED: ("", "Resume"),
+    JobStatus.PAUSE_REQUESTED: ("", "Resume"),
+}
 
 
 class Unfinished(NamedTuple):
-    """A job that is not completed. `trouble`: why it will not be by itself, or ""."""
+    """A job that is not completed. `trouble`: why it will not be by itself, or "".
+
+    `action`: what people can do so that it goes on; "" if it does.
+    """
 
     name: str
-    trouble: str
-    is_paused: bool = False
+    trouble: str = ""
+    action: str = ""
 
     @classmethod
     def of(cls, name: str, status: JobStatus, *, is_deleted: bool) -> Unfinished:
         """Return the record of a job with this status."""
-        troubles = {JobStatus.FAILED: "has failed", JobStatus.CANCELED: "was canceled"}
-        trouble = "was deleted" if is_deleted else troubles.get(status, "")
-        return cls(name, trouble, status in (JobStatus.PAUSED, JobStatus.PAUSE_REQUESTED))
+        if is_deleted:
+            return cls(name, "was deleted", "Restore")
+        return cls(name, *_STANDSTILLS.get(status, ()))
 
 
 def open_links(conditions: Conditions, unfinished: Mapping[JobId, Unfinished]) -> list[Link]:
@@ -66,11 +75,11 @@ def links_reason(
         return join_names([f"“{unfinished[link.job].name}”" for link in some])
 
     if stuck := next((link for link in links if unfinished[link.job].trouble), None):
-        trouble = unfinished[stuck.job].trouble
+        _, trouble, action = unfinished[stuck.job]
         return Reason(
             code=Code.HELD_UP,
             sentence=f"It waits for {names([stuck])}, which {trouble}.",
-            remedy=f"{'Restore' if 'deleted' in trouble else 'Requeue'} that job, or {_CONTINUE}.",
+            remedy=f"{action} that job, or {_CONTINUE}.",
         )
     if circle:
         return Reason(
@@ -89,15 +98,14 @@ def links_reason(
 
 def with_cause(reason: Reason, earlier: Iterable[Unfinished]) -> Reason:
     """Add the first of the jobs before a waiting one that will not go on by itself."""
-    cause = next((one for one in earlier if one.trouble or one.is_paused), None)
+    cause = next((one for one in earlier if one.action), None)
     if cause is None:
         return reason
-    verb = "Restore" if "deleted" in cause.trouble else "Requeue" if cause.trouble else "Resume"
     return Reason(
         code=reason.code,
         sentence=f"{reason.sentence} “{cause.name}” must be completed first, but "
         f"{cause.trouble or 'is paused'}.",
-        remedy=f"{verb} that job.",
+        remedy=f"{cause.action} that job.",
     )
 
 

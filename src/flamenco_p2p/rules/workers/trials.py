@@ -12,6 +12,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from flamenco_p2p.farm.activity import failure_message
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors.groups import normalize_message
@@ -101,7 +102,7 @@ def losing_streak(failures: Sequence[FailureInARow]) -> LosingStreak:
         tries=len(failures),
         tasks=len({one.task for one in own}),
         done_by_others=len({one.task for one in own if one.done_by_others}),
-        message=own[causes.index(most_frequent)].message.removeprefix("Failed: "),
+        message=failure_message(own[causes.index(most_frequent)].message),
         last_ms=failures[0].ended_ms,
         jobs=frozenset(one.task.job for one in own),
     )

@@ -15,7 +15,6 @@ from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 
-WAKES_WHEN_NEEDED: Final = "asleep, wakes when needed"
 PATIENCE_S: Final = 15.0
 """How long tasks wait for machines that are awake."""
 REST_S: Final = 60.0

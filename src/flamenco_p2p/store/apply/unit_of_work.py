@@ -19,7 +19,7 @@ from flamenco_p2p.farm.events import (
     WorkerChanged,
 )
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_reports import FAILED
+from flamenco_p2p.farm.activity import FAILED
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
     JobStatus,

@@ -94,11 +94,15 @@ class AvailabilityReport(Struct, frozen=True, kw_only=True):
         )
 
 
-class WorkerAvailability(Struct, frozen=True, kw_only=True):
-    """Whose jobs a worker renders at the moment, and why not everybody's."""
+class WorkerAvailability(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """Whose jobs a worker renders at the moment, and why not everybody's.
+
+    `is_asleep`: its machine sleeps, and the farm wakes it when tasks wait.
+    """
 
     takes: farm_workers.Takes
     reason: str
+    is_asleep: bool = False
 
 
 class WorkerStateChange(Struct, frozen=True, kw_only=True):
@@ -272,7 +276,7 @@ def _render_availability(
 ) -> WorkerAvailability | UnsetType:
     if availability is None or not availability.reason:
         return UNSET
-    return WorkerAvailability(takes=availability.takes, reason=availability.reason)
+    return WorkerAvailability(takes=availability.takes, reason=availability.reason, is_asleep=availability.is_asleep)
 
 
 def render_status_request(

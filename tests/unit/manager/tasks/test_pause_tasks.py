@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from blender_addon.core.answers import read_job
 from flamenco_p2p import clock
+from flamenco_p2p.farm.activity import TEST_FRAMES_READY
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_reports import TEST_FRAMES_READY, JobState
+from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from tests.unit.manager.small_farm import SmallFarm, Task
 

@@ -6,13 +6,12 @@ import pytest
 from msgspec.structs import replace
 
 from flamenco_p2p.farm.files import Blob, Checkout
-from flamenco_p2p.farm.job_reports import ALL_FAIL_ALIKE
 from flamenco_p2p.farm.jobs import Job, Tally
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text
 from tests.unit.wire import examples as the
 
-NO_CAMERA = f"{ALL_FAIL_ALIKE}, on anna, bert: The scene “Shot” has no camera."
+NO_CAMERA = "All its tasks fail alike, on anna, bert: The scene “Shot” has no camera."
 
 
 def said(job: Job) -> str:

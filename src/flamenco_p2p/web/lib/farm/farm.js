@@ -24,7 +24,7 @@ import { publish } from './topics.js';
  *   id: string, name: string, status: string, version: string, can_restart: boolean, last_seen?: string,
  *   status_change?: {status: string, is_lazy: boolean}, ip_address: string, platform: string,
  *   supported_task_types: string[], tags?: Tag[], sleep_schedule?: any, blenders?: any[], node?: string,
- *   availability?: {takes: string, reason: string}, trouble?: string
+ *   availability?: {takes: string, reason: string, is_asleep?: boolean}, trouble?: string
  * }} Worker
  * @typedef {{
  *   worker_id: string, job_id?: string, task_id?: string, name?: string, steps_completed?: number,

@@ -45,7 +45,7 @@ export function statusOf(worker) {
 }
 
 /** Whether a worker's machine itself sleeps, and can be woken over the network. @param {Worker} worker */
-const sleeps = ({ availability }) => Boolean(availability?.reason.startsWith('asleep'));
+const sleeps = ({ availability }) => Boolean(availability?.is_asleep);
 
 /** Return why a worker does not render for everybody, "" if it does. @param {Worker} worker */
 const neededBy = ({ availability }) => (availability && availability.takes !== 'everything' ? availability.reason : '');
