@@ -16,7 +16,7 @@ from random import Random
 import pytest
 
 from flamenco_p2p.farm.job_decisions import HandBackTasks
-from flamenco_p2p.manager.dispatch import batches as reserved_batches
+from flamenco_p2p.manager.dispatch import reservations
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
@@ -116,7 +116,7 @@ def test_two_machines_repeat_no_batch_after_a_short_interruption(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, away: str, back: str
 ) -> None:
     monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
-    monkeypatch.setattr(reserved_batches, "REPORT_S", LIMIT_S)
+    monkeypatch.setattr(reservations, "REPORT_S", LIMIT_S)
     monkeypatch.setattr(IdleCores, "measure", lambda _: 0)
     folder, frames = tmp_path / "job", range(1, 401)
     finished, interrupted, report = threading.Event(), threading.Event(), batch.Batch.report

@@ -31,6 +31,7 @@ from flamenco_p2p.manager.dispatch.missing_cards import allow_processors
 from flamenco_p2p.manager.dispatch.one_blender import OneBlender
 from flamenco_p2p.manager.dispatch.permissions import Permissions
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.dispatch.reservations import Reservations
 from flamenco_p2p.manager.dispatch.whole_images import WholeImages
 from flamenco_p2p.manager.ephemeral_state import EphemeralState
 from flamenco_p2p.manager.files.availability import FileAvailability
@@ -153,11 +154,12 @@ class Manager:
             context, self.frame_checks, thumbnails, capable_workers, self.worker_availability
         )
         one_blender = OneBlender(context, self.file_availability, self.worker_availability)
-        self._batches = Batches(context, self.ready_tasks, image_ranges)
+        self.reservations = Reservations(context, self.ready_tasks, image_ranges.is_image)
+        batches = Batches(context, self.ready_tasks, image_ranges, self.reservations)
         self.comparisons = Comparisons(context, self.worker_availability)
         self.dispatch = Dispatch(
             context, self.ready_tasks, self.second_attempts, self.trials, one_blender,
-            self._batches, self.comparisons,
+            batches, self.reservations, self.comparisons,
         )  # fmt: skip
         self.permissions = Permissions(context, self.second_attempts, self.comparisons)
         self.failures = Failures(
@@ -220,7 +222,7 @@ class Manager:
         bus.subscribe(self.trials.on_event)
         bus.subscribe(self.fair_queue.on_event)
         bus.subscribe(self.ready_tasks.on_event)
-        bus.subscribe(self._batches.on_event)
+        bus.subscribe(self.reservations.on_event)
         bus.subscribe(image_ranges.on_event)
         bus.subscribe(self.machine_waker.on_event)
         bus.subscribe(self.live_state.on_event)
@@ -329,5 +331,5 @@ class Manager:
 
     def _rebuild_ready_tasks(self) -> None:
         """Reload the index: without a manager that takes tasks out, it becomes outdated."""
-        self._batches.reset()
+        self.reservations.reset()
         self.ready_tasks.load(list(self.live_state.jobs.values()))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Collection
-from typing import Final, NamedTuple
 
 from msgspec import structs
 
@@ -14,7 +13,7 @@ from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
-from flamenco_p2p.farm.jobs import Assignment, Job
+from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
@@ -22,30 +21,16 @@ from flamenco_p2p.manager.dispatch.batches import Batches
 from flamenco_p2p.manager.dispatch.job_queue import Candidate
 from flamenco_p2p.manager.dispatch.one_blender import OneBlender
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.dispatch.reservations import Reservations
 from flamenco_p2p.manager.frames.persistent_data import Comparisons
 from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
 from flamenco_p2p.manager.workers.trials import Trials
 from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_video
-from flamenco_p2p.rules.jobs import reservations
+from flamenco_p2p.rules.jobs.reservations import is_outdated, reserved_attempt
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.store.reads.farm import RejectionReason
-
-RESERVED_S: Final = 12.0
-"""Workers renew a reservation long before, while they need it."""
-
-
-class Reservation(NamedTuple):
-    """A task that a worker will get after its present one.
-
-    `expiry`: gives it to others, unless the worker asks for it again.
-    """
-
-    candidate: Candidate
-    assignment: Assignment
-    present: TaskKey
-    expiry: asyncio.TimerHandle
 
 
 class Dispatch(ManagerPart):
@@ -59,17 +44,18 @@ class Dispatch(ManagerPart):
         trials: Trials,
         one_blender: OneBlender,
         batches: Batches,
+        reservations: Reservations,
         comparisons: Comparisons,
     ) -> None:
         super().__init__(context)
         self._comparisons = comparisons
         self._batches = batches
+        self._reservations = reservations
         self._one_blender = one_blender
         self._trials = trials
         self._ready_tasks = ready_tasks
         self._second_attempts = second_attempts
         self._choice_lock = asyncio.Lock()
-        self._reserved: dict[WorkerId, Reservation] = {}
 
     async def next_task(
         self,
@@ -87,22 +73,22 @@ class Dispatch(ManagerPart):
         deadline = clock.steady_s() + wait_s
         self._comparisons.end(worker_id)  # it has forgotten its last one
         if not running:
-            self._batches.expect_no_report(worker_id)
+            self._reservations.expect_no_report(worker_id)
         with self._wake_ups.subscribe((WORK_AVAILABLE, worker_id)) as waiter:
             while is_connected():
                 worker = await self._require_awake(worker_id)
                 if worker.requested is not None:
-                    self._release(worker_id)
+                    self._reservations.release_next(worker_id)
                     return worker.requested
                 leases = self._live_state.leases_of(worker_id)
-                has_begun_one = worker_id in self._reserved
+                has_begun_one = self._reservations.next_of(worker_id) is not None
                 missed = next((one for one in leases if one.task not in running), None)
                 if missed is not None:
                     task = await self._assign_again(worker, missed)
                 elif self._settings.now.is_paused:
-                    self._release(worker_id)
+                    self._reservations.release_next(worker_id)
                     task = None
-                elif worker_id not in self._reserved and self._comparisons.is_next(worker):
+                elif not has_begun_one and self._comparisons.is_next(worker):
                     # Other frames on the machine would distort its times.
                     task = None if leases else await self._begin_comparison(worker)
                 elif running:
@@ -115,7 +101,7 @@ class Dispatch(ManagerPart):
                         or await self._comparisons.begin(worker, is_idle=True)
                     )
                 # A worker that does not get its reserved task must end it now.
-                if task is not None or (has_begun_one and worker_id not in self._reserved):
+                if task is not None or (has_begun_one and not self._reservations.next_of(worker_id)):
                     return task
                 remaining_s = deadline - clock.steady_s()
                 if remaining_s <= 0 or not await waiter.wait(remaining_s):
@@ -144,17 +130,8 @@ class Dispatch(ManagerPart):
             return None
         async with self._choice_lock:
             assignment = await self._batches.extend(assignment, batch)
-        self._release_unassigned_batch(worker_id, assignment)
+        self._reservations.release_unassigned_batch(worker_id, assignment)
         return assignment
-
-    def _release_unassigned_batch(self, worker: WorkerId, first: Assignment | None) -> None:
-        """Release the batch of an assignment unless the worker has just this one."""
-        if first is not None:
-            lease = self._live_state.lease_of(worker, first.task)
-            if lease is None and not self._batches.is_image(first.task.job):
-                self._batches.expect_report(worker, first.task)  # it may have begun
-            elif lease is None or lease.attempt != first.attempt:
-                self._batches.release(first.task)
 
     async def _require_awake(self, worker_id: WorkerId) -> Worker:
         worker = self._live_state.worker(worker_id)
@@ -180,7 +157,7 @@ class Dispatch(ManagerPart):
 
     async def _assign_doubtful(self, worker: Worker) -> Assignment | None:
         """Assign a second attempt, unless the worker may have begun its reserved task already."""
-        if worker.id in self._reserved:
+        if self._reservations.next_of(worker.id) is not None:
             return None
         return await self._second_attempts.next_task(worker, is_idle=False)
 
@@ -198,9 +175,9 @@ class Dispatch(ManagerPart):
                 if not await self._has_variables(worker, chosen) or (
                     is_frame and not await self._one_blender.may_get(worker, chosen.task)
                 ):
-                    self._put_back(chosen)
+                    self._reservations.put_back(chosen)
                     continue
-                attempt = self._attempt(reserved)
+                attempt = self._attempt(worker.id, reserved)
                 try:
                     task = await self._assign(worker.id, chosen.task, attempt, again=chosen.again)
                     if reserved is None or not self._batches.is_image(chosen.job):
@@ -209,14 +186,15 @@ class Dispatch(ManagerPart):
                 except (Conflict, Unknown):
                     reason = await self._reads.rejection_reason(chosen.task, worker.id)
             except BaseException:
-                self._put_back(chosen)
+                self._reservations.put_back(chosen)
                 raise
             finally:
-                self._release_unassigned_batch(worker.id, reserved)
+                if reserved is not None:
+                    self._reservations.release_unassigned_batch(worker.id, reserved)
             if reason is RejectionReason.TASK:
                 self._ready_tasks.drop(chosen)  # an event follows when it is ready again
                 continue
-            self._put_back(chosen)
+            self._reservations.put_back(chosen)
             if reason is RejectionReason.WORKER:
                 return None  # it is busy, or asked to sleep
             if queue := self._ready_tasks.queue_of(chosen.job):
@@ -253,7 +231,7 @@ class Dispatch(ManagerPart):
         not the reserved one.
         """
         async with self._choice_lock:
-            reservation = None if job else self._end_reservation(worker.id)
+            reservation = None if job else self._reservations.take_next(worker.id)
             if reservation is not None:
                 return reservation.candidate, reservation.assignment
             chosen = await self._ready_tasks.take(worker)
@@ -266,30 +244,15 @@ class Dispatch(ManagerPart):
                 first = await self._expected_assignment(worker, chosen)
                 return chosen, first and await self._batches.extend_range(first, worker.id)
             except BaseException:
-                self._put_back(chosen)
+                self._reservations.put_back(chosen)
                 raise
 
-    def _attempt(self, reserved: Assignment | None) -> AttemptId:
+    def _attempt(self, worker: WorkerId, reserved: Assignment | None) -> AttemptId:
         """Return the reserved attempt; a new one if the worker has not prepared what it gets."""
         job = None if reserved is None else self._live_state.jobs.get(reserved.task.job)
-        if reserved is None or (job is not None and _is_outdated(reserved, job)):
+        if reserved is None or (job is not None and is_outdated(reserved, worker, job)):
             return clock.fresh_attempt_id()
         return reserved.attempt
-
-    async def reserved_epoch(
-        self, worker: WorkerId, task: TaskKey, attempt: AttemptId | None
-    ) -> int:
-        """Return the epoch of a task that was only reserved for a worker, if its frames count.
-
-        The worker may have rendered some before the job was paused, for example. 0: none count.
-        """
-        lease = self._live_state.lease_of(worker, task)
-        if attempt is None or (lease is not None and lease.attempt == attempt):
-            return 0
-        found = await self._reads.task(task)
-        if found is None or any(one.id == attempt for one in await self._history.attempts(task)):
-            return 0
-        return reservations.reserved_epoch(attempt, worker, task, found[0].epoch, found[1])
 
     async def reserve_next(
         self, worker_id: WorkerId, present: TaskKey, batch: int = 1
@@ -303,11 +266,11 @@ class Dispatch(ManagerPart):
         """
         worker = self._live_state.worker(worker_id)
         async with self._choice_lock:
-            reserved = self._reserved.get(worker_id)
+            reserved = self._reservations.next_of(worker_id)
             if reserved is not None and reserved.present == present:
-                self._reserve(worker_id, reserved.candidate, reserved.assignment, present)
+                self._reservations.reserve_next(worker_id, reserved.candidate, reserved.assignment, present)
                 return reserved.assignment  # the worker may have begun it
-            self._release(worker_id)
+            self._reservations.release_next(worker_id)
             if self._settings.now.is_paused or self._trials.streak_of(worker_id).is_long:
                 return None
             if await self._second_attempts.find(worker, is_idle=False) is not None:
@@ -327,25 +290,11 @@ class Dispatch(ManagerPart):
                 is_present = self._live_state.lease_of(worker_id, present) is not None
                 if assignment is None or not is_present or worker.requested is not None:
                     assignment = None
-                    self._batches.release(chosen.task)
-                    self._put_back(chosen)
+                    self._reservations.release_batch(chosen.task)
+                    self._reservations.put_back(chosen)
             if assignment is not None:
-                self._reserve(worker_id, chosen, assignment, present)
+                self._reservations.reserve_next(worker_id, chosen, assignment, present)
         return assignment
-
-    def _reserve(
-        self, worker: WorkerId, chosen: Candidate, assignment: Assignment, present: TaskKey
-    ) -> None:
-        self._end_reservation(worker)
-        expiry = asyncio.get_running_loop().call_later(RESERVED_S, self._release, worker)
-        self._reserved[worker] = Reservation(chosen, assignment, present, expiry)
-        self._ready_tasks.reserved[chosen.task] = chosen
-
-    def _end_reservation(self, worker: WorkerId) -> Reservation | None:
-        if (held := self._reserved.pop(worker, None)) is not None:
-            held.expiry.cancel()
-            self._ready_tasks.reserved.pop(held.candidate.task, None)
-        return held
 
     async def _expected_assignment(self, worker: Worker, chosen: Candidate) -> Assignment | None:
         """Return the assignment that `next_task` would return, if the job's files are copied."""
@@ -358,18 +307,8 @@ class Dispatch(ManagerPart):
         knows_devices = await self._reads.level() >= DEVICE_NEEDS
         device = job.spec.device_of_frames if knows_devices else CPU_ALLOWED
         fresh = clock.fresh_attempt_id()
-        attempt = reservations.reserved_attempt(fresh, worker.id, task.key, task.epoch, job)
+        attempt = reserved_attempt(fresh, worker.id, task.key, task.epoch, job)
         return Assignment.with_copied_files(job, task, attempt, device)
-
-    def _release(self, worker: WorkerId) -> None:
-        """Give others the task that is reserved for a worker; with a batch, after its report."""
-        if (held := self._end_reservation(worker)) is not None:
-            self._batches.expect_report(worker, held.candidate.task)
-            self._put_back(held.candidate)
-
-    def _put_back(self, chosen: Candidate) -> None:
-        self._ready_tasks.put_back(chosen)
-        self._wake_ups.wake(WORK_AVAILABLE)  # workers that asked meanwhile have missed it
 
     async def _assign(
         self, worker: WorkerId, task: TaskKey, attempt: AttemptId, *, again: bool = False
@@ -394,10 +333,3 @@ class Dispatch(ManagerPart):
             assignment.task,
             lambda before: add_rendered_frames(assignment.name, commands, before),
         )
-
-
-def _is_outdated(reserved: Assignment, job: Job) -> bool:
-    return (job.spec.overrides, job.spec.blender_of_frames) != (
-        reserved.overrides,
-        reserved.blender,
-    )

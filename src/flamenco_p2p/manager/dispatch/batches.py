@@ -1,71 +1,43 @@
-"""Keeps the tasks of a batch from other workers while one renders them; see `rules/frames/batches`.
-
-Only the first task is assigned. The others are reserved in this manager's memory, and the farm's
-data learns of them with their results. Those that are not finished by then are given out again.
-"""
+"""Chooses the tasks that a worker renders together with an assigned one, as a batch or a range."""
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Iterable
-from typing import Final
 
-from msgspec import Struct, structs
+from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import JobRemoved, TaskChanged, TaskLeaseChanged, WorkerChanged
-from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, BatchTask
-from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
+from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
 from flamenco_p2p.manager.dispatch.job_queue import Candidate
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.manager.dispatch.reservations import Reservations
 from flamenco_p2p.manager.tasks.pause_tasks import PAUSE
 from flamenco_p2p.rules.frames.batches import following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices
 from flamenco_p2p.store.database import BATCHES
 
-REPORT_S: Final = 10.0
-"""So long at most, a batch waits for a worker that has lost it to report the finished frames."""
-
 _Following = Callable[[bytes, Iterable[bytes]], list[int]]
 
 
-class _Batch(Struct):
-    """`reporting`: the worker that has lost it, and may still report frames."""
-
-    first: Candidate
-    others: list[TaskKey]
-    reporting: WorkerId | None = None
-    is_completed: bool = False
-
-
 class Batches(ManagerPart):
-    """The reserved tasks, by the first task of their batch."""
+    """Extends assignments, and reserves the added tasks; see `rules/frames/batches`."""
 
     def __init__(
-        self, context: ManagerContext, ready_tasks: ReadyTasks, image_ranges: ImageRanges
+        self, context: ManagerContext, ready_tasks: ReadyTasks, image_ranges: ImageRanges, reservations: Reservations
     ) -> None:
         super().__init__(context)
         self.is_image = image_ranges.is_image
         self._image_ranges = image_ranges
         self._ready_tasks = ready_tasks
-        self._batches: dict[TaskKey, _Batch] = {}
-        self._reserved = ready_tasks.reserved
+        self._reservations = reservations
         self._without_pause: set[JobId] = set()
 
-    def reset(self) -> None:
-        """Forget all batches, as the index of ready tasks begins anew."""
-        self._batches.clear()
-        self._reserved.clear()
-
     async def extend(self, first: Assignment, wanted: int) -> Assignment:
-        """Return an assignment with the tasks that follow it, `wanted` at most with itself.
-
-        They are reserved until its lease ends, or until `release`.
-        """
+        """Return an assignment with the tasks that follow it, `wanted` at most with itself."""
         return await self._extend(first, self._size(first.task.job, wanted), following_frames)
 
     async def extend_range(self, first: Assignment, worker: WorkerId) -> Assignment:
@@ -86,11 +58,9 @@ class Batches(ManagerPart):
         try:
             batch = await self._fitting(first, taken, following)
         finally:
-            self._put_back(taken[len(batch) :])
-        self.release(first.task)  # a worker that has lost it may have had other ones
+            self._reservations.put_back(*taken[len(batch) :])
         own = Candidate(first.task.job, first.type, (-first.priority, first.task.no))
-        self._batches[first.task] = _Batch(own, [one.task for one in taken[: len(batch)]])
-        self._reserved |= {one.task: one for one in taken[: len(batch)]}
+        self._reservations.reserve_batch(own, taken[: len(batch)])
         return structs.replace(first, batch=batch)
 
     def _size(self, job_id: JobId, wanted: int) -> int:
@@ -102,8 +72,7 @@ class Batches(ManagerPart):
 
     def _waiting(self, job_id: JobId) -> int:
         job = self._live_state.jobs.get(job_id)
-        reserved = sum(len(one.others) for one in self._batches.values() if one.first.job == job_id)
-        return 0 if job is None else job.tally.ready - reserved
+        return 0 if job is None else job.tally.ready - self._reservations.count_in_batches(job_id)
 
     async def _will_pause(self, job: JobId) -> bool:
         """Return whether a job's test frames are still to be approved; batches would hurry past."""
@@ -121,54 +90,3 @@ class Batches(ManagerPart):
             BatchTask(task=no, attempt=clock.fresh_attempt_id(), epoch=epoch, frame=frame)
             for (no, epoch, _), frame in zip(tasks, frames, strict=False)
         )
-
-    def release(self, first: TaskKey) -> None:
-        """Give others the tasks of a batch that have not ended."""
-        if first in self._batches:
-            self._release(self._batches[first])
-
-    def expect_report(self, worker: WorkerId, first: TaskKey) -> None:
-        """Keep a batch that a worker has lost, or will not get, until that one has reported."""
-        batch = self._batches.get(first)
-        if batch is None or batch.reporting is not None or batch.is_completed:
-            return
-        batch.reporting = worker
-        if batch.others and not self.is_image(first.job):
-            batch.others.append(first)
-            self._reserved[first] = batch.first
-        asyncio.get_running_loop().call_later(REPORT_S, self._release, batch)
-
-    def expect_no_report(self, worker: WorkerId) -> None:
-        """Release the batches that a worker has lost. It reports them before anything else."""
-        for batch in [one for one in self._batches.values() if one.reporting == worker]:
-            self._release(batch)
-
-    def _release(self, batch: _Batch) -> None:
-        if self._batches.get(batch.first.task) is batch:  # else that is done
-            del self._batches[batch.first.task]
-            found = (self._reserved.pop(key, None) for key in batch.others)
-            self._put_back([one for one in found if one is not None])
-
-    def _put_back(self, tasks: list[Candidate]) -> None:
-        for task in tasks:
-            self._ready_tasks.put_back(task)
-        if tasks:
-            self._wake_ups.wake(WORK_AVAILABLE)
-
-    def on_event(self, event: TaskLeaseChanged | TaskChanged | WorkerChanged | JobRemoved) -> None:
-        """Update from an event."""
-        match event:
-            case TaskLeaseChanged(task=key, attempt=None, worker=worker):
-                self.expect_report(worker, key)
-            case WorkerChanged(worker=changed) if changed.status is not WorkerStatus.AWAKE:
-                asyncio.get_running_loop().call_soon(self.expect_no_report, changed.id)
-            case TaskChanged(key=key, status=TaskStatus.COMPLETED):
-                self._reserved.pop(key, None)
-                if key in self._batches:  # the events of its other tasks follow
-                    self._batches[key].is_completed = True
-                    asyncio.get_running_loop().call_soon(self._release, self._batches[key])
-            case JobRemoved(job=job):
-                for key in [key for key in self._batches if key.job == job]:
-                    self.release(key)
-            case _:
-                pass

@@ -33,8 +33,8 @@ from flamenco_p2p.store.reads.farm import FarmReads
 class ReadyTasks:
     """All schedulable jobs with their ready tasks, in the order in which they get workers.
 
-    `reserved`: tasks that nobody gets, even if their job is read anew, as after a pause. Whoever
-    removes one from it must assign it or put it back.
+    `reserved`: tasks that nobody gets, even if their job is read anew, as after a pause. Only
+    `Reservations` changes it.
     """
 
     def __init__(

@@ -57,7 +57,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True):
     log: str | None = None
     steps_done: int | None = None
     attempt: AttemptId | None = None
-    reserved_epoch: int = 0  # see `Dispatch.reserved_epoch`
+    reserved_epoch: int = 0  # see `Reservations.reserved_epoch`
     outputs: tuple[str, ...] = ()
     files: tuple[OutputFile, ...] = ()
     redelivered: bool = False

@@ -12,7 +12,7 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.jobs import Assignment, Job
 
 _DIGEST_BYTES: Final = 6
 
@@ -25,6 +25,12 @@ def reserved_attempt(
     facts = own, worker, task, epoch, job.spec.overrides, job.spec.blender_of_frames
     digest = hashlib.sha256(msgspec.json.encode(facts, order="deterministic")).digest()
     return AttemptId(own + digest[:_DIGEST_BYTES])
+
+
+def is_outdated(reserved: Assignment, worker: WorkerId, job: Job) -> bool:
+    """Return whether the job's settings have changed since a task was reserved for a worker."""
+    attempt = reserved.attempt
+    return reserved_attempt(attempt, worker, reserved.task, reserved.epoch, job) != attempt
 
 
 def reserved_epoch(

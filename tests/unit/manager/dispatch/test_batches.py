@@ -13,7 +13,7 @@ from flamenco_p2p.farm.files import OutputFile, TaskResult
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.manager.dispatch import batches
+from flamenco_p2p.manager.dispatch import reservations
 from flamenco_p2p.manager.queue import fair_queue
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from tests.unit.manager.dispatch.test_reservations import CHECKOUT, HOME, LONG_S
@@ -53,7 +53,7 @@ async def report(farm: SmallFarm, worker: WorkerId, batch: Assignment, others: i
         )
         for one in batch.batch[:others]
     )
-    epoch = await farm.manager.dispatch.reserved_epoch(worker, batch.task, batch.attempt)
+    epoch = await farm.manager.reservations.reserved_epoch(worker, batch.task, batch.attempt)
     update = TaskUpdate(
         status=TaskStatus.COMPLETED, attempt=batch.attempt, files=made(2), batch=results,
         reserved_epoch=epoch,
@@ -137,7 +137,7 @@ async def test_unfinished_tasks_of_a_batch_are_given_out_again(farm: SmallFarm, 
 async def test_the_batch_of_a_lost_worker_goes_to_others(
     farm: SmallFarm, workers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(batches, "REPORT_S", 0.01)
+    monkeypatch.setattr(reservations, "REPORT_S", 0.01)
     anna, berta = workers
     await begin_batch(farm, anna)
     assert [task.no for task in await farm.does_all(berta)] == [*range(6, FRAMES + 1)]
@@ -211,7 +211,7 @@ async def test_nobody_else_gets_the_tasks_of_batches_after_a_short_interruption(
 async def test_a_batch_that_was_not_assigned_waits_for_the_report_of_its_worker(
     farm: SmallFarm, workers, monkeypatch: pytest.MonkeyPatch, has_frames: bool
 ) -> None:
-    monkeypatch.setattr(batches, "REPORT_S", 3600)
+    monkeypatch.setattr(reservations, "REPORT_S", 3600)
     anna, berta = workers
     first = await farm.gets(anna)
     batch = await farm.manager.dispatch.reserve_next(anna, first, 4)
@@ -229,7 +229,7 @@ async def test_a_batch_that_was_not_assigned_waits_for_the_report_of_its_worker(
 async def test_the_batch_of_a_worker_that_has_signed_off_goes_to_others_at_once(
     farm: SmallFarm, workers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(batches, "REPORT_S", 3600)
+    monkeypatch.setattr(reservations, "REPORT_S", 3600)
     anna, berta = workers
     await begin_batch(farm, anna)
     await farm.manager.worker_sessions.sign_off(anna, clock.fresh_request_id())

@@ -8,7 +8,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import TaskResult
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.dispatch import batches, image_ranges
+from flamenco_p2p.manager.dispatch import image_ranges, reservations
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from tests.unit.manager.dispatch.test_reservations import CHECKOUT, HOME, LONG_S
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -47,7 +47,7 @@ async def test_ranges_grow_until_each_slice_is_done_once(farm: SmallFarm, anna) 
 
 
 async def test_a_returned_range_goes_to_another_machine(farm: SmallFarm, anna, monkeypatch) -> None:
-    monkeypatch.setattr(batches, "REPORT_S", 0)
+    monkeypatch.setattr(reservations, "REPORT_S", 0)
     monkeypatch.setattr(image_ranges, "PATIENCE_S", 0.01)
     berta = await farm.worker("berta", node=HOME)
     await render(farm, anna)

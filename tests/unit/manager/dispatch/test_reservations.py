@@ -12,7 +12,7 @@ from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.manager.dispatch import assignments
+from flamenco_p2p.manager.dispatch import reservations
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
 LONG_S = 30.0
@@ -61,7 +61,7 @@ async def test_repeated_requests_reserve_the_same_attempt(farm: SmallFarm) -> No
 async def test_a_reservation_ends_when_the_worker_does_not_come(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(assignments, "RESERVED_S", 0.01)
+    monkeypatch.setattr(reservations, "RESERVED_S", 0.01)
     job = await farm.job(Task(), Task(), checkout=CHECKOUT)
     anna, berta = await farm.worker("anna", node=HOME), await farm.worker("berta", node=HOME)
     first = await farm.gets(anna)
@@ -88,7 +88,7 @@ async def test_no_task_is_reserved_without_a_present_one_or_without_own_folders(
 async def test_a_reservation_lasts_while_the_worker_renews_it(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(assignments, "RESERVED_S", 0.3)
+    monkeypatch.setattr(reservations, "RESERVED_S", 0.3)
     job = await farm.job(Task(), Task(), checkout=CHECKOUT)
     anna, berta = await farm.worker("anna", node=HOME), await farm.worker("berta", node=HOME)
     dispatch = farm.manager.dispatch
@@ -120,6 +120,6 @@ async def test_a_frame_of_a_reserved_task_counts_after_a_pause_unless_the_job_wa
         await farm.manager.job_control.set_overrides(job, {"samples": 1}, clock.fresh_request_id())
     async with asyncio.timeout(LONG_S):
         assert await dispatch.next_task(anna, 3600) is None, "so that the worker ends that task"
-    epoch = await dispatch.reserved_epoch(anna, reserved.task, reserved.attempt)
+    epoch = await farm.manager.reservations.reserved_epoch(anna, reserved.task, reserved.attempt)
     assert epoch == (0 if is_changed else reserved.epoch)
-    assert not await dispatch.reserved_epoch(anna, TaskKey(job, 3), reserved.attempt)
+    assert not await farm.manager.reservations.reserved_epoch(anna, TaskKey(job, 3), reserved.attempt)
