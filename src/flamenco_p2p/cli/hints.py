@@ -1,4 +1,4 @@
-"""Names the program in hints as it can be typed now, also while it is not on the PATH."""
+"""Writes commands in hints as they can be typed now: with the program's path and data folder."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from typing import Final
 
 from flamenco_p2p.bundled_files import is_standalone
 from flamenco_p2p.cli.command_list import COMMANDS
+from flamenco_p2p.cli.early_announcement import data_dir_in
 from flamenco_p2p.farm.patterns import lazy_pattern
 
 _STARTED_AS: Final = "_FLAMENCO_P2P_STARTED_AS"
@@ -20,13 +21,26 @@ _NAME: Final = "flamenco-p2p"
 _IN_A_HINT: Final = lazy_pattern(
     rf"(?<![^\s`(]){_NAME}(?=`| --[a-z]| (?:{'|'.join(COMMANDS)})(?![\w-]))"
 )
+_NEEDS_NO_FOLDER: Final = lazy_pattern(
+    rf"--data-dir|{_NAME} join|\bthere\b|\bon a machine\b|` on (?!this)"
+)
+"""In a line that names the folder itself, or whose command is for another machine."""
 
 
 def with_command(text: str, command: str | None = None) -> str:
     """Return a text whose commands begin with `command`; None: with what starts this program."""
-    if _NAME not in text or (typed := command or _typed_command()) == _NAME:
+    if _NAME not in text:
         return text
-    return _IN_A_HINT.sub(lambda _: typed, text)
+    return "\n".join(_rewritten(line, command or _typed_command()) for line in text.split("\n"))
+
+
+def _rewritten(line: str, command: str) -> str:
+    folder = data_dir_in(sys.argv[1:])
+    # The next command inherits a folder that the environment names.
+    if folder is not None and folder != data_dir_in(()) and not _NEEDS_NO_FOLDER.search(line):
+        word = as_typed(folder, Path.home(), is_windows=sys.platform == "win32")
+        command += f" --data-dir {word.removeprefix('& ')}"
+    return _IN_A_HINT.sub(lambda _: command, line)
 
 
 def as_typed(program: PurePath, home: PurePath, *, is_windows: bool) -> str:

@@ -30,6 +30,26 @@ def test_only_commands_are_rewritten(text: str, expected: str) -> None:
     assert with_command(text, "./fp") == (expected or text)
 
 
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("Get them: flamenco-p2p fetch 12", "Get them: ./fp --data-dir '/my farm' fetch 12"),
+        ("Start it with `flamenco-p2p`.", "Start it with `./fp --data-dir '/my farm'`."),
+        ("Use `flamenco-p2p` and the same --data-dir.", "Use `./fp` and the same --data-dir."),
+        ("Run `flamenco-p2p leave` there.", "Run `./fp leave` there."),
+        ("`flamenco-p2p status` on bert says why.", "`./fp status` on bert says why."),
+        ("  flamenco-p2p join 7KQ2-M9XD", "  ./fp join 7KQ2-M9XD"),
+    ],
+)
+def test_commands_for_this_machine_keep_the_data_folder_that_was_typed(
+    text: str, expected: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(sys, "argv", ["fp", "jobs", "--data-dir", "/my farm"])
+    assert with_command(text, "./fp") == expected
+    monkeypatch.setenv("FLAMENCO_P2P_DATA_DIR", "/my farm")
+    assert with_command(text, "./fp") == text.replace("flamenco-p2p", "./fp")
+
+
 def test_a_path_is_quoted_for_the_systems_shell() -> None:
     home = PurePosixPath("/home/anna")
     assert as_typed(home / "my env/fp", home, is_windows=False) == "~/'my env/fp'"
