@@ -48,11 +48,11 @@ def add_times(message: str, times: TaskTimes) -> str:
     if (beginning := _BEGINNING.match(message)) is None:
         return message
     phases = [
-        f"{phase} {seconds:.2f} s"
-        for phase, seconds in structs.asdict(times).items()
-        if seconds >= 0.005
+        f"{phase} {seconds:.{2 if seconds >= 0.01 else 3}f} s"
+        for phase, seconds in structs.asdict(_as_shown(times)).items()
+        if seconds
     ]
-    text = ", ".join(phases) if times.rendering >= 0.005 else "no rendering"
+    text = ", ".join(phases) or "no rendering"
     return f"{beginning[0]} ({text}){message[beginning.end() :]}"
 
 
@@ -67,10 +67,15 @@ def reported_completion(
         completion = read_completion(message)
     else:
         completion = Completion(memory_bytes or 0, remarks=" ".join(remarks))
-    if times is None:
-        return completion
-    shown = TaskTimes(*[round(seconds, 2) for seconds in structs.astuple(times)])
-    return structs.replace(completion, times=shown if shown.rendering else TaskTimes())
+    return completion if times is None else structs.replace(completion, times=_as_shown(times))
+
+
+def _as_shown(times: TaskTimes) -> TaskTimes:
+    """Round to hundredths, but never rendering to 0: that marks tasks that do other work."""
+    if not times.rendering:
+        return TaskTimes()
+    rendering, *others = (round(seconds, 2) for seconds in structs.astuple(times))
+    return TaskTimes(rendering or max(0.001, round(times.rendering, 3)), *others)
 
 
 def stored_completion(column: str, message: str) -> Completion:

@@ -105,7 +105,7 @@ class BlenderOutput:
         if took := _FRAME_TIME.search(line):
             self._timed += 1
             saving_s = _seconds(took[2] or "0")
-            rendering_s = max(0.0, _seconds(took[1]) - saving_s)
+            rendering_s = max(0.001, _seconds(took[1]) - saving_s)  # Blender counts hundredths
             return ParsedLine(step=True, rendering_s=rendering_s, saving_s=saving_s)
         if _APPENDED.search(line):
             self._written += 1

@@ -60,6 +60,13 @@ def test_phases_that_took_no_time_are_left_out() -> None:
     assert add_times("Completed", TaskTimes(copying=3)) == "Completed (no rendering)"
 
 
+@pytest.mark.parametrize(("seconds", "shown"), [(0.0042, "0.004"), (0.0001, "0.001")])
+def test_a_very_short_frame_counts_as_rendering(seconds: float, shown: str) -> None:
+    times = TaskTimes(rendering=seconds, starting=1.5)
+    assert add_times("Completed", times) == f"Completed (rendering {shown} s, starting 1.50 s)"
+    assert reported_completion("Completed", times).times == TaskTimes(float(shown), starting=1.5)
+
+
 def test_reported_times_are_as_exact_as_the_message_shows_them() -> None:
     message = completion_message(2 * GB, ["It is dark."])
     for times in (TaskTimes(1.234, starting=0.004, saving=0.5), TaskTimes(0.001, copying=3)):

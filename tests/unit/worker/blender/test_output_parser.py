@@ -269,3 +269,8 @@ def test_samples_and_tiles_tell_how_far_a_frame_is(
 def test_other_statistics_tell_nothing_about_the_frame() -> None:
     line = "Fra:1 Mem:9M (Peak 9M) | Time:00:00.00 | Scene, ViewLayer | Updating Meshes"
     assert BlenderOutput().parse_line(line).progress is None
+
+
+@pytest.mark.parametrize("time", ["00:00.00", "00:00.01"])
+def test_a_frame_that_is_too_short_for_blenders_clock_was_still_rendered(time: str) -> None:
+    assert BlenderOutput().parse_line(f" Time: {time} (Saving: {time})").rendering_s > 0
