@@ -30,6 +30,7 @@ class FarmRequests:
         self._registration = registration
         self._runner = runner
         self._long_poll: asyncio.Timeout | None = None
+        self._has_just_registered = False
         self.has_signed_on = False
 
     def end_long_poll(self) -> None:
@@ -52,7 +53,11 @@ class FarmRequests:
         try:
             return await self._perform(request)
         except FarmSaid as error:
-            log.warning("%s: %d, %s", type(request).__name__, error.answered, error)
+            is_unknown = isinstance(request, protocol.SignOn) and error.answered == 403
+            if is_unknown and not self._has_just_registered:  # usual after `leave`
+                log.info("the farm does not know this worker, so it registers again")
+            else:
+                log.warning("%s: %d, %s", type(request).__name__, error.answered, error)
             return protocol.Failed(request, error.answered)
         except FarmError as error:
             is_silent = isinstance(error, FarmUnreachable)  # its advice is to start this very node
@@ -64,11 +69,12 @@ class FarmRequests:
         match request:
             case protocol.Register():
                 await self._registration.register()
+                self._has_just_registered = True
                 return protocol.Registered()
             case protocol.SignOn():
                 wanted = await self._registration.sign_on(self._runner.programs)
                 await self._runner.giving_way.introduce()
-                self.has_signed_on = True
+                self.has_signed_on, self._has_just_registered = True, False
                 return protocol.SignedOn(wanted)
             case protocol.FlushOutbox(limit_s):
                 with suppress(TimeoutError):

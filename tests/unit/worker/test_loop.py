@@ -127,6 +127,19 @@ async def test_a_restarted_worker_signs_on_with_its_old_id(
     assert "register-worker" not in farm.order
 
 
+@pytest.mark.parametrize(("refusals", "warnings"), [(1, 0), (2, 1)])
+async def test_a_worker_of_a_former_farm_registers_and_warns_only_if_it_is_refused_again(
+    farm: FakeManager, tmp_path: Path, caplog: pytest.LogCaptureFixture, refusals: int, warnings: int
+) -> None:
+    await asyncio.to_thread(save_credentials, tmp_path, Credentials(WORKER, "s" * 64))
+    for _ in range(refusals):
+        farm.answers["sign-on"].put_nowait((403, {"message": "unknown worker"}))
+    async with at_work(worker(farm, tmp_path)):
+        await farm.next_call("register-worker")
+        await farm.next_call("task" if refusals == 1 else "register-worker")
+    assert caplog.text.count("SignOn: 403") == warnings
+
+
 async def test_damaged_credentials_are_reported_and_the_worker_registers_again(
     farm: FakeManager, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
