@@ -18,10 +18,16 @@ _MAY_WAIT = frozenset({"queued", "paused"})
 
 
 class JobWatch:
-    """Remembers the details of ended jobs."""
+    """Remembers the details of ended jobs.
+
+    `submitted`: ids of this Blender's own jobs. Their end is news even if they never were listed
+    as running. Other threads may add to it.
+    """
 
     def __init__(self, submitter: str) -> None:
         self._submitter = submitter
+        self.submitted: set[str] = set()
+        self._announced_ends: set[str] = set()
 
     def refresh(
         self, client: FarmClient, known_jobs: Sequence[Job]
@@ -32,7 +38,14 @@ class JobWatch:
             self._with_details(client, job, known_job.get(job.id), newest=at == 0)
             for at, job in enumerate(client.newest_jobs(self._submitter, MAX_JOBS))
         )
-        return jobs, tuple(job for job in jobs if has_stopped(job, known_job.get(job.id)))
+        stopped = tuple(
+            job for job in jobs if has_stopped(job, known_job.get(job.id)) or self._is_news(job)
+        )
+        self._announced_ends.update(job.id for job in stopped if job.has_ended)
+        return jobs, stopped
+
+    def _is_news(self, job: Job) -> bool:
+        return job.has_ended and job.id in self.submitted and job.id not in self._announced_ends
 
     def _with_details(
         self, client: FarmClient, job: Job, known_job: Job | None, *, newest: bool

@@ -116,6 +116,11 @@ class Watch:
         self._slow_refreshed_s = self._searched_s = float("-inf")
         self._wake.set()
 
+    def expect_end_of(self, job_id: str) -> None:
+        """Add a job that was just submitted to `ended_jobs` when it ends, however soon that is."""
+        self._jobs.submitted.add(job_id)
+        self._wake.set()
+
     def close(self) -> None:
         """End the thread soon."""
         self._closed.set()

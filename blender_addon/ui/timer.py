@@ -116,6 +116,7 @@ def _finish_submission(current):
     current.watch.refresh_soon()
     if work.error is None:
         bpy.context.window_manager.flamenco_p2p_job = work.result
+        current.watch.expect_end_of(work.result)
         current.unlisted_job, current.submitted_s = work.result, time.monotonic()
         if current.placeholders:
             show_message(current.placeholders, "WARNING")

@@ -86,6 +86,22 @@ def test_an_ended_job_is_reported_once(watch: Watch, farm: Farm) -> None:
     assert [(one.name, one.status) for one in watch.ended_jobs] == [("shot", "canceled")]
 
 
+@pytest.mark.parametrize("steps", ["end expect", "end list expect", "list end list expect"])
+def test_an_own_job_is_reported_once_however_soon_it_ends(
+    watch: Watch, farm: Farm, client: FarmClient, steps: str
+) -> None:
+    client.set_status(farm.submit(name="earlier", submitter=ME)["id"], "canceled", "test")
+    job = farm.submit(name="shot", submitter=ME)["id"]
+    actions = {
+        "end": lambda: client.set_status(job, "canceled", "test"),
+        "expect": lambda: watch.expect_end_of(job),
+        "list": watch.refresh,
+    }
+    for step in f"{steps} list list".split():
+        actions[step]()
+    assert [one.name for one in watch.ended_jobs] == ["shot"]
+
+
 def test_a_thread_keeps_the_view_fresh_until_closed(watch: Watch) -> None:
     watch.keep_fresh()
     eventually(lambda: watch.view.node is not None)
