@@ -29,7 +29,7 @@ from flamenco_p2p.manager.dispatch.batches import Batches
 from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
 from flamenco_p2p.manager.dispatch.missing_cards import allow_processors
 from flamenco_p2p.manager.dispatch.one_blender import OneBlender
-from flamenco_p2p.manager.dispatch.permissions import Permissions
+from flamenco_p2p.manager.dispatch.run_permissions import RunPermissions
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.dispatch.reservations import Reservations
 from flamenco_p2p.manager.dispatch.whole_images import WholeImages
@@ -161,7 +161,7 @@ class Manager:
             context, self.ready_tasks, self.second_attempts, self.trials, one_blender,
             batches, self.reservations, self.comparisons,
         )  # fmt: skip
-        self.permissions = Permissions(context, self.second_attempts, self.comparisons)
+        self.permissions = RunPermissions(context, self.second_attempts, self.comparisons)
         self.failures = Failures(
             context, self.file_availability, capable_workers, self.ready_tasks, self.trials
         )

@@ -23,7 +23,7 @@ import psutil
 
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.system_errors import file_error_text
-from flamenco_p2p.worker.temporary_folder import temporary_folder
+from flamenco_p2p.worker.scratch_folders import scratch_variables
 
 GRACE_S: Final = 0.3
 """Time for a cancelled program to end by itself before it is killed."""
@@ -69,7 +69,7 @@ async def run(
     in place of `on_line`, without the cost of splitting it. `keeps_priority`: until the caller
     uses `lower_priority`. Raises `CannotStart`.
     """
-    async with temporary_folder() as variables:
+    async with scratch_variables() as variables:
         env = {**(os.environ if env is None else env), **variables}
         child = await _start(argv, cwd, env, has_stdin=on_stdin is not None)
         if not keeps_priority:

@@ -12,7 +12,7 @@ import msgspec
 
 from flamenco_p2p.disk import write_atomically
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.temporary_folder import delete_abandoned
+from flamenco_p2p.worker.scratch_folders import delete_abandoned
 
 log = logging.getLogger(__name__)
 

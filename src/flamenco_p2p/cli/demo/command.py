@@ -29,7 +29,7 @@ from flamenco_p2p.library.submission import prepare_job
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.submit.job_submission import submit_job
 from flamenco_p2p.worker.programs import Programs
-from flamenco_p2p.worker.temporary_folder import folder_of_this_process
+from flamenco_p2p.worker.scratch_folders import folder_of_this_process
 
 DEFAULT_FOLDER: Final = "flamenco-demo"
 DEFAULT_FRAMES: Final = "1-16"

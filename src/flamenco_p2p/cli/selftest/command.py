@@ -19,7 +19,7 @@ from flamenco_p2p.cli.selftest.report import Redactions, render_report
 from flamenco_p2p.cli.selftest.steps import SelfTest
 from flamenco_p2p.cli.target import data_dir_option, target_node
 from flamenco_p2p.presence.person import user_name
-from flamenco_p2p.worker.temporary_folder import folder_of_this_process
+from flamenco_p2p.worker.scratch_folders import folder_of_this_process
 
 
 @click.command()

@@ -21,7 +21,7 @@ from flamenco_p2p.cluster.replication.applied_tables import AppliedTables
 from flamenco_p2p.cluster.replication.catch_up import CatchUp, SnapshotFetcher
 from flamenco_p2p.cluster.replication.leader_observer import LeaderObserver
 from flamenco_p2p.cluster.replication.listener import ReplicaListener
-from flamenco_p2p.cluster.replication.outbox import Outbox, RaftMessageSender
+from flamenco_p2p.cluster.replication.pending_messages import PendingMessages, RaftMessageSender
 from flamenco_p2p.cluster.replication.pending_reads import PendingReads
 from flamenco_p2p.cluster.replication.proposals import Proposals
 from flamenco_p2p.cluster.replication.ticker import Ticker
@@ -91,7 +91,7 @@ class Replica:
         self._loop: asyncio.AbstractEventLoop
         self._group: asyncio.TaskGroup | None = None
         self._core: Core
-        self._outbox: Outbox
+        self._messages: PendingMessages
         self._listener: ReplicaListener
         self._machine = machine
         self.disk_full = False
@@ -120,7 +120,7 @@ class Replica:
         self, initial_state: InitialState, sender: RaftMessageSender, listener: ReplicaListener
     ) -> None:
         """Take part in the farm; `run` must follow."""
-        self._outbox, self._listener = Outbox(sender), listener
+        self._messages, self._listener = PendingMessages(sender), listener
         self._start_core(initial_state)
         self._writer.start()
 
@@ -128,7 +128,7 @@ class Replica:
         self, error: ProgramTooOld, sender: RaftMessageSender, listener: ReplicaListener
     ) -> None:
         """Take no part, because `open` has raised `ProgramTooOld`; `run` must follow."""
-        self._outbox, self._listener = Outbox(sender), listener
+        self._messages, self._listener = PendingMessages(sender), listener
         self._start_core(InitialState(may_found_farm=False))
         self._note_too_old(error)
 
@@ -172,7 +172,7 @@ class Replica:
 
     def _can_propose(self) -> bool:
         """Return whether to propose now; not before earlier proposals are durable here."""
-        return self.status.accepts_proposals and self._outbox.all_persisted
+        return self.status.accepts_proposals and self._messages.all_persisted
 
     async def read_index(self, timeout_s: float) -> int | None:
         """Return an index with all acknowledged changes, if this node can prove that it leads."""
@@ -310,16 +310,16 @@ class Replica:
     def _execute(self, effect: e.Effect) -> None:  # noqa: C901 -- one line per kind of effect
         match effect:
             case e.Persist() | e.InstallSnapshot():
-                self._outbox.on_write_requested(effect)
+                self._messages.on_write_requested(effect)
                 self._writer.put(effect)
             case e.Apply() | e.ReadLog() | e.ReadRows():
                 self._writer.put(effect)
             case e.Send() | e.Broadcast() if self.disk_full:
                 pass
             case e.Send():
-                self._outbox.send(effect)
+                self._messages.send(effect)
             case e.Broadcast():
-                self._outbox.broadcast(effect)
+                self._messages.broadcast(effect)
             case e.Proposed():
                 self._proposals.on_proposed(effect)
             case e.ReadIndexResult(ticket=ticket, index=index):
@@ -389,7 +389,7 @@ class Replica:
             self._listener.on_snapshot_due()
         for answer in result.answers:
             if isinstance(answer, e.Persisted):
-                self._outbox.on_persisted(answer.token)
+                self._messages.on_persisted(answer.token)
             self.step(answer)
         self._proposals.schedule_sending()
 

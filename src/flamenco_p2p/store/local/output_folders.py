@@ -118,9 +118,9 @@ class OutputFolders:
     def forget_missing_files(self, jobs: Set[JobId]) -> None:
         """Forget files that people have deleted or moved, except in the folders of these jobs."""
         self._database.rows(SQL["forget_old_lost_folders"], clock.now_ms() - LOST_FOR_MS)
-        homes = self._database.rows(SQL["folders_and_disks"])
-        used = {folder for folder, _, job in homes if job in jobs}
-        for folder, disk in {folder: disk for folder, disk, _ in homes}.items():
+        rows = self._database.rows(SQL["folders_and_disks"])
+        used = {folder for folder, _, job in rows if job in jobs}
+        for folder, disk in {folder: disk for folder, disk, _ in rows}.items():
             if folder not in used:
                 with suppress(OSError):  # it cannot be read now
                     self._forget_missing_in(folder, Path(disk) if disk else None)

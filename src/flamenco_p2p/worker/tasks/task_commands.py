@@ -23,7 +23,7 @@ from flamenco_p2p.worker.tasks.preview_uploads import FramePicture, PreviewUploa
 from flamenco_p2p.worker.tasks.task_files import with_artists_paths
 from flamenco_p2p.worker.tasks.task_reports import TaskReports
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
-from flamenco_p2p.worker.temporary_folder import keep_file
+from flamenco_p2p.worker.scratch_folders import keep_file
 
 log = logging.getLogger(__name__)
 

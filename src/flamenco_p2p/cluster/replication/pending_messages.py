@@ -22,7 +22,7 @@ class RaftMessageSender(Protocol):
         ...
 
 
-class Outbox:
+class PendingMessages:
     """The messages that wait for the disk."""
 
     def __init__(self, sender: RaftMessageSender) -> None:

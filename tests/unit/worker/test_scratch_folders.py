@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.temporary_folder import delete_abandoned, keep_file, temporary_folder
+from flamenco_p2p.worker.scratch_folders import delete_abandoned, keep_file, scratch_variables
 
 CRASH = """
 import os, tempfile
@@ -46,7 +46,7 @@ async def test_temporary_files_of_a_program_that_crashes_are_deleted(temporary: 
 
 
 async def test_a_kept_file_outlives_its_program(temporary: Path) -> None:
-    async with temporary_folder() as variables:
+    async with scratch_variables() as variables:
         picture = Path(variables["TMPDIR"], "0012.jpg")
         await asyncio.to_thread(picture.write_text, "picture")
         kept = await asyncio.to_thread(keep_file, picture)
@@ -61,7 +61,7 @@ async def test_folders_of_killed_workers_are_deleted_and_no_others(
     (temporary / f"flamenco-p2p-of-{ended_process}-x" / "blender").mkdir(parents=True)
     (temporary / f"flamenco-p2p-of-{ended_process}-x-0001.jpg").write_text("picture")
     (temporary / "flamenco-p2p-of-mine").mkdir()
-    async with temporary_folder() as variables:
+    async with scratch_variables() as variables:
         await asyncio.to_thread(delete_abandoned)
         in_use = Path(variables["TMPDIR"]).name
         assert names_in(temporary) == {"flamenco-p2p-of-mine", in_use}

@@ -24,7 +24,7 @@ _CLOCK_TOLERANCE_S: Final = 2.0
 
 
 @asynccontextmanager
-async def temporary_folder() -> AsyncIterator[Mapping[str, str]]:
+async def scratch_variables() -> AsyncIterator[Mapping[str, str]]:
     """Yield environment variables that name a new folder; delete it at the end.
 
     There are none if no folder can be created: most programs run without one.

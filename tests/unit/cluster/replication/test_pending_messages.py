@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.cluster.replication.outbox import Outbox
+from flamenco_p2p.cluster.replication.pending_messages import PendingMessages
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
@@ -31,7 +31,7 @@ class RecordingTransport:
 
 @pytest.fixture
 def transport() -> RecordingTransport:
-    """Return the transport of the outbox."""
+    """Return the transport of the messages."""
     return RecordingTransport()
 
 
@@ -49,23 +49,23 @@ def write(token: int, member_id: MemberId | None = None) -> e.Persist:
 
 
 def test_a_message_waits_until_its_write_is_durable(transport: RecordingTransport) -> None:
-    outbox = Outbox(transport)
-    outbox.on_write_requested(write(1, BEFORE))
-    outbox.on_write_requested(write(2))
-    outbox.send(message(BEFORE, after=2))
-    outbox.on_persisted(1)
+    messages = PendingMessages(transport)
+    messages.on_write_requested(write(1, BEFORE))
+    messages.on_write_requested(write(2))
+    messages.send(message(BEFORE, after=2))
+    messages.on_persisted(1)
     assert transport.senders == []
-    assert not outbox.all_persisted
-    outbox.on_persisted(2)
+    assert not messages.all_persisted
+    messages.on_persisted(2)
     assert transport.senders == [BEFORE]
-    assert outbox.all_persisted
+    assert messages.all_persisted
 
 
 def test_messages_of_the_previous_member_id_are_dropped(transport: RecordingTransport) -> None:
-    outbox = Outbox(transport)
-    outbox.on_write_requested(write(1, BEFORE))
-    outbox.send(message(BEFORE, after=1))
-    outbox.on_write_requested(write(2, AFTER))
-    outbox.send(message(AFTER, after=2))
-    outbox.on_persisted(2)
+    messages = PendingMessages(transport)
+    messages.on_write_requested(write(1, BEFORE))
+    messages.send(message(BEFORE, after=1))
+    messages.on_write_requested(write(2, AFTER))
+    messages.send(message(AFTER, after=2))
+    messages.on_persisted(2)
     assert transport.senders == [AFTER]

@@ -10,7 +10,7 @@ from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
 from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING, MayKeepRunning
 
 
-class Permissions(ManagerPart):
+class RunPermissions(ManagerPart):
     """Answers for assigned tasks, second attempts and comparisons."""
 
     def __init__(
