@@ -9,7 +9,7 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.completion import complete_job
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.condition_options import TypedConditions, condition_options
 from flamenco_p2p.cli.lookup import AnyJson, find_job, label

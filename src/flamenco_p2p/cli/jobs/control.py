@@ -8,7 +8,7 @@ from typing import Final
 
 import click
 
-from flamenco_p2p.cli.completion import complete_job
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
 from flamenco_p2p.cli.jobs.conditions import waiting_note
 from flamenco_p2p.cli.lookup import AnyJson, find_job, find_task, label

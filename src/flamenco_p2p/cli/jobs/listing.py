@@ -7,7 +7,7 @@ from typing import Final
 
 import click
 
-from flamenco_p2p.cli.completion import complete_job
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.conditions import condition_lines
 from flamenco_p2p.cli.jobs.summary import (

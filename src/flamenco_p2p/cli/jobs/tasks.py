@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from flamenco_p2p.cli.completion import complete_job
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
 from flamenco_p2p.cli.lookup import find_job, task_id

@@ -30,7 +30,7 @@ from flamenco_p2p.worker.programs import Programs
 def _complete_job_type(
     context: click.Context, parameter: click.Parameter, incomplete: str
 ) -> list[str]:
-    from flamenco_p2p.cli.completion import complete_job_type  # slow to import
+    from flamenco_p2p.cli.shell_completion import complete_job_type  # slow to import
 
     return complete_job_type(context, parameter, incomplete)
 

@@ -8,7 +8,7 @@ import click
 import msgspec
 from rich.text import Text
 
-from flamenco_p2p.cli.completion import complete_worker
+from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson, find_tag, find_worker, label, worker_details
 from flamenco_p2p.cli.output import ago, confirm, print_json, print_line, short_id
