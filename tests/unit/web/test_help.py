@@ -41,6 +41,14 @@ def test_nothing_is_found_for_no_known_word(query: str) -> None:
     assert search(query) == []
 
 
+def test_the_manual_begins_with_the_first_steps_and_links_to_sections_that_exist() -> None:
+    assert next(iter(documents())) == "first-steps"
+    for document in documents().values():
+        for name, anchor in re.findall(r'href="(?:/docs/([a-z-]+))?#([^"]+)"', document.html):
+            sections = documents()[name or document.name].sections
+            assert anchor in {one.anchor for one in sections}, document.name
+
+
 def test_problems_link_to_sections_that_exist() -> None:
     source = (FOLDER / "lib/jobs/help.js").read_text("utf-8")
     sections = {

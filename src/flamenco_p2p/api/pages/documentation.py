@@ -55,7 +55,10 @@ async def serve_document(request: web.Request) -> web.StreamResponse:
 
 def _render_index() -> str:
     """Return all documents with their sections."""
-    parts = ["<h1>Help</h1>"]
+    parts = [
+        '<h1>Help</h1><p>Begin with the <a href="/docs/first-steps">first steps</a>. '
+        "The other chapters are for looking things up.</p>"
+    ]
     for document in documents().values():
         sections = ", ".join(
             f'<a href="/docs/{document.name}#{section.anchor}">{escape(section.heading)}</a>'

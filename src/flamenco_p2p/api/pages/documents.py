@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 MANUAL: Final = Path(__file__).parents[2] / "docs"
 _MANUAL_FOLDER: Final = "src/flamenco_p2p/docs"
 _FIRST: Final = (
+    "first-steps",
     "page",
     "blender",
     "jobs",
