@@ -17,8 +17,11 @@ STEADY_GAP_S = 1.0
 class FollowerProgress(Struct):
     """A voter or learner.
 
-    `probing`: the common part of both logs is not known yet. `unanswered_since`: when the first
-    message was sent that it has not answered. `disconnected_since`: when its connection has ended.
+    `match_index`: its log equals the leader's up to here; this only grows. `next_index`: the next
+    entry to send, always above `match_index`. `probing`: the common part of both logs is not known
+    yet, so one message is in flight at most. `in_flight`: last index and size of each unconfirmed
+    message; `bytes_in_flight` is the sum of the sizes. `unanswered_since`: when the first message
+    was sent that it has not answered. `disconnected_since`: when its connection has ended.
     """
 
     member_id: MemberId
