@@ -19,11 +19,11 @@ from msgspec.structs import replace
 
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.decisions import ChangeSettings
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.journal import JournalEntry
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import JobStatus

@@ -29,9 +29,9 @@ from flamenco_p2p.manager.dispatch.batches import Batches
 from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
 from flamenco_p2p.manager.dispatch.missing_cards import allow_processors
 from flamenco_p2p.manager.dispatch.one_blender import OneBlender
-from flamenco_p2p.manager.dispatch.run_permissions import RunPermissions
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.dispatch.reservations import Reservations
+from flamenco_p2p.manager.dispatch.run_permissions import RunPermissions
 from flamenco_p2p.manager.dispatch.whole_images import WholeImages
 from flamenco_p2p.manager.ephemeral_state import EphemeralState
 from flamenco_p2p.manager.files.availability import FileAvailability

@@ -54,4 +54,6 @@ def test_without_a_node_only_bundled_job_types_are_completed(
     answer_with(monkeypatch, Refused("No node is running on this machine."))
     assert shell_completion.complete_job(CONTEXT, PARAMETER, "") == []
     assert shell_completion.complete_worker(CONTEXT, PARAMETER, "") == []
-    assert "simple-blender-render" in shell_completion.complete_job_type(CONTEXT, PARAMETER, "simple")
+    assert "simple-blender-render" in shell_completion.complete_job_type(
+        CONTEXT, PARAMETER, "simple"
+    )

@@ -15,8 +15,8 @@ from aiohttp import web
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.activity import TEST_FRAMES_READY
+from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
 from flamenco_p2p.integrations.chat import ChatChannel
 from flamenco_p2p.integrations.notifier import DeliveryState, Notifier

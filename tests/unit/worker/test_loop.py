@@ -129,7 +129,11 @@ async def test_a_restarted_worker_signs_on_with_its_old_id(
 
 @pytest.mark.parametrize(("refusals", "warnings"), [(1, 0), (2, 1)])
 async def test_a_worker_of_a_former_farm_registers_and_warns_only_if_it_is_refused_again(
-    farm: FakeManager, tmp_path: Path, caplog: pytest.LogCaptureFixture, refusals: int, warnings: int
+    farm: FakeManager,
+    tmp_path: Path,
+    caplog: pytest.LogCaptureFixture,
+    refusals: int,
+    warnings: int,
 ) -> None:
     await asyncio.to_thread(save_credentials, tmp_path, Credentials(WORKER, "s" * 64))
     for _ in range(refusals):

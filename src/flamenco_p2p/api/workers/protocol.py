@@ -236,7 +236,9 @@ async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> Non
         log=update.log or None,
         steps_done=None if update.steps_completed is msgspec.UNSET else update.steps_completed,
         attempt=update.attempt_id,
-        reserved_epoch=await farm.manager.reservations.reserved_epoch(worker, task, update.attempt_id),
+        reserved_epoch=await farm.manager.reservations.reserved_epoch(
+            worker, task, update.attempt_id
+        ),
         outputs=update.outputs,
         files=_output_files(update.files),
         batch=tuple(map(_batch_result, update.batch)),

@@ -8,11 +8,11 @@ from typing import Final
 
 import click
 
-from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
 from flamenco_p2p.cli.jobs.conditions import waiting_note
 from flamenco_p2p.cli.lookup import AnyJson, find_job, find_task, label
 from flamenco_p2p.cli.output import confirm, print_json, print_line, print_note, short_id
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused

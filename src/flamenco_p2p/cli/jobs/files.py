@@ -8,10 +8,10 @@ from pathlib import Path
 
 import click
 
-from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson, find_job_or_deleted, label
 from flamenco_p2p.cli.output import ProgressNotes, print_json, print_line, print_note, short_id
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.submission.progress_display import file_count_text
 from flamenco_p2p.cli.tables import print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node

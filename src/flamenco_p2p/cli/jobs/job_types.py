@@ -6,10 +6,10 @@ from typing import Any
 
 import click
 
-from flamenco_p2p.cli.shell_completion import complete_job_type
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.cli.output import print_json, print_line
+from flamenco_p2p.cli.shell_completion import complete_job_type
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.library.job_builder import find_job_type

@@ -7,7 +7,6 @@ from typing import Final
 
 import click
 
-from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.conditions import condition_lines
 from flamenco_p2p.cli.jobs.summary import (
@@ -19,6 +18,7 @@ from flamenco_p2p.cli.jobs.summary import (
 )
 from flamenco_p2p.cli.lookup import AnyJson, find_job, find_tag, label
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, print_note, short_id
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.farm_client import FarmClient

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm
 from flamenco_p2p.cli.lookup import find_job, label
 from flamenco_p2p.cli.output import print_line, short_id
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Conflict

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import find_job, label, task_names
 from flamenco_p2p.cli.output import print_json, print_line
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.text import join_names
 

@@ -12,10 +12,10 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson, NoMatch, find_job, find_task, task_names
 from flamenco_p2p.cli.output import LogOutput, print_json, print_note
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode, target_node
 from flamenco_p2p.client.errors import FarmSaid

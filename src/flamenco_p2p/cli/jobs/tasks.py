@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import click
 
-from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
 from flamenco_p2p.cli.lookup import find_job, task_id
 from flamenco_p2p.cli.output import ago, print_json, print_line, print_note
+from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER

@@ -11,7 +11,6 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.activity import failure_message
 from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, JobProgress, Task
 from flamenco_p2p.cli.jobs.progress_display import Display, TaskFailure
 from flamenco_p2p.cli.jobs.summary import offers_speed_up, speed_up_lines
@@ -19,6 +18,7 @@ from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.activity import failure_message
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus

@@ -8,10 +8,10 @@ import click
 import msgspec
 from rich.text import Text
 
-from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson, find_tag, find_worker, label, worker_details
 from flamenco_p2p.cli.output import ago, confirm, print_json, print_line, short_id
+from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.cli.workers.trouble import trouble_line
 from flamenco_p2p.client.farm_client import FarmClient

@@ -7,10 +7,10 @@ from http import HTTPStatus
 import click
 import msgspec
 
-from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import AnyJson, find_worker, label
 from flamenco_p2p.cli.output import print_json, print_line
+from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.workers.administration import sleep_times
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import click
 
-from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
 from flamenco_p2p.cli.lookup import find_tag, find_worker, label
 from flamenco_p2p.cli.output import confirm, print_json, print_line, short_id
+from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused

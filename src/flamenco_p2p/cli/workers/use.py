@@ -6,10 +6,10 @@ from typing import Any
 
 import click
 
-from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.lookup import find_worker, label
 from flamenco_p2p.cli.output import print_json, print_line
+from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.workers import UseSetting
 

@@ -101,7 +101,9 @@ class Dispatch(ManagerPart):
                         or await self._comparisons.begin(worker, is_idle=True)
                     )
                 # A worker that does not get its reserved task must end it now.
-                if task is not None or (has_begun_one and not self._reservations.next_of(worker_id)):
+                if task is not None or (
+                    has_begun_one and not self._reservations.next_of(worker_id)
+                ):
                     return task
                 remaining_s = deadline - clock.steady_s()
                 if remaining_s <= 0 or not await waiter.wait(remaining_s):
@@ -189,8 +191,7 @@ class Dispatch(ManagerPart):
                 self._reservations.put_back(chosen)
                 raise
             finally:
-                if reserved is not None:
-                    self._reservations.release_unassigned_batch(worker.id, reserved)
+                self._reservations.release_unassigned_batch(worker.id, reserved)
             if reason is RejectionReason.TASK:
                 self._ready_tasks.drop(chosen)  # an event follows when it is ready again
                 continue
@@ -268,7 +269,9 @@ class Dispatch(ManagerPart):
         async with self._choice_lock:
             reserved = self._reservations.next_of(worker_id)
             if reserved is not None and reserved.present == present:
-                self._reservations.reserve_next(worker_id, reserved.candidate, reserved.assignment, present)
+                self._reservations.reserve_next(
+                    worker_id, reserved.candidate, reserved.assignment, present
+                )
                 return reserved.assignment  # the worker may have begun it
             self._reservations.release_next(worker_id)
             if self._settings.now.is_paused or self._trials.streak_of(worker_id).is_long:

@@ -27,7 +27,11 @@ class Batches(ManagerPart):
     """Extends assignments, and reserves the added tasks; see `rules/frames/batches`."""
 
     def __init__(
-        self, context: ManagerContext, ready_tasks: ReadyTasks, image_ranges: ImageRanges, reservations: Reservations
+        self,
+        context: ManagerContext,
+        ready_tasks: ReadyTasks,
+        image_ranges: ImageRanges,
+        reservations: Reservations,
     ) -> None:
         super().__init__(context)
         self.is_image = image_ranges.is_image

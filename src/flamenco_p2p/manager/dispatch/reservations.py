@@ -134,8 +134,10 @@ class Reservations(ManagerPart):
         if first in self._batches:
             self._release(self._batches[first])
 
-    def release_unassigned_batch(self, worker: WorkerId, first: Assignment) -> None:
+    def release_unassigned_batch(self, worker: WorkerId, first: Assignment | None) -> None:
         """Release the batch of an assignment unless the worker has just this one."""
+        if first is None:
+            return
         lease = self._live_state.lease_of(worker, first.task)
         if lease is None and not self._is_image(first.task.job):
             self._expect_report(worker, first.task)  # it may have begun

@@ -139,8 +139,7 @@ class JobReports(ManagerPart):
             in_use={
                 id_: availability.reason
                 for id_, availability in self._live_state.availability.items()
-                if availability.is_asleep
-                or not self._worker_availability.renders(id_, job)
+                if availability.is_asleep or not self._worker_availability.renders(id_, job)
             },
             trouble={
                 id_: availability.trouble

@@ -8,11 +8,11 @@ from collections import Counter
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.activity import failure_message, scene_failure
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTasks
-from flamenco_p2p.farm.activity import failure_message, scene_failure
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
@@ -195,9 +195,7 @@ class Failures(ManagerPart):
             else:
                 return False
         await self._proposer.propose(
-            HandBackTasks(
-                worker=worker_id, attempt=attempt, activity=failure_message(activity)
-            ),
+            HandBackTasks(worker=worker_id, attempt=attempt, activity=failure_message(activity)),
             request=request,
         )
         return True

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec import structs
 
-from flamenco_p2p.farm.activity import AWAITED_JOB_DELETED
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import AWAITED_JOB_DELETED
 from flamenco_p2p.farm.conditions import Conditions
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sqlite3
 
+from flamenco_p2p.farm.activity import FAILED
 from flamenco_p2p.farm.decisions import Envelope
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.events import (
@@ -19,7 +20,6 @@ from flamenco_p2p.farm.events import (
     WorkerChanged,
 )
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
-from flamenco_p2p.farm.activity import FAILED
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
     JobStatus,

@@ -276,7 +276,9 @@ def _render_availability(
 ) -> WorkerAvailability | UnsetType:
     if availability is None or not availability.reason:
         return UNSET
-    return WorkerAvailability(takes=availability.takes, reason=availability.reason, is_asleep=availability.is_asleep)
+    return WorkerAvailability(
+        takes=availability.takes, reason=availability.reason, is_asleep=availability.is_asleep
+    )
 
 
 def render_status_request(

@@ -24,12 +24,12 @@ from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext, TaskSetup
+from flamenco_p2p.worker.scratch_folders import keep_file
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture
 from flamenco_p2p.worker.tasks.task_files import TaskFiles, with_artists_paths
 from flamenco_p2p.worker.tasks.task_reports import TaskReports, completion_fields
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
-from flamenco_p2p.worker.scratch_folders import keep_file
 
 LONG_FRAME_S: Final = 10.0
 """A frame that takes longer is broken off: it would keep the rest of its batch from others."""

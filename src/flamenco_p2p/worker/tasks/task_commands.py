@@ -18,12 +18,12 @@ from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.commands import CommandContext, CommandFailed, run_command
 from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.outbox import Outbox
+from flamenco_p2p.worker.scratch_folders import keep_file
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture, PreviewUploader
 from flamenco_p2p.worker.tasks.task_files import with_artists_paths
 from flamenco_p2p.worker.tasks.task_reports import TaskReports
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
-from flamenco_p2p.worker.scratch_folders import keep_file
 
 log = logging.getLogger(__name__)
 

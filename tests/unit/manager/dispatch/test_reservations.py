@@ -122,4 +122,6 @@ async def test_a_frame_of_a_reserved_task_counts_after_a_pause_unless_the_job_wa
         assert await dispatch.next_task(anna, 3600) is None, "so that the worker ends that task"
     epoch = await farm.manager.reservations.reserved_epoch(anna, reserved.task, reserved.attempt)
     assert epoch == (0 if is_changed else reserved.epoch)
-    assert not await farm.manager.reservations.reserved_epoch(anna, TaskKey(job, 3), reserved.attempt)
+    assert not await farm.manager.reservations.reserved_epoch(
+        anna, TaskKey(job, 3), reserved.attempt
+    )

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from blender_addon.core.answers import read_job
 from flamenco_p2p import clock
-from flamenco_p2p.farm.activity import TEST_FRAMES_READY
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import TEST_FRAMES_READY
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus

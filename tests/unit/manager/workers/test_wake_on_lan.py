@@ -14,7 +14,7 @@ from flamenco_p2p.farm.ids import NodeId, WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.wire.cluster.ephemeral_state import decode_ephemeral_state
-from flamenco_p2p.wire.workers.workers import _render_availability
+from flamenco_p2p.wire.workers.workers import render_worker
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 ANNA, BERT = NodeId(b"a" * 16), NodeId(b"b" * 16)
@@ -70,7 +70,8 @@ async def test_a_machine_is_called_when_tasks_wait_for_a_while(sleepy: SleepyFar
     assert await sleepy.called_within(5) == [*CARDS[ANNA]]
     assert sleepy.said_about(anna) == "asleep, wakes when needed"
     live_state = sleepy.farm.manager.live_state
-    assert _render_availability(live_state.availability[anna]).is_asleep  # the page decides by it
+    shown = render_worker(live_state.worker(anna), availability=live_state.availability[anna])
+    assert shown.availability.is_asleep  # the page decides by it
     assert await sleepy.called_within(600) == [*CARDS[ANNA]] * 2
     assert await sleepy.called_within(3600) == [*CARDS[ANNA]] * 3  # it may be plugged in again
 
