@@ -240,7 +240,7 @@ async def test_a_new_manager_takes_a_batch_that_was_only_reserved(farm: SmallFar
     anna, berta = workers
     first = await farm.gets(anna)
     batch = await farm.manager.dispatch.reserve_next(anna, first, 4)
-    farm.manager.dispatch._reserved.pop(anna).expiry.cancel()  # another node never had it
+    farm.manager.reservations._next.pop(anna).expiry.cancel()  # another node never had it
     await farm.manager.stop_managing()
     await farm.manager.start_managing()
     with pytest.raises(Conflict, match="never given"):
