@@ -18,6 +18,7 @@ from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.activity import failure_message
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
@@ -156,7 +157,7 @@ async def _failure_details(farm: FarmClient, task: Task) -> TaskFailure:
     return TaskFailure(
         task=task.name,
         worker=details["worker"]["name"],
-        why=details["activity"].removeprefix("Failed: "),
+        why=failure_message(details["activity"]),
         final=task.status == "failed",
         log=lines[-LOG_LINES_SHOWN:],
     )
