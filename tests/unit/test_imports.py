@@ -15,6 +15,7 @@ SELDOM_NEEDED = {
     "zeroconf",
     "blender_asset_tracer",
     "dbus_fast",
+    "xml",
 }
 COMPILED_AT_ONCE = {  # used by the import itself, or checked by msgspec
     "flamenco_p2p.farm.patterns", "flamenco_p2p.farm.software", "flamenco_p2p.store.database",

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import plistlib
 import re
 import subprocess
 from collections.abc import Sequence
+from html import escape
 from typing import Final
-from xml.sax.saxutils import escape
 
 from flamenco_p2p.installation import desktop_command
 
@@ -114,6 +113,8 @@ def launchd_entry(label: str, command: Sequence[str], *, user: str = "") -> byte
     if ".app/Contents/MacOS/" in command[0]:
         # So the app's permission for the local network counts, and the settings show its name.
         entry["AssociatedBundleIdentifiers"] = [label]
+    import plistlib  # only macOS needs its parser of XML
+
     return plistlib.dumps(entry)
 
 
@@ -137,7 +138,7 @@ def is_switched_off_in_windows(approval: str) -> bool:
 def windows_task(command: Sequence[str], user: str) -> str:
     """Return a task that starts with the machine, without a login of its user."""
     return _TASK.format(
-        user=escape(user),
-        program=escape(command[0]),
-        arguments=escape(subprocess.list2cmdline(command[1:])),
+        user=escape(user, quote=False),
+        program=escape(command[0], quote=False),
+        arguments=escape(subprocess.list2cmdline(command[1:]), quote=False),
     )

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from datetime import datetime
 from email.utils import format_datetime
+from html import escape
 from typing import Final
 from urllib.parse import urljoin
-from xml.sax.saxutils import escape
 
 GROUP: Final = "239.255.255.250"
 PORT: Final = 1900
@@ -91,7 +91,7 @@ def byebye_notification() -> bytes:
 def device_description(farm: str, version: str) -> bytes:
     """Return the document at LOCATION."""
     text = _DESCRIPTION.format(
-        service=SERVICE, device=DEVICE, farm=escape(farm), version=escape(version)
+        service=SERVICE, device=DEVICE, farm=escape(farm, quote=False), version=escape(version)
     )
     return text.encode()
 
