@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-import socket
-import ssl
 import sys
 from pathlib import Path
 from typing import Final
@@ -36,6 +34,9 @@ def file_error_text(error: Exception) -> str:
 
 def connection_error_text(error: OSError) -> str:
     """Return why a connection failed, without addresses, as the end of a sentence."""
+    import socket
+    import ssl  # slow, and the child that scans a .blend does not need it
+
     if isinstance(error, ssl.SSLError | socket.gaierror):  # with numbers of their own
         return (error.strerror or str(error)).lower()
     return os.strerror(error.errno).lower() if error.errno else str(error)

@@ -15,8 +15,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
+import _quickjs as quickjs  # the package only adds a wrapper, with slow imports and a thread
 import msgspec
-import quickjs
 
 from flamenco_p2p.compiler.job_types import Script, job_type_name
 from flamenco_p2p.compiler.messages import Compiled, CompileRequest, JobType, Limits

@@ -8,9 +8,10 @@ from __future__ import annotations
 import hashlib
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
+
+from msgspec import Struct
 
 from flamenco_p2p.farm.text import UndecodableText, decode_text
 
@@ -24,8 +25,7 @@ class UnreadableScript(Exception):
     """This file cannot be a script, for the given reason."""
 
 
-@dataclass(frozen=True, slots=True)
-class Script:
+class Script(Struct, frozen=True):
     """A script file: its name, and its text as the engine needs it."""
 
     file: str

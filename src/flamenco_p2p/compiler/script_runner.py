@@ -12,10 +12,8 @@ import signal
 import sys
 import threading
 import time
-import zoneinfo
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from importlib.resources import files
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -309,13 +307,21 @@ def _set_time_zone(value: str | None) -> None:
 
 
 def _zone_file(name: str) -> Path | None:
+    import zoneinfo
+
     try:
         zoneinfo.ZoneInfo(name)  # refuses names that lead out of the zone folders
     except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
         return None
-    bundled = str(files("tzdata").joinpath("zoneinfo"))
-    places = (Path(folder, name) for folder in (*zoneinfo.TZPATH, bundled))
+    places = (Path(folder, name) for folder in _zone_folders(zoneinfo.TZPATH))
     return next((place for place in places if place.is_file()), None)
+
+
+def _zone_folders(of_the_system: Sequence[str]) -> Iterator[str]:
+    yield from of_the_system
+    from importlib.resources import files  # slow, and most systems have all zones
+
+    yield str(files("tzdata").joinpath("zoneinfo"))
 
 
 if __name__ == "__main__":

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -31,6 +30,10 @@ def project_settings_files(root: str) -> Iterator[str]:
     `root`: the project's folder.
     """
     settings = f"{root}/{PROJECT_SETTINGS}"
+    if not os.path.exists(settings):  # noqa: PTH110 - this raises no errors
+        return
+    import tomllib  # few projects have settings
+
     try:
         color_config = tomllib.loads(Path(settings).read_text(encoding="utf-8")).get("ocio_config")
     except (OSError, UnicodeError, tomllib.TOMLDecodeError):

@@ -6,6 +6,7 @@ submission is cancelled.
 
 from __future__ import annotations
 
+import gc
 import logging
 import os
 import signal
@@ -122,6 +123,7 @@ def _text(path: bytes) -> str:
 def main() -> None:
     """Answer the request on stdin."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and kills this process
+    gc.set_threshold(50_000, 2)  # the objects of a .blend are garbage only once it is closed
     logging.disable()  # the library logs what is reported as a problem
     Path(os.environ["TMPDIR"]).mkdir()
     request = msgspec.json.decode(sys.stdin.buffer.read(), type=ScanRequest)
