@@ -27,6 +27,7 @@ from xdist import is_xdist_worker
 from xdist.scheduler import LoadFileScheduling
 
 from flamenco_p2p.cli.errors import GC_THRESHOLD
+from tests import forked_children, forks
 from tests.network.lab.namespaces import leave_the_machines_network
 
 PAGE = "tests/browser/"
@@ -57,6 +58,19 @@ def pytest_configure() -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _forked_children() -> None:
+    """Let the children of the compiler and of scans start at once."""
+    forked_children.start_server()
+    forked_children.fork_children()
+
+
+@pytest.fixture
+def new_children(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Start those children as usual."""
+    monkeypatch.delenv(forked_children.SERVER, raising=False)
+
+
 # --- the event loop does not block
 
 
@@ -79,6 +93,8 @@ def _watch_event_loops() -> Iterator[None]:
         with watched_calls.blockbuster_ctx(["flamenco_p2p"]) as watch:
             for function in watch.functions.values():
                 function.can_block_in("/logging/__init__.py", "emit")
+                # As `Popen` does, a `Fork` waits for its start.
+                function.can_block_in("/tests/forks/__init__.py", ("_execute_child", "poll"))
             # shutil looks up the abilities of functions in `os`; the watched ones still have them.
             for able in (os.supports_follow_symlinks, os.supports_dir_fd, os.supports_fd):
                 able.update(
@@ -132,7 +148,7 @@ def _listening() -> set[tuple[str, int]]:
 
 def _running() -> set[object]:
     threads = {f"thread {t.name} {t.ident}" for t in threading.enumerate()}
-    children = {f"child process {pid}" for pid in _children()}
+    children = {f"child process {pid}" for pid in _children() - forks.server_pids}
     return threads | children | {f"listening socket {address}" for address in _listening()}
 
 

@@ -16,12 +16,11 @@ import json
 import os
 import shlex
 import shutil
-import subprocess
 import sys
-import tempfile
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from functools import cache
 from itertools import product
 from pathlib import Path
 from typing import Final
@@ -30,8 +29,10 @@ import pytest
 
 from flamenco_p2p.worker import programs
 from tests.forked_nodes import EMBEDDED_SCRIPT
+from tests.forks import lasting_folder, start_server
 
 HERE: Final = Path(__file__).parent
+CLIENT: Final = HERE / "client.py"
 OPTIONS: Final = ("-b", "-y", "--factory-startup")
 READING: Final = ("-b", "--factory-startup", "--disable-autoexec")  # of a submission
 MOST_ARGUMENTS: Final = 1000
@@ -44,15 +45,15 @@ not_forked: Final = pytest.mark.parametrize("program", ["new"], indirect=True)
 """Gives a test of the worker a `program` that starts as usual."""
 
 
-@contextmanager
-def _serving(
-    program: Sequence[str],
-    options: Sequence[str],
-    otherwise: Sequence[str],
+@cache
+def _command(
+    program: tuple[str, ...],
+    options: tuple[str, ...],
+    otherwise: tuple[str, ...],
     *,
     is_general: bool = False,
-) -> Iterator[tuple[str, ...]]:
-    """Yield the command for a fork of the installed Blender, or of Python with `bpy`.
+) -> tuple[str, ...]:
+    """Return the command for a fork of the installed Blender, or of Python with `bpy`.
 
     `is_general`: a fork also stands in without `-y` and `--factory-startup`, but never where
     variables name other preferences, scripts or colours.
@@ -69,22 +70,11 @@ def _serving(
         else None,
     }
     server = str(HERE / "server.py")
-    with tempfile.TemporaryDirectory() as folder:
-        address = str(Path(folder, "socket"))
-        if program[0] == sys.executable:
-            argv = [sys.executable, server]
-        else:
-            argv = [*program, *options, "--python", server, "--", *["-"] * MOST_ARGUMENTS]
-        argv += json.dumps(plan), address
-        pipe = subprocess.PIPE
-        with subprocess.Popen(argv, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT) as process:
-            assert process.stdout is not None
-            output = b""
-            while not output.endswith(b"ready\n"):
-                line = process.stdout.readline()
-                assert line, output.decode(errors="replace")
-                output += line
-            yield sys.executable, "-IS", str(HERE / "client.py"), address
+    if program[0] == sys.executable:
+        argv = [sys.executable, server]
+    else:
+        argv = [*program, *options, "--python", server, "--", *["-"] * MOST_ARGUMENTS]
+    return sys.executable, "-IS", str(CLIENT), start_server([*argv, json.dumps(plan)])
 
 
 @contextmanager
@@ -99,8 +89,8 @@ def forking(
     if sys.platform != "linux":
         yield tuple(program)
         return
-    with _serving(program, options, otherwise or program) as argv:
-        yield (*argv, program[1]) if program[0] == sys.executable else argv
+    argv = _command(tuple(program), tuple(options), tuple(otherwise or program))
+    yield (*argv, program[1]) if program[0] == sys.executable else argv
 
 
 def _write_program(path: Path, argv: Sequence[str], before: str = "") -> None:
@@ -115,21 +105,22 @@ def stand_in_for_installed() -> Iterator[Path | None]:
     Its forks have the factory's preferences, and end without Blender's cleaning up. With another
     home folder, or with variables for Blender or its colours, it starts a new Blender.
     """
+    yield _folder_for_installed()
+
+
+@cache
+def _folder_for_installed() -> Path | None:
     if sys.platform != "linux" or (installed := shutil.which("blender")) is None:
-        yield None
-        return
+        return None
     with ThreadPoolExecutor(1) as pool:  # Playwright's event loop may run in this thread
         found = pool.submit(asyncio.run, programs.probe_blender("installed", installed)).result()
     assert isinstance(found, programs.BlenderProgram), found
     # Each submission asks, as the version of a script is never remembered.
     version = f"echo Blender {programs.format_version(found.version)}"
     answer = f'case " $* " in *" --version "*) {version}; exit;; esac\n'
-    with (
-        _serving([installed], OPTIONS, [installed], is_general=True) as argv,
-        tempfile.TemporaryDirectory() as folder,
-    ):
-        _write_program(Path(folder, "blender"), argv, answer)
-        yield Path(folder)
+    folder, argv = lasting_folder(), _command((installed,), OPTIONS, (installed,), is_general=True)
+    _write_program(folder / "blender", argv, answer)
+    return folder
 
 
 @contextmanager
@@ -138,16 +129,12 @@ def stand_ins_for_embedded() -> Iterator[Path | None]:
     if sys.platform != "linux":
         yield None
         return
-    python = [sys.executable]
-    with (
-        _serving(python, (), python, is_general=True) as argv,
-        tempfile.TemporaryDirectory() as folder,
-    ):
-        _write_program(Path(folder, "python"), argv)
-        words = [*argv, str(EMBEDDED)]
-        code = f"import os, sys\nos.execv(sys.executable, {words!r} + sys.argv[1:])\n"
-        Path(folder, EMBEDDED.name).write_text(code, encoding="utf-8")
-        yield Path(folder)
+    folder, python = lasting_folder(), (sys.executable,)
+    argv = _command(python, (), python, is_general=True)
+    _write_program(folder / "python", argv)
+    arguments = f"import sys\nsys.argv[1:1] = {argv[-1]!r}, {str(EMBEDDED)!r}\n"
+    (folder / EMBEDDED.name).write_text(arguments + CLIENT.read_text("utf-8"), encoding="utf-8")
+    yield folder
 
 
 @contextmanager

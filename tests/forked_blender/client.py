@@ -15,11 +15,12 @@ server = _socket.socket(_socket.AF_UNIX, _socket.SOCK_SEQPACKET)
 server.connect(address)
 request = ascii([words, posix.getcwd(), posix.environ])
 server.sendmsg([request.encode()], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, STREAMS)])
-*program, status = server.recv(10_000).split(b"\0")
+*program, _pid = server.recv(10_000).split(b"\0")
 if program:  # a fork cannot stand in for this start
     import os
 
     os.execvp(program[0], [*program, *words])  # noqa: S606
-if int(status) < 0:
-    posix.kill(posix.getpid(), -int(status))
-posix._exit(int(status))
+status = int(server.recv(16))
+if status < 0:
+    posix.kill(posix.getpid(), -status)
+posix._exit(status)

@@ -3,25 +3,22 @@
 The last arguments are `PLAN` and the socket.
 """
 
-import ast
 import ctypes
 import json
 import os
 import re
 import runpy
-import select
-import signal
-import socket
 import sys
 import time
 import traceback
 from contextlib import suppress
+from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 
 import bpy
 
 LIBC = ctypes.CDLL(None)
-PLAN = json.loads(sys.argv[-2])  # see `_serving`
+PLAN = json.loads(sys.argv[-2])  # see `_command`
 READ_AT_START = {
     *("-b", "--background", "-y", "--enable-autoexec", "-Y", "--disable-autoexec", "-noaudio"),
     *("--factory-startup", "-t", "--threads", "-v", "--version"),
@@ -31,53 +28,24 @@ IS_INSTALLED = "--" in sys.argv
 
 def serve():
     """Return only in a fork, with its arguments."""
-    listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    listener.bind(sys.argv[-1])
-    listener.listen()
+    # Scripts must not find more than usual in `sys.path`.
+    spec = spec_from_file_location("serving", Path(__file__).parents[1] / "forks" / "serving.py")
+    spec.loader.exec_module(serving := module_from_spec(spec))
     read_colour_tables()
     end_threads_of_openexr()
     wait_for_other_threads()
     LIBC.fflush(None)
-    os.write(1, b"ready\n")
-    forks = {}  # process id and client, by a descriptor that is readable when the process has ended
-    while True:
-        clients = [client for _, client in forks.values()]
-        ready = select.select([0, listener, *forks, *clients], [], [])[0]
-        for descriptor, (pid, client) in list(forks.items()):
-            if descriptor in ready or client in ready or 0 in ready:
-                end(pid, client)
-                os.close(descriptor)
-                del forks[descriptor]
-        if 0 in ready:
-            with suppress(OSError):
-                Path(bpy.app.tempdir).rmdir()
-            os._exit(0)
-        if listener in ready:
-            client = listener.accept()[0]
-            request, streams, *_ = socket.recv_fds(client, 200_000, 3)
-            if (start := start_for_a_fork(client, request)) is None:
-                client.close()
-            elif pid := os.fork():
-                forks[os.pidfd_open(pid)] = pid, client
-            else:
-                for one in (listener, client, *clients):
-                    one.close()
-                return take_over(streams, *start)
-            for stream in streams:
-                os.close(stream)
-
-
-def start_for_a_fork(client, request):
-    """Return arguments, folder and variables; or None, and name another program to the client."""
-    if not request:  # it was ended at once
-        return None
-    words, folder, variables = ast.literal_eval(request.decode())
-    variables = {os.fsdecode(name): os.fsdecode(value) for name, value in variables.items()}
-    if can_fork(words, variables):
-        return words, folder, variables
-    with suppress(OSError):
-        client.send(os.fsencode("\0".join([*PLAN["otherwise"], ""])))
-    return None
+    words = serving.serve(
+        sys.argv[-1], lambda *start: () if can_fork(*start) else PLAN["otherwise"]
+    )
+    if words is None:
+        end_at_once(0)
+    paths = bpy.context.preferences.filepaths
+    paths.temporary_directory = paths.temporary_directory  # Blender then makes a folder of its own
+    # When a program ends, libraries wait for their threads. The last handler is called first.
+    LIBC.on_exit(LIBC._exit, None)
+    LIBC.__cxa_atexit(LIBC.fflush, None, None)
+    return words
 
 
 def can_fork(words, variables):
@@ -116,29 +84,6 @@ def wait_for_other_threads():
         time.sleep(0.01)
 
 
-def end(pid, client):
-    """End a fork if it still runs, and tell its client the status."""
-    os.kill(pid, signal.SIGKILL)
-    status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
-    with client, suppress(OSError):
-        client.send(b"%d" % status)
-
-
-def take_over(streams, words, folder, variables):
-    for number, stream in enumerate(streams):
-        os.dup2(stream, number)
-        os.close(stream)
-    os.chdir(folder)
-    os.environ.clear()
-    os.environ.update(variables, PWD=folder)
-    paths = bpy.context.preferences.filepaths
-    paths.temporary_directory = paths.temporary_directory  # Blender then makes a folder of its own
-    # When a program ends, libraries wait for their threads. The last handler is called first.
-    LIBC.on_exit(LIBC._exit, None)
-    LIBC.__cxa_atexit(LIBC.fflush, None, None)
-    return words
-
-
 def go_on_with(words):
     """Replace the arguments that Blender has not executed yet: those from `--` on."""
     first = sys.argv.index("--")
@@ -146,8 +91,9 @@ def go_on_with(words):
         bpy.context.preferences.filepaths.use_scripts_auto_execute = False  # this revokes `-y`
     rest = [*(word for word in words if word not in READ_AT_START), "--"]
     if PLAN["variables"] is not None:  # Blender's cleaning up takes longer than a small frame
-        sys.end_fork = end_fork
-        rest[rest.index("--") : rest.index("--")] = "--python-expr", "import sys; sys.end_fork(0)"
+        sys.end_at_once = end_at_once
+        last = rest.index("--")
+        rest[last:last] = "--python-expr", "import sys; sys.end_at_once(0)"
     if first + len(rest) > len(sys.argv):
         sys.exit("Error: too many arguments for a forked Blender")
     stack = int(Path("/proc/self/stat").read_text().rpartition(")")[2].split()[25])
@@ -166,10 +112,10 @@ def run_script(words):
     except Exception:
         traceback.print_exc()
         status = 1
-    end_fork(status)
+    end_at_once(status)
 
 
-def end_fork(status):
+def end_at_once(status):
     sys.stdout.flush()
     sys.stderr.flush()
     LIBC.fflush(None)

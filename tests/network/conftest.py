@@ -15,7 +15,6 @@ from typing import Any
 
 import pytest
 
-from tests.network.lab.forked import node_starter
 from tests.network.lab.namespaces import can_make_networks, privileged
 from tests.network.lab.studio import Studio
 
@@ -54,12 +53,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         long = [item for item in ours if item.get_closest_marker("long") is not None]
         config.hook.pytest_deselected(items=long)
         items[:] = [item for item in items if item not in long]
-
-
-@pytest.fixture(scope="session", autouse=True)
-def _node_starter() -> None:
-    """Start it before the first test, as it outlives all of them."""
-    node_starter()
 
 
 @pytest.fixture

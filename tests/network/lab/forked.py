@@ -1,47 +1,25 @@
-"""Nodes and commands that `node_starter` has started, which saves most of the time of a start."""
+"""Nodes and commands on a machine, as forks (`tests.forked_nodes`). A fork runs this module."""
 
 from __future__ import annotations
 
-import atexit
 import json
-import os
-import signal
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Mapping, Sequence
-from functools import cache
 from pathlib import Path
 from typing import IO, Any
 
-from tests.network.lab.namespaces import ROOT
-
-_one_request = threading.Lock()
-
-
-@cache
-def node_starter() -> subprocess.Popen[str]:
-    """Return the starter of this process. It ends with this process, and its nodes with it."""
-    starter = subprocess.Popen(
-        [sys.executable, "-m", "tests.network.lab.node_starter"],
-        cwd=ROOT, env=os.environ | {"PYTHONPATH": str(ROOT / "src")},
-        text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-    )  # fmt: skip
-    atexit.register(starter.communicate)
-    return starter
+from flamenco_p2p import cli
+from tests.forked_children import COMPILER, fork_children
+from tests.forked_nodes import node_starter
+from tests.forks import Fork
+from tests.network.lab.enter import enter
+from tests.network.lab.lapsed_clock import LapsedClock
 
 
-def _ask(request: object) -> Any:
-    starter = node_starter()
-    with _one_request:
-        starter.stdin.write(json.dumps(request) + "\n")
-        starter.stdin.flush()
-        return json.loads(starter.stdout.readline())
-
-
-class Forked:
-    """A run of `flamenco-p2p`, with the methods of `Popen` that machines use."""
+class Forked(Fork):
+    """A run of `flamenco-p2p`."""
 
     clock: Any = time
 
@@ -50,28 +28,10 @@ class Forked:
         folder: Path, output: IO[bytes], clock_file: str = "",
     ) -> None:  # fmt: skip
         """`where`: the arguments of `enter`. `clock_file`: of a `LapsedClock`."""
-        self._status: int | None = None
-        self.pid: int = _ask(
-            {
-                "where": where, "words": words, "environ": environ, "folder": str(folder),
-                "output": f"/proc/{os.getpid()}/fd/{output.fileno()}", "clock": clock_file,
-            }
+        super().__init__(
+            node_starter(), [sys.executable, "-m", __name__, json.dumps(where), clock_file, *words],
+            env=environ, cwd=folder, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
         )  # fmt: skip
-
-    def poll(self) -> int | None:
-        """Return the exit status; None while it runs."""
-        if self._status is None:
-            self._status = _ask(self.pid)
-        return self._status
-
-    def send_signal(self, number: int) -> None:
-        """Send a signal, unless it has ended."""
-        if self.poll() is None:
-            os.kill(self.pid, number)
-
-    def kill(self) -> None:
-        """Send SIGKILL."""
-        self.send_signal(signal.SIGKILL)
 
     def wait(self, timeout: float = 60.0) -> int:
         """Return the exit status, once it has ended."""
@@ -80,3 +40,19 @@ class Forked:
             assert self.clock.monotonic() < until_s, f"process {self.pid} does not end"
             self.clock.sleep(0.05)
         return status
+
+
+def main() -> None:
+    """Enter the machine, and run the program."""
+    where, clock_file = sys.argv[1:3]
+    del sys.argv[1:3]
+    enter(*json.loads(where))
+    # A forked scan would see the disks of other machines. A time lapse waits only for descendants.
+    fork_children(() if clock_file else (COMPILER,))
+    if clock_file:
+        LapsedClock(Path(clock_file)).install()
+    cli.main(prog_name="flamenco-p2p")
+
+
+if __name__ == "__main__":
+    main()

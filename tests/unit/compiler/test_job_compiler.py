@@ -166,6 +166,7 @@ async def test_a_failed_reader_does_not_affect_the_next_one(compiler: JobCompile
         assert len(await tasks_of(job)) == 1
 
 
+@pytest.mark.usefixtures("new_children")
 async def test_a_cancelled_compilation_leaves_the_compiler_usable(
     compiler: JobCompiler, tmp_path: Path
 ) -> None:
@@ -177,6 +178,7 @@ async def test_a_cancelled_compilation_leaves_the_compiler_usable(
     assert await names_of_tasks(compiler, "sound") == ["a"]
 
 
+@pytest.mark.usefixtures("new_children")
 async def test_a_long_compilation_does_not_hold_up_a_short_one(
     compiler: JobCompiler, tmp_path: Path
 ) -> None:
@@ -199,6 +201,7 @@ async def test_a_long_compilation_does_not_hold_up_a_short_one(
     assert ended == ["short", "long"]
 
 
+@pytest.mark.usefixtures("new_children")
 async def test_a_large_job_arrives_in_small_slices(compiler: JobCompiler) -> None:
     settings = SAMPLE | {"frames": "1-3000", "chunk_size": 1}
     async with compiler.compile(request(settings, type="simple-blender-render")) as job:

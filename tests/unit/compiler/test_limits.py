@@ -17,6 +17,8 @@ from flamenco_p2p.compiler.runner_process import RunnerProcess
 from tests.jobtypes.in_this_process import request
 from tests.unit.compiler.conftest import SOUND, names_of_tasks
 
+pytestmark = pytest.mark.usefixtures("new_children")
+
 SLOW = "ran longer than"
 # The engine does not check the time during this call, so the child must be killed.
 ENDLESS_INSIDE = "[].concat({ length: 2 ** 52, [Symbol.isConcatSpreadable]: true })"
