@@ -214,6 +214,7 @@ def test_files_of_a_scene_without_collections_are_needed(projects: Path, tmp_pat
     assert "image “needed”" in {one.used_by for one in traced.problems if one.blocks}
 
 
+@pytest.mark.usefixtures("new_children")
 async def test_a_truncated_file_is_refused(projects: Path, tmp_path: Path) -> None:
     damaged = tmp_path / "half.blend"
     whole = (projects / "Projekt Größe 1/lib/set.blend").read_bytes()
