@@ -15,11 +15,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple, Self
 
-from blender_asset_tracer.blendfile import BlendFileBlock
+from blender_asset_tracer.blendfile import BlendFile, BlendFileBlock
 from blender_asset_tracer.blendfile.dna import FieldPath
 from blender_asset_tracer.blendfile.iterators import dynamic_array
-
-from flamenco_p2p.submit.blend.structures import LazyBlendFile
 
 LINKED: Final = b"ID"  # a reference to a data-block in another file
 _DATA: Final = b"DATA"
@@ -83,14 +81,14 @@ class Blend:
     def __init__(self, path: Path, original: Path | None = None) -> None:
         """`original`: from where paths in it start, if `path` is a copy."""
         self.path = original or path
-        self._file = LazyBlendFile(path)
+        self._file = BlendFile(path)
         self._file.strict_pointer_mode = False  # production files have dangling pointers
         self.version: int = self._file.header.version
         self._word = "Q" if self._file.header.pointer_size == 8 else "I"
         self._swapped = self._file.header.is_little_endian != (sys.byteorder == "little")
         self.open_scene = 0
         self.data_blocks = self._read_data_blocks()
-        self._has_pointers: dict[int, bool] = {}  # by the number of a structure
+        self._with_pointers = self._structures_with_pointers()
         self._links: dict[int, list[tuple[BlendFileBlock, set[int]]]] = {}
 
     def __enter__(self) -> Self:
@@ -116,18 +114,22 @@ class Blend:
                 data_blocks[block.addr_old] = DataBlock(name, pieces)
         return data_blocks
 
-    def _may_point(self, structure: int) -> bool:
-        """Return whether the structure with this number may contain pointers."""
-        known, file = self._has_pointers, self._file
-        if structure not in known:
-            known[structure] = False
-            fields = file.structs[structure].fields if 0 <= structure < len(file.structs) else []
-            known[structure] = any(
-                field.name.is_pointer
-                or self._may_point(file.sdna_index_from_id.get(field.dna_type.dna_type_id, -1))
-                for field in fields
-            )
-        return known[structure]
+    def _structures_with_pointers(self) -> frozenset[int]:
+        """Return the numbers of all structures that may contain pointers."""
+        known: dict[bytes, bool] = {}
+
+        def has_pointers(name: bytes) -> bool:
+            if name not in known:
+                known[name] = False
+                number = self._file.sdna_index_from_id.get(name)
+                fields = [] if number is None else self._file.structs[number].fields
+                known[name] = any(
+                    f.name.is_pointer or has_pointers(f.dna_type.dna_type_id) for f in fields
+                )
+            return known[name]
+
+        numbers = self._file.sdna_index_from_id.items()
+        return frozenset(number for name, number in numbers if has_pointers(name)) - {_RAW}
 
     def dependencies_of(self, data_block: DataBlock) -> set[int]:
         """Return the addresses of the data-blocks to which a data-block points."""
@@ -141,7 +143,7 @@ class Blend:
                 (piece, targets)
                 for piece in data_block.pieces
                 if (piece.sdna_index == _RAW and piece.size <= _MAX_RAW)
-                or (piece.sdna_index != _RAW and self._may_point(piece.sdna_index))
+                or piece.sdna_index in self._with_pointers
                 if (
                     targets := self.data_blocks.keys()
                     & self._pointers(piece, self._head_size(piece))
