@@ -3,8 +3,8 @@
 A picture from a worker is decoded and written as three JPEGs, in one thread. The rendered frames
 belong to the artist and are never touched here.
 
-A frame has one thumbnail of `THUMBNAIL_SIZE`. Our workers make it themselves (`make_previews` in
-`worker/tasks/preview_uploads`); `make_thumbnail` serves Flamenco's workers, and ranges of images.
+A frame has one thumbnail of `THUMBNAIL_SIZE`. Our workers make it themselves, in
+`worker/tasks/preview_uploads`; `make_thumbnail` serves Flamenco's workers, and ranges of images.
 `wire/files/thumbnails` carries it, `api/files/thumbnails` takes and serves it, and `thumbnails`
 stores it. None of these has a field for the size.
 """

@@ -1,6 +1,7 @@
 """Make the commands that a worker gets from those that the job type wrote.
 
-People change them with overrides, and with the variable `blenderArgs` (`rules/settings/variables`).
+People change them with overrides, and with the variable `blenderArgs` (`rules/settings/variables`):
+anybody on the network, or in a locked farm the roles *submit* and *everything*, respectively.
 Besides this, only the worker changes Blender's command line: `tasks/task_files` fills in the
 folders; `tasks/batch`, `tasks/image_range` and `tasks/comparison` say what to render;
 `commands/blender` adds device, add-ons and scripts; `commands/program_runner` limits its rights;

@@ -12,7 +12,7 @@ from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.programs import NoBlender, Programs, format_version
-from flamenco_p2p.worker.tasks.preview_uploads import make_previews
+from flamenco_p2p.worker.tasks.preview_uploads import make_thumbnail_and_preview
 
 RENDER_LIMIT_S: Final = 120.0
 FRAME: Final = 5
@@ -55,7 +55,9 @@ async def render_test_frame(programs: Programs) -> TestFrame:
             ) from None
         except process.CannotStart as error:
             raise InternalError(str(error)) from error
-        pictures = await asyncio.to_thread(make_previews, Path(folder, f"{FRAME:04}.png"))
+        pictures = await asyncio.to_thread(
+            make_thumbnail_and_preview, Path(folder, f"{FRAME:04}.png")
+        )
     if pictures is None:
         raise InternalError(
             "Blender rendered no frame.", remedy=f"Its last words: {' '.join(lines)}"

@@ -173,7 +173,7 @@ def _read_pictures(
     """Return the thumbnails of files, and the last readable one in large with its task. Blocks."""
     thumbnails, large = [], None
     for picture in pictures:
-        previews = make_previews(picture.path, picture.invalid or 0.0)
+        previews = make_thumbnail_and_preview(picture.path, picture.invalid or 0.0)
         picture.discard()
         if previews is not None:
             large = picture.task, previews.large
@@ -184,7 +184,7 @@ def _read_pictures(
     return thumbnails, large
 
 
-def make_previews(path: Path, invalid: float = 0.0) -> PreviewImages | None:
+def make_thumbnail_and_preview(path: Path, invalid: float = 0.0) -> PreviewImages | None:
     """Return previews of an image; None if it cannot be read. Blocks.
 
     `invalid`: the share of the frame's pixels that are no numbers.

@@ -9,7 +9,7 @@ from PIL import Image
 
 from flamenco_p2p.files.artifacts.frame_looks import READ_BYTES, read_look
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, is_black
-from flamenco_p2p.worker.tasks.preview_uploads import encode_image, make_previews
+from flamenco_p2p.worker.tasks.preview_uploads import encode_image, make_thumbnail_and_preview
 
 
 @pytest.mark.parametrize(("mode", "colour"), [("RGB", (200, 100, 0)), ("L", 90), ("RGBA", 255)])
@@ -18,7 +18,7 @@ def test_the_beginning_of_a_thumbnail_is_enough(
 ) -> None:
     frame = Image.new(mode, (1300, 700), colour)
     frame.save(tmp_path / "0001.png")
-    previews = make_previews(tmp_path / "0001.png")
+    previews = make_thumbnail_and_preview(tmp_path / "0001.png")
     assert previews is not None
     look = read_look(previews.thumbnail[:READ_BYTES])
     assert look is not None

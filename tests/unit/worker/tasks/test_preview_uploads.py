@@ -17,7 +17,7 @@ from flamenco_p2p.worker.tasks.preview_uploads import (
     FramePicture,
     PreviewUploader,
     encode_image,
-    make_previews,
+    make_thumbnail_and_preview,
 )
 
 
@@ -34,7 +34,7 @@ def seen(jpeg: bytes | None, kind: str = "JPEG") -> Image.Image:
 
 
 def as_jpeg(path: Path) -> bytes | None:
-    pictures = make_previews(path)
+    pictures = make_thumbnail_and_preview(path)
     return None if pictures is None else encode_image(pictures.large, 85)
 
 
@@ -71,7 +71,7 @@ def test_an_unknown_image_format_gets_no_preview(
     monkeypatch.setattr(
         "flamenco_p2p.worker.tasks.preview_uploads.IMAGE_FORMATS", ("A NEWER KIND",)
     )
-    assert make_previews(picture(tmp_path / "a.png", "RGB", (64, 36), 0)) is None
+    assert make_thumbnail_and_preview(picture(tmp_path / "a.png", "RGB", (64, 36), 0)) is None
 
 
 def test_a_small_image_keeps_its_size(tmp_path: Path) -> None:
