@@ -6,6 +6,7 @@ ways that some tests must avoid:
 - The process that the caller starts only stands for it. Blender ends a moment after that process,
   and signals and measurements do not reach it.
 - It has not printed its version, and has read its environment variables already.
+- Cycles has rendered once, and some modules of Python are imported.
 - Its pools have no threads, so it shows no races between them.
 """
 
@@ -37,6 +38,14 @@ READING: Final = ("-b", "--factory-startup", "--disable-autoexec")  # of a submi
 MOST_ARGUMENTS: Final = 1000
 EMBEDDED: Final = programs.EMBEDDED_SCRIPT
 SETTINGS: Final = ("BLENDER_", "OCIO", "HOME", "XDG_CONFIG_HOME")  # beginnings of variables
+THRIFTY: Final = (
+    "env",
+    "OMP_THREAD_LIMIT=1",
+    "MALLOC_CONF=narenas:1,dirty_decay_ms:-1,oversize_threshold:0,thp:always",
+    "GLIBC_TUNABLES=glibc.malloc.arena_max=1:glibc.malloc.hugetlb=1"
+    ":glibc.malloc.mmap_threshold=0x2000000:glibc.malloc.trim_threshold=0x40000000",
+)
+"""Else each frame gets its memory from the system anew, and cloth wakes threads for each step."""
 BPY: Final = "TESTS_FORKED_BPY"
 """The variable with the folder of `stand_ins_for_embedded`."""
 
@@ -72,9 +81,10 @@ def _serving(
     with tempfile.TemporaryDirectory() as folder:
         address = str(Path(folder, "socket"))
         if program[0] == sys.executable:
-            argv = [sys.executable, server]
+            argv = [*THRIFTY, sys.executable, server]
         else:
-            argv = [*program, *options, "--python", server, "--", *["-"] * MOST_ARGUMENTS]
+            argv = [*THRIFTY, *program, *options, "--python", server]
+            argv += "--", *["-"] * MOST_ARGUMENTS
         argv += json.dumps(plan), address
         pipe = subprocess.PIPE
         with subprocess.Popen(argv, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT) as process:

@@ -5,6 +5,7 @@ The last arguments are `PLAN` and the socket.
 
 import ast
 import ctypes
+import functools
 import json
 import os
 import re
@@ -35,6 +36,8 @@ def serve():
     listener.bind(sys.argv[-1])
     listener.listen()
     read_colour_tables()
+    fill_tables_of_cycles()
+    prepare_scripts()
     end_threads_of_openexr()
     wait_for_other_threads()
     LIBC.fflush(None)
@@ -97,6 +100,28 @@ def read_colour_tables():
     image = bpy.data.images.new("", 1, 1, float_buffer=True)
     image.save_render(f"{sys.argv[-1]}.png")
     bpy.data.images.remove(image)
+
+
+def fill_tables_of_cycles():
+    """Render a few pixels. The first frame of a Blender takes as long as twenty small ones."""
+    scene = bpy.data.scenes.new("")
+    scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
+    scene.render.resolution_x = scene.render.resolution_y = 4
+    scene.collection.children.link(bpy.data.collections["Collection"])
+    scene.camera = bpy.context.scene.camera
+    bpy.ops.render.render(scene=scene.name)
+    bpy.data.scenes.remove(scene)
+    bpy.data.images.remove(bpy.data.images["Render Result"])
+
+
+def prepare_scripts():
+    """Import what the farm's scripts need of Python, and compile them: `runpy` keeps no code."""
+    for name in ("pkgutil", "queue", "random", "shutil", "tempfile", "threading", "urllib.parse"):
+        __import__(name)
+    runpy.compile = functools.cache(compile)  # by the text, so never out of date
+    package = Path(__file__).parents[2] / "src" / "flamenco_p2p"
+    for path in (*package.glob("worker/blender/scripts/*.py"), *package.glob("submit/read_*.py")):
+        runpy.compile(path.read_bytes(), str(path), "exec")
 
 
 def end_threads_of_openexr():
