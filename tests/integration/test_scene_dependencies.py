@@ -204,6 +204,17 @@ def test_any_field_may_be_missing_in_a_file(
     assert len(asked) > 25
 
 
+@pytest.mark.parametrize("projects", [OLD], indirect=True)  # newer ones are compressed
+def test_only_files_with_the_same_structures_share_them(projects: Path, tmp_path: Path) -> None:
+    shot, other = projects / "warnings/shot.blend", tmp_path / "other.blend"
+    other.write_bytes(shot.read_bytes().replace(b"*curscene\0", b"*________\0"))
+    with Blend(shot) as first, Blend(projects / "oddities/odd.blend") as second:
+        one, another = (blend.data_blocks[blend.open_scene].head for blend in (first, second))
+        assert one.dna_type is another.dna_type
+    with Blend(other) as blend:
+        assert not blend.open_scene
+
+
 @pytest.mark.parametrize("projects", [OLD], indirect=True)  # newer files have no such lists
 def test_files_of_a_scene_without_collections_are_needed(projects: Path, tmp_path: Path) -> None:
     old = tmp_path / "old.blend"

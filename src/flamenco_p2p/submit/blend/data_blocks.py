@@ -13,10 +13,10 @@ import sys
 from array import array
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import Any, Final, NamedTuple, Self
+from typing import Any, ClassVar, Final, NamedTuple, Self
 
 from blender_asset_tracer.blendfile import BlendFile, BlendFileBlock
-from blender_asset_tracer.blendfile.dna import FieldPath
+from blender_asset_tracer.blendfile.dna import FieldPath, Struct
 from blender_asset_tracer.blendfile.iterators import dynamic_array
 
 LINKED: Final = b"ID"  # a reference to a data-block in another file
@@ -25,6 +25,7 @@ _FILE: Final = b"GLOB"
 _NOT_DATA_BLOCKS: Final = frozenset({b"DNA1", _FILE, b"REND", b"TEST", b"USER", b"ENDB"})
 _RAW: Final = 0  # structure number of plain bytes
 _MAX_RAW: Final = 256 * 1024  # larger than any list of pointers
+_MOST_VERSIONS: Final = 4  # whose structures are kept: a few megabytes each
 
 
 class TextSlot(NamedTuple):
@@ -47,6 +48,23 @@ class _Piece(BlendFileBlock):
 
     def __getitem__(self, path: FieldPath) -> Any:
         return self.get(path, 0)
+
+
+class _File(BlendFile):
+    """Files of one Blender share the description of its structures, which takes longest to read."""
+
+    _known: ClassVar[dict[tuple[int, bool, bytes], tuple[list[Struct], dict[bytes, int]]]] = {}
+
+    def decode_structs(self, block: BlendFileBlock) -> None:
+        key = self.header.pointer_size, self.header.is_little_endian, block.raw_data()
+        if (known := self._known.pop(key, None)) is None:
+            self.fileobj.seek(block.file_offset)
+            super().decode_structs(block)
+            known = self.structs, self.sdna_index_from_id
+        self.structs, self.sdna_index_from_id = list(known[0]), dict(known[1])
+        self._known[key] = known
+        if len(self._known) > _MOST_VERSIONS:
+            del self._known[next(iter(self._known))]
 
 
 class DataBlock(NamedTuple):
@@ -81,7 +99,7 @@ class Blend:
     def __init__(self, path: Path, original: Path | None = None) -> None:
         """`original`: from where paths in it start, if `path` is a copy."""
         self.path = original or path
-        self._file = BlendFile(path)
+        self._file = _File(path)
         self._file.strict_pointer_mode = False  # production files have dangling pointers
         self.version: int = self._file.header.version
         self._word = "Q" if self._file.header.pointer_size == 8 else "I"
