@@ -19,6 +19,8 @@ from urllib.parse import parse_qsl
 
 import bpy
 
+escape_braces = runpy.run_path(str(Path(__file__).with_name("scene_settings.py")))["escape_braces"]
+
 
 def redirect_file_outputs(outputs: str, node_folders: str = "") -> None:
     """Redirect the File Output nodes of every file rendered from now on.
@@ -27,9 +29,6 @@ def redirect_file_outputs(outputs: str, node_folders: str = "") -> None:
     so that the next call can redirect them to another one. `node_folders`: folders below `outputs`
     by the paths that nodes have, written as the query of a URL.
     """
-    escape_braces = runpy.run_path(str(Path(__file__).with_name("scene_settings.py")))[
-        "escape_braces"
-    ]
     root = _forward_slashes(escape_braces(outputs))
     places = dict(parse_qsl(node_folders))
     folders: list[tuple[Any, str, str]] = []  # node, name and value of the property
