@@ -12,6 +12,7 @@ from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.errors import NotManager, ProgramTooOld
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import voter_selection
+from flamenco_p2p.raft.types import NEVER_VOTES
 from tests.unit.cluster.replicas import Member, Network, begin_job, job_id, share_farm_identity, up
 from tests.unit.store.newer_program import A_COLUMN, NEWEST, knows
 
@@ -58,6 +59,8 @@ async def test_a_node_that_cannot_apply_the_log_observes(
             await raise_level(a)
         for _ in range(2):  # also after a restart
             async with up(network, tmp_path / "b", 2) as b:
+                # If it got a vote just before it fails, the farm would pause until a takeover.
+                b.replica.step(e.Health(weight=NEVER_VOTES))
                 share_farm_identity(a, b)
                 await check_observer(b, a)
                 assert await b.jobs() == []
