@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
+
 from tests.integration.running import run_module
 
 TINY = (
@@ -13,6 +15,7 @@ TINY = (
 )
 
 
+@pytest.mark.usefixtures("forked_nodes")
 def test_the_benchmark_measures_everything_that_it_lists(tmp_path: Path) -> None:
     target = tmp_path / "figures.json"
     run_module("tests.bench", "--quick", *TINY, "--json", str(target))

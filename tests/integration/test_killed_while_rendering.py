@@ -12,6 +12,7 @@ import psutil
 import pytest
 from PIL import Image
 
+from tests.forked_blender import using_installed
 from tests.integration.api.requests import eventually
 from tests.integration.studio import before_each_frame, save_scene
 from tests.integration.terminal import LIMIT_S, Farm
@@ -54,9 +55,12 @@ def frames_saved(log: str) -> list[str]:
 
 
 @pytest.mark.blender
-def test_a_node_killed_twice_while_rendering_renders_no_frame_again(started: Farm) -> None:
+def test_a_node_killed_twice_while_rendering_renders_no_frame_again(
+    started: Farm, installed_stand_in: Path | None
+) -> None:
     scene = started.folder / "shot.blend"
-    save_scene(scene, before_each_frame("time.sleep(2)"))  # far longer than killing takes
+    with using_installed(installed_stand_in):
+        save_scene(scene, before_each_frame("time.sleep(2)"))  # far longer than killing takes
     frames, at_work = started.folder / "frames", started.data_dir / "work"
     job = ("--frames", f"1-{FRAMES}", "--set", "chunk_size=3", "--output", str(frames), "--wait")
     with started.running("submit", str(scene), *job) as waiting:

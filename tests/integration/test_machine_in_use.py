@@ -21,6 +21,7 @@ from Xlib.ext import xtest
 
 from flamenco_p2p.worker import process
 from tests.bench.many_workers import farm_of
+from tests.forked_blender import using_installed
 from tests.integration.api.requests import Farm, eventually
 from tests.integration.desktops import write_authority, x_server
 from tests.integration.studio import before_each_frame, patiently, save_scene, studio_in
@@ -105,12 +106,16 @@ async def test_a_laptop_on_which_its_owner_types_works_with_a_spare_desktop_at_o
 
 @pytest.mark.blender
 def test_a_frame_of_others_waits_while_somebody_types_and_then_goes_on(
-    tmp_path: Path, desktop: Display, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path,
+    desktop: Display,
+    monkeypatch: pytest.MonkeyPatch,
+    installed_stand_in: Path | None,
 ) -> None:
     # With the lowest priority, the frame would never end while other programs use all cores.
     monkeypatch.setattr(process, "give_way", lambda _: None)
     scene, begun, gate = (tmp_path / name for name in ("shot.blend", "begun", "gate"))
-    save_scene(scene, before_each_frame(WORKS_UNTIL.format(begun=str(begun), gate=str(gate))))
+    with using_installed(installed_stand_in):
+        save_scene(scene, before_each_frame(WORKS_UNTIL.format(begun=str(begun), gate=str(gate))))
     settings = {"worker": True, "use": "idle", "away_after": "4s"}
     with studio_in(tmp_path / "node", **settings) as farm, ExitStack() as stack:
         farm.submit(type="echo-sleep-test", settings={"message": "hi", "sleep_duration_seconds": 0},

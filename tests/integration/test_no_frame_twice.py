@@ -145,7 +145,8 @@ def test_two_machines_repeat_no_batch_after_a_short_interruption(
             farm.set_job(job, away)
             farm.set_job(job, back)
             interrupted.set()
-            eventually(lambda: {*farm.statuses(job)} == {"completed"}, LIMIT_S)
+            eventually(lambda: farm.job(job)["status"] == "completed", LIMIT_S)
+            assert {*farm.statuses(job)} == {"completed"}
             farm.close()
     assert {*rendered()} == {*frames}
     assert len(rendered()) <= len(frames) + 4  # a single frame of each machine, and its next one

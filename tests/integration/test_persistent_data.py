@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.rules.frames import batches
+from flamenco_p2p.worker.blender.idle_cores import IdleCores
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.api.requests import Farm
 from tests.integration.studio import patiently, run_command, studio_in
@@ -27,7 +29,12 @@ def scenes(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
 
 
 @pytest.fixture
-def farm(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> Iterator[Farm]:
+def farm(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Farm]:
+    """Return a farm with one Blender and short batches: tests wait for their ends."""
+    monkeypatch.setattr(IdleCores, "measure", lambda _: 0)
+    monkeypatch.setattr(batches, "MOST_FRAMES", 3)
     caplog.set_level(logging.INFO, LOGGER)
     with studio_in(tmp_path / "node", worker=True) as studio:
         yield studio

@@ -31,6 +31,7 @@ INSTALLED: Final = shutil.which("blender")  # not a fork, which would not get th
 SMALL: Final = """#!/bin/sh
 case "$*" in --version | *list_devices* | *read_scene.py*) exec '{forked}' "$@";; esac
 ulimit -v {kb}
+export MALLOC_CONF=thp:always  # large pages fill more quickly
 exec '{new}' "$@"
 """
 MEMORY_KB: Final = 1_700_000  # Blender alone needs about half of it

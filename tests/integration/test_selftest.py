@@ -18,6 +18,8 @@ from flamenco_p2p.rules.doctor.facts import DoctorFacts
 from flamenco_p2p.worker.programs import Programs
 from tests.integration.terminal import Farm
 
+pytestmark = pytest.mark.usefixtures("forked_blender")
+
 LAN = Interface("eth0", "10.0.0.7", 24)
 
 

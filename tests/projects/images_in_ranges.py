@@ -32,7 +32,7 @@ def plain_scene():
     bpy.ops.wm.read_homefile(use_factory_startup=True)  # keeps the add-ons: they load slowly
     scene = bpy.context.scene
     scene.render.engine, scene.frame_current = "CYCLES", FRAME
-    scene.render.resolution_x, scene.render.resolution_y = 48, 70
+    scene.render.resolution_x, scene.render.resolution_y = 32, 70
     scene.render.image_settings.compression = 0
     cycles = scene.cycles
     cycles.samples, cycles.use_adaptive_sampling, cycles.use_denoising = 20, False, False

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.worker.blender.pixel_digests import pixel_digest, pixel_digests
-from tests.projects.blenders import BOTH, make
+from flamenco_p2p.worker.programs import BlenderProgram
+from tests.projects.blenders import make
 
 
-@pytest.mark.parametrize("blender", BOTH)
-def test_only_other_pixels_change_a_digest(blender: str, tmp_path: Path) -> None:
-    make(blender, tmp_path, "save_pictures")
+def test_only_other_pixels_change_a_digest(program: BlenderProgram, tmp_path: Path) -> None:
+    make(program, tmp_path, "save_pictures")
     digests = pixel_digests(str(tmp_path))
     assert len(digests) == 15
     for folder in tmp_path.iterdir():

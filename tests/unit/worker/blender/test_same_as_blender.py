@@ -13,13 +13,13 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
-import pytest
 from PIL import Image
 
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
+from tests.forked_blender import OPTIONS
 from tests.jobtypes.in_this_process import compile_here, settings_of, shipped
-from tests.projects.blenders import BOTH, run_script
+from tests.projects.blenders import run_script
 from tests.unit.worker.recording_context import RecordingContext
 
 CORE = Path(__file__).parents[4] / "blender_addon" / "core"
@@ -42,7 +42,12 @@ async def on_the_farm(
 ) -> dict[str, str]:
     """Render with one Blender; if that fails, find the scene. Return errors by setting."""
     args = [arg for _, own in renders for arg in own]
-    values = {"exe": "blender", "exeArgs": "-b -y", "blendfile": str(blendfile), "args": args}
+    values = {
+        "exe": "blender",
+        "exeArgs": " ".join(OPTIONS),
+        "blendfile": str(blendfile),
+        "args": args,
+    }
     values["shownFile"] = shown
     try:
         await run_command("blender-render", values, RecordingContext(programs=machine))
@@ -79,14 +84,12 @@ def pictures(folder: Path) -> dict[str, Any]:
     return {path.name: content(path) for path in folder.rglob("*") if path.is_file()}
 
 
-@pytest.mark.parametrize("blender", BOTH)
 def test_frames_are_the_same_as_blenders_for_all_settings(
-    blender: str, request: pytest.FixtureRequest, tmp_path: Path
+    program: BlenderProgram, tmp_path: Path
 ) -> None:
-    program: BlenderProgram = request.getfixturevalue(f"{blender}_blender")
-    run_script(blender, "make_settings", tmp_path, CORE, settings_of(JOB_TYPE))
+    run_script(program, "make_settings", tmp_path, CORE, settings_of(JOB_TYPE))
     blendfile = tmp_path / "settings.blend"
-    run_script(blender, "render_alone", blendfile, tmp_path / "alone", tries=MOST_CRASHES)
+    run_script(program, "render_alone", blendfile, tmp_path / "alone", tries=MOST_CRASHES)
 
     scenes = msgspec.json.decode((tmp_path / "settings.json").read_bytes())
     renders = []

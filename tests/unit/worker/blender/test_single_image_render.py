@@ -23,7 +23,7 @@ ROUNDING = 1  # of a colour, as tiles are saved in between
 def test_an_image_rendered_in_tiles_is_the_same_image(
     program: BlenderProgram, tmp_path: Path
 ) -> None:
-    run_script(program.kind, "make_images", tmp_path, CORE, settings_of(JOB_TYPE))
+    run_script(program, "make_images", tmp_path, CORE, settings_of(JOB_TYPE))
     images = msgspec.json.decode((tmp_path / "images.json").read_bytes())
     tasks, args = {}, []
     for name, settings in images.items():

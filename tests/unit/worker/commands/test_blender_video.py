@@ -39,7 +39,7 @@ colorspaces:
 @pytest.fixture(scope="module")
 def made_film(forked: BlenderProgram, tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("film")
-    make(forked.kind, folder, "make_film")
+    make(forked, folder, "make_film")
     return folder
 
 

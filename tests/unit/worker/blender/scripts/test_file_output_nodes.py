@@ -23,7 +23,7 @@ async def test_passes_are_saved_next_to_the_frames_without_name_conflicts(
 ) -> None:
     project, outputs = tmp_path / "project", tmp_path / "{out} puts"
     project.mkdir()
-    make(program.kind, project, "make_passes")
+    make(program, project, "make_passes")
     folders = TaskFolders(checkout=str(project), outputs=str(outputs))
     context = RecordingContext(programs=Programs((program,)), folders=folders)
     frames = ["-o", f"{outputs}/shot/######", "-F", "PNG", "-f", ",".join(map(str, FRAMES))]
