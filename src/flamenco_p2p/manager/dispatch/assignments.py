@@ -91,7 +91,7 @@ class Dispatch(ManagerPart):
                 elif not has_begun_one and self._comparisons.is_next(worker):
                     # Other frames on the machine would distort its times.
                     task = None if leases else await self._begin_comparison(worker)
-                elif running:
+                elif running and leases:  # they may have ended while it waited
                     task = await self._assign_next(worker)
                 else:
                     task = (

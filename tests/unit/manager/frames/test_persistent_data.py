@@ -106,6 +106,18 @@ async def test_a_short_job_is_compared_after_its_end_until_other_work_comes(
     assert await next_comparison(farm, anna, None) is None
 
 
+async def test_a_worker_that_asked_beside_its_last_frame_compares_when_that_has_ended(
+    farm: SmallFarm, anna: WorkerId
+) -> None:
+    await job_of(farm, 10)
+    for _ in range(10):
+        last = await farm.manager.dispatch.next_task(anna)
+        await report(farm, anna, last, status=TaskStatus.COMPLETED, preparation=HEAVY)
+    given = await farm.manager.dispatch.next_task(anna, running=[last.task])
+    assert given is not None
+    assert given.compared_frames
+
+
 async def test_the_end_of_a_forgotten_comparison_changes_nothing(
     farm: SmallFarm, anna: WorkerId
 ) -> None:
