@@ -95,11 +95,12 @@ class FollowerProgress(Struct):
 
     def as_voter_candidate(self, now: float, commit_index: int) -> VoterCandidate:
         """Return the member as a candidate for voter selection."""
+        is_connected = self.disconnected_since == float("inf")
         return VoterCandidate(
             member_id=self.member_id,
             silence_s=self.silence_s(now),
             reachable_s=now - self.reachable_since,
-            caught_up=self.match_index + 5 >= commit_index,
+            caught_up=is_connected and self.match_index + 5 >= commit_index,
             weight=self.weight,
             zone=self.zone,
             leaving=self.leaving,

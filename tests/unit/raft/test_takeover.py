@@ -90,6 +90,15 @@ def test_the_first_of_two_goes_on_at_once_if_the_program_of_the_second_has_ended
     assert cluster["anna"].status.depth == 1
 
 
+def test_a_voter_whose_program_has_ended_is_not_added_again(cluster: SmallCluster) -> None:
+    pair(cluster)
+    disconnect(cluster, "bert", "anna")
+    for _ in range(20):
+        cluster.wait(0.2)
+    assert cluster.leader() == "anna"
+    assert cluster["anna"].status.depth == 1
+
+
 @pytest.mark.parametrize("lost", ["anna", "bert"])
 def test_a_short_interruption_between_two_changes_nothing(cluster: SmallCluster, lost: str) -> None:
     pair(cluster)
