@@ -38,8 +38,8 @@ P2P = "/api/p2p/v1"
 @pytest.fixture
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeInAThread]:
     """Return a node for which a tenth of a second is long."""
-    for module in (batches, blender):
-        monkeypatch.setattr(module, "BATCH_S", 0.03)
+    monkeypatch.setattr(batches, "BATCH_S", 0.03)
+    monkeypatch.setattr(blender, "BATCH_LIMIT_S", 0.06)
     monkeypatch.setattr(state_machine, "SHORT_TASK_S", 0.1)
     monkeypatch.setattr(state_machine, "FIRST_MAY_RUN_AFTER_S", 0.005)
     monkeypatch.setattr(task_run, "TURN_WITHIN_S", 0.12)
@@ -171,7 +171,7 @@ def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(
 
     monkeypatch.setattr(task_runner, "FramesAtOnce", TwoLongBatches)
     monkeypatch.setattr(task_runner, "TasksBeside", Watched)
-    monkeypatch.setattr(blender, "BATCH_S", LIMIT_S)
+    monkeypatch.setattr(blender, "BATCH_LIMIT_S", LIMIT_S)
     monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
     folder, seconds = tmp_path / "job", dict.fromkeys(range(1, 201), LONG_S)
 

@@ -150,11 +150,12 @@ class Manager:
         self.hooks = Hooks(context)
         self.access, self.waiting_room = AccessChanges(context), WaitingRoom()
         self.frame_checks = FrameChecks(thumbnails)
-        self.second_attempts = SecondAttempts(
-            context, self.frame_checks, thumbnails, capable_workers, self.worker_availability
-        )
-        one_blender = OneBlender(context, self.file_availability, self.worker_availability)
         self.reservations = Reservations(context, self.ready_tasks, image_ranges.is_image)
+        self.second_attempts = SecondAttempts(
+            context, self.frame_checks, thumbnails, capable_workers, self.worker_availability,
+            self.reservations.begins_batch,
+        )  # fmt: skip
+        one_blender = OneBlender(context, self.file_availability, self.worker_availability)
         batches = Batches(context, self.ready_tasks, image_ranges, self.reservations)
         self.comparisons = Comparisons(context, self.worker_availability)
         self.dispatch = Dispatch(
@@ -284,6 +285,7 @@ class Manager:
         await self.fair_queue.load()
         self.worker_history.load()
         self.pause_tasks.load()
+        self.reservations.reset()
         self._rebuild_ready_tasks()
         self._bus.close()  # subscribers have missed events and must start over
 
@@ -331,5 +333,4 @@ class Manager:
 
     def _rebuild_ready_tasks(self) -> None:
         """Reload the index: without a manager that takes tasks out, it becomes outdated."""
-        self.reservations.reset()
         self.ready_tasks.load(list(self.live_state.jobs.values()))

@@ -13,7 +13,7 @@ from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
-from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.jobs import Assignment, Tally
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
@@ -285,7 +285,11 @@ class Dispatch(ManagerPart):
                 return None
             assignment = None
             try:
-                if not self._batches.is_image(chosen.job):  # others may be ready for it sooner
+                # Others may be ready for an image sooner. And the present task may be all that
+                # its job's video waits for.
+                if not self._batches.is_image(chosen.job) and (
+                    chosen.job == present.job or not self._has_waiting_tasks(present.job)
+                ):
                     assignment = await self._expected_assignment(worker, chosen)
                 if assignment is not None and chosen.job == present.job:
                     assignment = await self._batches.extend(assignment, batch)
@@ -298,6 +302,12 @@ class Dispatch(ManagerPart):
             if assignment is not None:
                 self._reservations.reserve_next(worker_id, chosen, assignment, present)
         return assignment
+
+    def _has_waiting_tasks(self, job_id: JobId) -> bool:
+        """Return whether a job has no ready tasks, but some that wait for the running ones."""
+        tally = job.tally if (job := self._live_state.jobs.get(job_id)) else Tally()
+        ended = tally.done + tally.failed + tally.canceled
+        return not tally.ready and tally.total > ended + tally.active
 
     async def _expected_assignment(self, worker: Worker, chosen: Candidate) -> Assignment | None:
         """Return the assignment that `next_task` would return, if the job's files are copied."""

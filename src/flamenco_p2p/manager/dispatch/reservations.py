@@ -63,7 +63,7 @@ class Reservations(ManagerPart):
         self._batches: dict[TaskKey, _Batch] = {}
 
     def reset(self) -> None:
-        """Forget all batches, as the index of ready tasks begins anew."""
+        """Forget all batches, as the events that end them may have been missed."""
         self._batches.clear()
         self._reserved.clear()
 
@@ -122,6 +122,11 @@ class Reservations(ManagerPart):
     def count_in_batches(self, job: JobId) -> int:
         """Return how many tasks of a job are reserved in batches."""
         return sum(len(one.others) for one in self._batches.values() if one.first.job == job)
+
+    def begins_batch(self, task: TaskKey) -> bool:
+        """Return whether other frames are rendered together with a task."""
+        batch = self._batches.get(task)
+        return batch is not None and bool(batch.others) and not self._is_image(task.job)
 
     def reserve_batch(self, first: Candidate, others: Sequence[Candidate]) -> None:
         """Reserve tasks until the lease of the first one ends, or until `release_batch`."""

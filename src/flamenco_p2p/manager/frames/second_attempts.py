@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
+from collections.abc import Callable
 from typing import Final
 
 from msgspec import Struct, field
@@ -32,6 +33,7 @@ from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
+from flamenco_p2p.rules.frames.batches import LONGEST_BATCH_S
 from flamenco_p2p.rules.frames.picture_choice import Choice, choose_picture
 from flamenco_p2p.rules.frames.second_attempts import (
     BAD_FRAMES,
@@ -94,8 +96,10 @@ class SecondAttempts(ManagerPart):
         thumbnails: Thumbnails,
         capable_workers: CapableWorkers,
         worker_availability: WorkerAvailability,
+        begins_batch: Callable[[TaskKey], bool],
     ) -> None:
         super().__init__(context)
+        self._begins_batch = begins_batch
         self._frame_checks = frame_checks
         self._thumbnails = thumbnails
         self._capable_workers = capable_workers
@@ -361,8 +365,10 @@ class SecondAttempts(ManagerPart):
             if job.id not in usual:
                 durations = await self._history.task_durations(job, BLENDER_TASK_TYPE)
                 usual[job.id] = usual_step_ms(durations)
+            # A batch reports its frames at its end, so it looks slow until then.
+            batch_ms = round(1000 * LONGEST_BATCH_S) if self._begins_batch(lease.task) else 0
             if is_slow(
-                ran_ms=now_ms - lease.started_ms,
+                ran_ms=now_ms - lease.started_ms - batch_ms,
                 steps_done=lease.steps_done,
                 steps_total=lease.steps_total,
                 usual_ms=usual[job.id],

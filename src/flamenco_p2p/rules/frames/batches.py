@@ -14,6 +14,13 @@ import msgspec
 BATCH_S: Final = 4.0
 """So long a batch should take: its frames appear together, and a crash loses them."""
 
+BATCH_LIMIT_S: Final = 6.0
+"""After this time a batch begins no more frames: they have become slower."""
+
+LONG_FRAME_S: Final = 10.0
+"""A frame that takes longer is broken off: it would keep the rest of its batch from others."""
+
+LONGEST_BATCH_S: Final = BATCH_LIMIT_S + LONG_FRAME_S
 MOST_FRAMES: Final = 100
 
 _FRAME_OPTIONS: Final = ("-f", "--render-frame")

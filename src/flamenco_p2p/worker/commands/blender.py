@@ -15,7 +15,7 @@ from msgspec import structs
 from flamenco_p2p.farm.blender_features import FEATURES
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import RANGES_FOLDER
-from flamenco_p2p.rules.frames.batches import BATCH_S
+from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.worker.blender import artist_profile, devices, frame_files
@@ -114,7 +114,7 @@ async def _render(
                 "output": request.output,
                 "frames": request.frames,
                 "frames_before": False,
-                "batch_limit_s": 2 * BATCH_S if is_batch else None,
+                "batch_limit_s": BATCH_LIMIT_S if is_batch else None,
                 "outputs": None if context.folders is None else context.folders.outputs,
                 "node_folders": node_folders,
                 **_image_request(image, request.setup, context),

@@ -18,7 +18,7 @@ from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import format_task_id, parse_task_id
 from flamenco_p2p.farm.task_file_provider import ReportProgress
-from flamenco_p2p.rules.frames.batches import with_frames
+from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed, run_command
@@ -30,9 +30,6 @@ from flamenco_p2p.worker.tasks.preview_uploads import FramePicture
 from flamenco_p2p.worker.tasks.task_files import TaskFiles, with_artists_paths
 from flamenco_p2p.worker.tasks.task_reports import TaskReports, completion_fields
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
-
-LONG_FRAME_S: Final = 10.0
-"""A frame that takes longer is broken off: it would keep the rest of its batch from others."""
 
 LAST_FRAME_S: Final = 1.0
 """So long a batch that ends early waits for its present frame."""

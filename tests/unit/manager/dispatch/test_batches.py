@@ -247,3 +247,24 @@ async def test_a_new_manager_takes_a_batch_that_was_only_reserved(farm: SmallFar
         await report(farm, berta, batch)
     await report(farm, anna, batch)
     assert await results(farm, batch) == {no: f"{no}.png" for no in (2, 3, 4, 5)}
+
+
+async def test_a_node_that_manages_again_still_knows_its_batches(farm: SmallFarm, workers) -> None:
+    anna, berta = workers
+    batch = await begin_batch(farm, anna)
+    following = await farm.manager.dispatch.reserve_next(anna, batch.task, 4)
+    await farm.manager.stop_managing()
+    await farm.manager.start_managing()
+    assert [task.no for task in await farm.does_all(berta)] == [*range(10, FRAMES + 1)]
+    await report(farm, anna, batch)
+    assert (await farm.manager.dispatch.next_task(anna)).attempt == following.attempt
+
+
+async def test_a_batch_is_no_slow_frame_until_it_must_be_stuck(farm: SmallFarm, workers) -> None:
+    anna, berta = workers
+    batch = await begin_batch(farm, anna)
+    await farm.does_all(berta)
+    await farm.manager.second_attempts.check(clock.now_ms() + 5000)
+    assert await farm.gets(berta) is None
+    await farm.manager.second_attempts.check(clock.now_ms() + 30_000)
+    assert await farm.gets(berta) == batch.task

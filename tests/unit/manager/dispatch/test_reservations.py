@@ -125,3 +125,15 @@ async def test_a_frame_of_a_reserved_task_counts_after_a_pause_unless_the_job_wa
     assert not await farm.manager.reservations.reserved_epoch(
         anna, TaskKey(job, 3), reserved.attempt
     )
+
+
+async def test_no_frame_of_another_job_gets_between_the_last_frame_and_its_video(
+    farm: SmallFarm,
+) -> None:
+    urgent = await farm.job(Task(), Task(after=[1]), checkout=CHECKOUT, priority=90)
+    await farm.job(Task(), checkout=CHECKOUT)
+    anna = await farm.worker("anna", node=HOME)
+    frame = await farm.gets(anna)
+    assert await farm.manager.dispatch.reserve_next(anna, frame) is None
+    await farm.completes(anna, frame)
+    assert await farm.gets(anna) == TaskKey(urgent, 2)
