@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from contextlib import suppress
 from typing import Final
 
 from flamenco_p2p.client.base_client import AS_OF_NOW, AnyJson, BaseClient, as_user
 from flamenco_p2p.client.connection import as_json
+from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.files.client_uploads import (
     MAX_UPLOAD_S,
@@ -109,8 +111,14 @@ class FileMethods(BaseClient):
 
         With the `token` of the node's user, the answer includes the output folder.
         """
-        headers = as_user(token) if token else {}
-        return await self._read(f"/api/p2p/v1/jobs/{job}/files", AS_OF_NOW | headers)
+        path, headers = f"/api/p2p/v1/jobs/{job}/files", as_user(token) if token else {}
+        files = await self._read(path, AS_OF_NOW | headers)
+        if "home" in files and "folder" not in files:
+            # The manager has answered, but only the submitting node knows its folder.
+            with suppress(FarmSaid):  # the job is too new for it
+                own = await self._read(path, headers)
+                files |= {key: own[key] for key in ("folder", "trouble") if key in own}
+        return files
 
     async def forget_lost_folder(self, job: str, token: str) -> None:
         """Tell the node that its user has all results of a job, also those of a lost folder."""
