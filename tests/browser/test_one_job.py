@@ -11,6 +11,7 @@ from playwright.sync_api import Page, expect
 
 from tests.browser.farm import LIMIT_S, Farm, eventually
 from tests.browser.tabs import HeldRequest, Interceptor
+from tests.integration.api import requests
 
 
 class JobUrls(NamedTuple):
@@ -21,7 +22,7 @@ class JobUrls(NamedTuple):
 
 
 @pytest.fixture(scope="module")
-def jobs(forked_blender: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JobUrls]:
+def jobs(forked_farm: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JobUrls]:
     """Two jobs that have ended."""
     farm = Farm(tmp_path_factory.mktemp("one-job"), ("anna",))
     try:
@@ -87,6 +88,18 @@ def test_suspicious_frames_can_be_selected_and_re_rendered(page: Page, jobs: Job
     expect(page.get_by_role("log")).to_contain_text("000003.png")
 
 
+def peak_memory(job_url: str) -> list[str]:
+    """Return what the worker has measured for each task, as people read it."""
+    url, _, job = job_url.partition("/jobs/")
+    farm = requests.Farm(url)
+    tasks = farm.get(f"/jobs/{job}/tasks")["tasks"]
+    answers = [farm.ask("GET", f"/api/p2p/v1/tasks/{task['id']}/attempts") for task in tasks]
+    farm.close()
+    peaks = [answer.json()["attempts"][-1]["memory_bytes"] / 1e6 for answer in answers]
+    assert min(peaks) > 1  # of the small process that stands for a forked Blender
+    return [f"{peak:.{1 if peak < 9.95 else 0}f} MB" for peak in peaks]
+
+
 def test_the_times_tab_steps_through_frames_with_keys(page: Page, jobs: JobUrls) -> None:
     page.goto(f"{jobs.whole}?tab=times")
     times = page.get_by_role("slider", name="How long each frame took")
@@ -95,11 +108,12 @@ def test_the_times_tab_steps_through_frames_with_keys(page: Page, jobs: JobUrls)
     expect(page.locator(".frame-cards li")).to_have_text(
         [re.compile("Selected.*Frame 1.* on anna"), re.compile("Fastest"), re.compile("Slowest")]
     )
-    took = re.compile(r" on anna, (\d+|\d\.\d) [MG]B of memory")  # a fork seems small
+    peaks = peak_memory(jobs.whole)
+    took = re.compile(f" on anna, ({'|'.join(peaks)}) of memory")
     expect(page.locator(".frame-cards li")).to_have_text([took, took, took])
     times.hover(position={"x": 2, "y": 2})
     expect(page.locator(".frame-cards li").first).to_contain_text("Pointed atFrame 1")
-    expect(page.locator(".frame-cards li").first).to_contain_text(took)
+    expect(page.locator(".frame-cards li").first).to_contain_text(f"anna, {peaks[0]} of memory")
 
 
 def test_a_thumbnail_shows_all_of_a_square_frame(page: Page, jobs: JobUrls) -> None:
