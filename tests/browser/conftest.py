@@ -29,9 +29,10 @@ from playwright.sync_api import (
     sync_playwright,
 )
 
-from tests.browser.farm import FLAGS, LIMIT_S, Farm, forked_blenders
+from tests.browser.farm import FLAGS, LIMIT_S, Farm
 from tests.browser.tabs import Interceptor
 from tests.conftest import leaving_nothing_behind
+from tests.forked_farm import forking_farms
 from tests.integration.api.node_in_a_thread import NodeInAThread
 
 BROKEN = "Failed to load resource: net::"
@@ -60,14 +61,14 @@ def nothing_left_behind() -> Iterator[None]:
 
 
 @pytest.fixture(scope="package")
-def forked_blender(nothing_left_behind: None) -> Iterator[None]:
-    """Let the Blenders of nodes start at once."""
-    with forked_blenders():
+def forked_farm(nothing_left_behind: None) -> Iterator[None]:
+    """Let nodes and their Blenders start at once."""
+    with forking_farms():
         yield
 
 
 @pytest.fixture(scope="package")
-def farm(forked_blender: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+def farm(forked_farm: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
     """Three nodes that render."""
     farm = Farm(tmp_path_factory.mktemp("farm"))
     try:

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import base64
 import hashlib
 import json
 import os
-import shutil
 import subprocess
 import sys
 import time
@@ -15,7 +13,6 @@ import urllib.error
 import urllib.request
 import uuid
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
@@ -23,9 +20,7 @@ from typing import Any, Final
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile, encode_manifest
-from flamenco_p2p.worker.blender.devices import ask_for_devices
-from flamenco_p2p.worker.programs import find_blenders
-from tests.forked_blender import forking_in_path
+from tests.forked_nodes import start_process
 from tests.integration.running import ROOT
 
 HOSTILE: Final = "<img src=x onerror=alert(1)> {{7*7}}"
@@ -56,20 +51,6 @@ def eventually(condition: Callable[[], object], within_s: float = LIMIT_S) -> No
         time.sleep(0.1)
 
 
-@contextmanager
-def forked_blenders() -> Iterator[None]:
-    """Let the installed Blender, if there is one, start at once for nodes that start meanwhile."""
-    if shutil.which("blender") is None:
-        yield
-        return
-    with forking_in_path():
-        # Asked here, it is remembered. Otherwise each node would ask. Playwright's event loop may
-        # run in this thread.
-        with ThreadPoolExecutor(1) as pool:
-            pool.submit(lambda: asyncio.run(ask_for_devices(asyncio.run(find_blenders())))).result()
-        yield
-
-
 class Farm:
     """A farm of several nodes. `urls`: the addresses of the running nodes, by name."""
 
@@ -93,7 +74,7 @@ class Farm:
     def _start(self, name: str, *more: str) -> None:
         kept = {key: value for key, value in os.environ.items() if "FLAMENCO" not in key}
         kept["XDG_CURRENT_DESKTOP"] = "XFCE"  # which starts programs at login
-        self.nodes[name] = subprocess.Popen(
+        self.nodes[name] = start_process(
             [
                 *(sys.executable, "-m", "flamenco_p2p.cli"),
                 *("--data-dir", str(self._data_of(name)), "--name", name),

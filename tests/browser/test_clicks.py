@@ -16,7 +16,7 @@ SETTLED_MS = 700  # later clicks do not count as repeated
 
 
 @pytest.fixture(scope="module")
-def farm(forked_blender: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+def farm(forked_farm: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
     """One node, on a system without systemd and with empty settings."""
     folder = tmp_path_factory.mktemp("clicks")
     (folder / "systemctl").write_text("#!/bin/sh\nexit 1\n")

@@ -14,7 +14,7 @@ from tests.integration.terminal import ORRERY
 
 
 @pytest.mark.blender
-@pytest.mark.usefixtures("forked_blender")
+@pytest.mark.usefixtures("forked_farm")
 def test_an_image_is_shown_while_it_grows(page: Page, tmp_path: Path, port: int) -> None:
     scene, ticket = tmp_path / "orrery.blend", tmp_path / "ticket"
     one_range_for_each_ticket = before_each_frame(

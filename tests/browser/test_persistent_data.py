@@ -14,7 +14,7 @@ from tests.projects.blenders import make
 
 
 @pytest.mark.blender
-@pytest.mark.usefixtures("forked_blender")
+@pytest.mark.usefixtures("forked_farm")
 def test_one_click_renders_the_rest_with_persistent_data(
     page: Page, tmp_path: Path, port: int
 ) -> None:

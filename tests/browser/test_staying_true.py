@@ -26,7 +26,7 @@ JOURNAL_PAGE = 100  # lines that are loaded at once
 
 
 @pytest.fixture(scope="module")
-def farm(forked_blender: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+def farm(forked_farm: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
     """Two nodes that render."""
     farm = Farm(tmp_path_factory.mktemp("pair"), ("anna", "bert"))
     try:

@@ -1,4 +1,4 @@
-"""The farm's Blenders are forked. Those with the add-on are new ones."""
+"""The farm's nodes and Blenders are forked. Blenders with the add-on are new ones."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.browser.farm import forked_blenders
+from tests.forked_farm import forking_farms
 
 
 @pytest.fixture(scope="package", autouse=True)
-def forked_blender() -> Iterator[None]:
-    """Let the Blenders of nodes start at once."""
-    with forked_blenders():
+def forked_farm() -> Iterator[None]:
+    """Let nodes and their Blenders start at once."""
+    with forking_farms():
         yield

@@ -11,6 +11,7 @@ import pytest
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import DATA_DIR, own_node
 from tests.conftest import leaving_nothing_behind
+from tests.forked_farm import forking_farms
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
 
@@ -19,6 +20,13 @@ from tests.integration.api.requests import Farm
 def nothing_left_behind() -> Iterator[None]:
     """Check once per module, since its tests share a node."""
     with leaving_nothing_behind():
+        yield
+
+
+@pytest.fixture
+def forked_farm() -> Iterator[None]:
+    """Let nodes and Blenders start at once."""
+    with forking_farms():
         yield
 
 

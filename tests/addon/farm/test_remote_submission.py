@@ -20,9 +20,9 @@ from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm, smaller_scene
 
 pytestmark = pytest.mark.blender
-BLENDER = shutil.which("blender") or "blender"
 
 
+@pytest.mark.usefixtures("forked_farm")
 def test_frames_of_a_farm_elsewhere_arrive_in_the_artists_folder(tmp_path: Path) -> None:
     (tmp_path / "project").mkdir()
     scene, output = smaller_scene(tmp_path / "project", 5), tmp_path / "project" / "render"
@@ -35,7 +35,7 @@ def test_frames_of_a_farm_elsewhere_arrive_in_the_artists_folder(tmp_path: Path)
             "render_output_root": str(output),
             "render_output_path": str(output / "shot_####"),
         }
-        request = job_request(scene, settings=settings, blender=BLENDER)
+        request = job_request(scene, settings=settings, blender=shutil.which("blender"))
         job = submit_scene(FarmClient(elsewhere), request, ProgressReporter(Submission()))
         watch = Watch(
             submitter=submitter(), cache_file=tmp_path / "types.json", software="test",
