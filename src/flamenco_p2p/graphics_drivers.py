@@ -6,6 +6,7 @@ functions block.
 
 from __future__ import annotations
 
+import fnmatch
 import os
 import platform
 import re
@@ -97,8 +98,13 @@ def _linux_drivers(root: Path) -> Iterator[tuple[str, object]]:
         if module.exists():
             yield name, text_of(module / "version") or text_of(module / "srcversion")
     for folder in _LIBRARY_FOLDERS:
+        try:
+            names = os.listdir(root / folder)  # noqa: PTH208 -- paths of thousands of files are slow
+        except OSError:
+            continue
         for pattern in _LIBRARIES:
-            for path in (root / folder).glob(pattern):
+            for name in fnmatch.filter(names, pattern):
+                path = root / folder / name
                 try:
                     file = path.stat()
                 except OSError:
