@@ -34,9 +34,10 @@ FLAGS: Final = (  # of the browser
     *("--renderer-process-limit=1", "--disable-site-isolation-trials"),
     "--in-process-gpu",
     # No page lives long enough to gain from the best compiler or from collecting garbage early.
-    "--js-flags=--no-turbofan --single-threaded-gc --min-semi-space-size=32",
-    # A new page keeps the tab's frame. This list replaces Playwright's, which has the other two.
-    "--enable-features=RenderDocument:level/crashed-frame,"
+    "--js-flags=--no-turbofan --single-threaded-gc --min-semi-space-size=32 "
+    "--no-incremental-marking --initial-old-space-size=256 --no-flush-bytecode",
+    # A new page keeps the tab's frame. This list replaces Playwright's, which has the last two.
+    "--enable-features=RenderDocument:level/crashed-frame,NetworkServiceInProcess2,"
     "CDPScreenshotNewSurface,SkipListAccountsWithoutGaiaCookies",
 )
 JOB_TYPES: Final = Path(__file__).parent / "job_types"
