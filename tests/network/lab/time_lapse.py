@@ -56,7 +56,7 @@ class TimeLapse:
         until_ns = int((self.monotonic() + seconds) * SECOND_NS)
         poll_s = FIRST_POLL_S
         while (now_ns := time.monotonic_ns() + self._skipped_ns) < until_ns:
-            if any(_is_busy(node.pid) for node in self.running.values()):
+            if _any_is_busy([node.pid for node in self.running.values()]):
                 time.sleep(poll_s)
                 poll_s = min(2 * poll_s, LAST_POLL_S)
                 continue
@@ -87,15 +87,28 @@ class LapsedNode(Forked):
         return status
 
 
-def _is_busy(pid: int) -> bool:
-    """Return whether a thread of a process or of its descendants works, or waits for a disk."""
+def _any_is_busy(pids: list[int]) -> bool:
+    """Return whether a thread of these processes or their descendants works, or waits for a disk.
+
+    Looking takes much time, so it begins with the likeliest ones: main threads, then children.
+    """
     try:
-        for thread in os.listdir(f"/proc/{pid}/task"):  # noqa: PTH208 -- paths are too slow here
-            if _read(f"/proc/{pid}/task/{thread}/stat").rpartition(b") ")[2][:1] in b"RD":
+        if any(_works(pid, pid) for pid in pids):
+            return True
+        for pid in pids:
+            if _any_is_busy([*map(int, _read(f"/proc/{pid}/task/{pid}/children").split())]):
                 return True
-        return any(map(_is_busy, map(int, _read(f"/proc/{pid}/task/{pid}/children").split())))
+        for pid in pids:
+            threads = os.listdir(f"/proc/{pid}/task")  # noqa: PTH208 -- paths are too slow here
+            if any(_works(pid, int(thread)) for thread in threads):
+                return True
     except OSError:  # it has just ended
         return True
+    return False
+
+
+def _works(pid: int, thread: int) -> bool:
+    return _read(f"/proc/{pid}/task/{thread}/stat").rpartition(b") ")[2][:1] in b"RD"
 
 
 def _read(path: str) -> bytes:
