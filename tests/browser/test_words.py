@@ -81,6 +81,30 @@ def test_the_last_job_is_the_newest_whatever_its_id(node: NodeInAThread) -> None
     assert re.findall("older|newer", in_terminal(node.url, "jobs")) == ["older", "newer"]
 
 
+OTHER_VERSIONS = """async (id) => {
+  const load = (path) => import(document.querySelector(`link[href$="/lib/${path}"]`).href);
+  const [{ farm }, { otherVersions }] = [await load('farm/farm.js'), await load('jobs/jobs.js')];
+  for (const job of farm.jobs.keys()) farm.thumbnails.set(job, {});
+  const names = otherVersions(farm.jobs.get(id)).map(({ name }) => name);
+  farm.thumbnails.clear();
+  return names;
+}"""
+
+
+def test_jobs_of_one_second_keep_their_order(page: Page, node: NodeInAThread) -> None:
+    """Times have no more digits than needed, so they cannot be compared as they are."""
+    farm, second_ms, jobs = Farm(node.url), (clock.now_ms() // 1000 + 1) * 1000, {}
+    for name, after_ms in (("first", 0), ("second", 100), ("third", 135)):
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(clock, "now_ms", lambda at_ms=second_ms + after_ms: at_ms)
+            jobs[name] = render(farm, name)
+    assert re.findall("first|second|third", in_terminal(node.url, "jobs")) == [*jobs]
+    page.goto(f"{node.url}/jobs")
+    expect(page.get_by_role("listbox").get_by_role("option")).to_have_count(3)
+    assert page.evaluate(OTHER_VERSIONS, jobs["second"]) == ["first", "third"]
+    assert page.evaluate(OTHER_VERSIONS, jobs["third"]) == ["second", "first"]
+
+
 def test_the_person_of_a_scripts_job_is_named_by_its_metadata(
     page: Page, node: NodeInAThread
 ) -> None:

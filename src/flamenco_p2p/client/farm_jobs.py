@@ -42,8 +42,10 @@ class JobMethods(BaseClient):
     async def jobs(self, query: Mapping[str, str | int] | None = None) -> list[AnyJson]:
         """Return jobs, oldest first: all, or those that match `status`, `search`, `limit`, …"""
         jobs = list((await self._read("/api/v3/jobs", query=query))["jobs"])
-        # The plain list is in the order of the ids, which submitters may choose.
-        return jobs if query else sorted(jobs, key=lambda job: job.get("created", ""))
+        if not query:  # the plain list is in the order of the ids, which submitters may choose
+            # Times differ in their number of digits, and "Z" would come after any digit.
+            jobs.sort(key=lambda job: job.get("created", "").removesuffix("Z"))
+        return jobs
 
     async def job_counts(self) -> AnyJson:
         """Return the number of jobs in each status."""

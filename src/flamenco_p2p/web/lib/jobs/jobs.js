@@ -23,7 +23,7 @@ export function otherVersions(job) {
   if (!job.settings.blendfile) return [];
   const isVersion = (/** @type {Job} */ other) =>
     other !== job && other.settings.blendfile === job.settings.blendfile && other.metadata.project === job.metadata.project && farm.thumbnails.has(other.id);
-  const isLater = (/** @type {Job} */ other) => Number(other.created > job.created);
+  const isLater = (/** @type {Job} */ other) => Number(Date.parse(other.created) > Date.parse(job.created));
   return [...farm.jobs.values()].filter(isVersion).sort((a, b) => isLater(a) - isLater(b) || Date.parse(b.created) - Date.parse(a.created));
 }
 
