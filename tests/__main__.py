@@ -34,9 +34,9 @@ QUICK = ("tests/simulation", "tests/explorer", "tests/unit", "tests/jobtypes", "
 # Long files first, so that all cores are busy until the end.
 THOROUGH = ("tests/browser", "tests/addon/blender", "tests/addon/farm", "tests/integration")
 ALONE = "tests/network/test_large.py"  # only reliable if nothing else runs
-# Apart from the others: without root they start again inside namespaces. As they mostly wait, two
+# Apart from the others: without root they start again inside namespaces. As they mostly wait, three
 # files run at a time.
-NETWORK = ("--numprocesses", "2", "--dist", "loadfile", "tests/network", f"--ignore={ALONE}")
+NETWORK = ("--numprocesses", "3", "--dist", "loadfile", "tests/network", f"--ignore={ALONE}")
 # Two more than there are cores, as many tests wait; not more, as memory is limited.
 PROCESSES = min(4, (os.cpu_count() or 1) + 2)
 # The tests of a file stay together, because they share a farm. See also `conftest.Scheduler`.

@@ -104,7 +104,7 @@ def test_a_machine_on_another_network_says_how_it_can_join(
     assert "10.78.0.2 is not on an allowed network" in far.get("/api/p2p/v1/cluster")["notes"][0]
     first.run("settings", "callers", "10.78.0.0/24")
     advice = studio.wait(
-        lambda: re.search(r"`flamenco-p2p (accept \w+)`", far.log_tail()), "advice"
+        lambda: re.search(r"`flamenco-p2p --data-dir \S+ (accept \w+)`", far.log_tail()), "advice"
     )
     assert advice is not None
     far.run(*advice[1].split())

@@ -32,6 +32,7 @@ FIELDS_ELSEWHERE = {
     "JobStorageInfo": {"files"},
     "JobCheckout": {"files", "home", "home_id", "sha", "size", "total_bytes"},
     "AssignedTask": {"batch", "checkout", "compared_frames", "from_scratch", "stale_outputs"},
+    "WorkerAvailability": {"is_asleep"},
     "BatchTask": {"attempt", "epoch", "frame", "task"},
     "ContentName": {"sha", "size"},
     "AvailableJobSetting": {"choices"},

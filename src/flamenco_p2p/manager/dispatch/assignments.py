@@ -56,6 +56,7 @@ class Dispatch(ManagerPart):
         self._ready_tasks = ready_tasks
         self._second_attempts = second_attempts
         self._choice_lock = asyncio.Lock()
+        self._being_assigned: set[TaskKey] = set()
 
     async def next_task(
         self,
@@ -172,6 +173,7 @@ class Dispatch(ManagerPart):
             chosen, reserved = await self._choose(worker, job)
             if chosen is None:
                 return None
+            self._being_assigned.add(chosen.task)
             try:
                 is_frame = chosen.type == BLENDER_TASK_TYPE
                 if not await self._has_variables(worker, chosen) or (
@@ -191,6 +193,7 @@ class Dispatch(ManagerPart):
                 self._reservations.put_back(chosen)
                 raise
             finally:
+                self._being_assigned.discard(chosen.task)
                 self._reservations.release_unassigned_batch(worker.id, reserved)
             if reason is RejectionReason.TASK:
                 self._ready_tasks.drop(chosen)  # an event follows when it is ready again
@@ -235,7 +238,7 @@ class Dispatch(ManagerPart):
             reservation = None if job else self._reservations.take_next(worker.id)
             if reservation is not None:
                 return reservation.candidate, reservation.assignment
-            chosen = await self._ready_tasks.take(worker)
+            chosen = await self._take(worker)
             if chosen is not None and job not in (None, chosen.job):
                 self._ready_tasks.put_back(chosen)
                 chosen = None
@@ -247,6 +250,18 @@ class Dispatch(ManagerPart):
             except BaseException:
                 self._reservations.put_back(chosen)
                 raise
+
+    async def _take(self, worker: Worker) -> Candidate | None:
+        """Take out a ready task. An index that was just read anew also has those being assigned."""
+        chosen, leases = await self._ready_tasks.take(worker), self._live_state.leases
+        if chosen is None or not (chosen.task in self._being_assigned or chosen.task in leases):
+            return chosen
+        try:
+            return await self._take(worker)
+        finally:
+            self._ready_tasks.drop(chosen)
+            if chosen.task not in leases:  # its assignment may still fail
+                self._ready_tasks.put_back(chosen)
 
     def _attempt(self, worker: WorkerId, reserved: Assignment | None) -> AttemptId:
         """Return the reserved attempt; a new one if the worker has not prepared what it gets."""
@@ -280,8 +295,7 @@ class Dispatch(ManagerPart):
                 return None  # that comes next
             if self._comparisons.is_next(worker) or self._comparisons.is_wanted(worker_id, present):
                 return None
-            chosen = await self._ready_tasks.take(worker)
-            if chosen is None:
+            if (chosen := await self._take(worker)) is None:
                 return None
             assignment = None
             try:

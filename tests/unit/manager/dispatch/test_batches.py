@@ -268,3 +268,24 @@ async def test_a_batch_is_no_slow_frame_until_it_must_be_stuck(farm: SmallFarm, 
     assert await farm.gets(berta) is None
     await farm.manager.second_attempts.check(clock.now_ms() + 30_000)
     assert await farm.gets(berta) == batch.task
+
+
+async def test_a_batch_that_is_being_assigned_is_not_reserved_for_another_worker(
+    farm: SmallFarm, workers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, berta = workers
+    dispatch, others = farm.manager.dispatch, []
+    first, own = await farm.gets(anna), await farm.gets(berta)
+    batch = await dispatch.reserve_next(anna, first, 4)
+    await farm.completes(anna, first)
+    await interrupt(farm, first.job, JobStatus.PAUSED)
+    await interrupt(farm, first.job, JobStatus.QUEUED)  # the queue is read anew for the next one
+    assign = dispatch._assign
+
+    async def assign_late(*arguments, **options) -> Assignment:
+        others.append(await dispatch.reserve_next(berta, own, 4))
+        return await assign(*arguments, **options)
+
+    monkeypatch.setattr(dispatch, "_assign", assign_late)
+    assert await farm.gets(anna) == batch.task
+    assert [one.task.no for one in others] == [7]
