@@ -27,6 +27,7 @@ from xdist import is_xdist_worker
 from xdist.scheduler import LoadFileScheduling
 
 from flamenco_p2p.cli.errors import GC_THRESHOLD
+from flamenco_p2p.cluster.persistence import disk_reserve
 from tests import forked_children, forks
 from tests.network.lab.namespaces import leave_the_machines_network
 
@@ -51,6 +52,7 @@ settings.load_profile("seeded")
 gc.set_threshold(*GC_THRESHOLD)  # as in the program; this saves a third of the collection of tests
 # Else Blender's threads that simulate cloth spin, for seconds on a busy machine.
 os.environ["OMP_WAIT_POLICY"] = "passive"
+disk_reserve.SIZE_BYTES //= 8  # else the folders of a thousand nodes take 20 GB
 
 
 def pytest_configure() -> None:
