@@ -132,7 +132,7 @@ class Dispatch(ManagerPart):
         if assignment is None:
             return None
         async with self._choice_lock:
-            assignment = await self._batches.extend(assignment, batch)
+            assignment = await self._batches.extend(assignment, worker_id, batch)
         self._reservations.release_unassigned_batch(worker_id, assignment)
         return assignment
 
@@ -306,7 +306,7 @@ class Dispatch(ManagerPart):
                 ):
                     assignment = await self._expected_assignment(worker, chosen)
                 if assignment is not None and chosen.job == present.job:
-                    assignment = await self._batches.extend(assignment, batch)
+                    assignment = await self._batches.extend(assignment, worker_id, batch)
             finally:
                 is_present = self._live_state.lease_of(worker_id, present) is not None
                 if assignment is None or not is_present or worker.requested is not None:

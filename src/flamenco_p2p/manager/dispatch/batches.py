@@ -9,14 +9,13 @@ from msgspec import structs
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, BatchTask
-from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
 from flamenco_p2p.manager.dispatch.job_queue import Candidate
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.dispatch.reservations import Reservations
 from flamenco_p2p.manager.tasks.pause_tasks import PAUSE
-from flamenco_p2p.rules.frames.batches import following_frames, granted_size
+from flamenco_p2p.rules.frames.batches import MOST_FRAMES, following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices
 from flamenco_p2p.store.database import BATCHES
 
@@ -38,11 +37,13 @@ class Batches(ManagerPart):
         self._image_ranges = image_ranges
         self._ready_tasks = ready_tasks
         self._reservations = reservations
+        self._wishes: dict[WorkerId, tuple[JobId, int]] = {}  # they tell how quick each one is
         self._without_pause: set[JobId] = set()
 
-    async def extend(self, first: Assignment, wanted: int) -> Assignment:
+    async def extend(self, first: Assignment, worker: WorkerId, wanted: int) -> Assignment:
         """Return an assignment with the tasks that follow it, `wanted` at most with itself."""
-        return await self._extend(first, self._size(first.task.job, wanted), following_frames)
+        size = self._size(first.task.job, worker, min(wanted, MOST_FRAMES))
+        return await self._extend(first, size, following_frames)
 
     async def extend_range(self, first: Assignment, worker: WorkerId) -> Assignment:
         """Return an assignment with the slices of its image that a worker renders with it."""
@@ -67,12 +68,16 @@ class Batches(ManagerPart):
         self._reservations.reserve_batch(own, taken[: len(batch)])
         return structs.replace(first, batch=batch)
 
-    def _size(self, job_id: JobId, wanted: int) -> int:
+    def _size(self, job_id: JobId, worker: WorkerId, wanted: int) -> int:
         job = self._live_state.jobs.get(job_id)
         if wanted < 2 or job is None or any(link.by_frame for link in job.conditions.after):
             return 1  # frame by frame, each task has other files
-        workers = sum(one.status is WorkerStatus.AWAKE for one in self._live_state.workers.values())
-        return granted_size(wanted, waiting=self._waiting(job_id), workers=workers)
+        awake = [*filter(self._live_state.is_awake, self._live_state.workers)]
+        self._wishes = {one: self._wishes[one] for one in awake if one in self._wishes}
+        self._wishes[worker] = job_id, wanted
+        known = {one: size for one, (of, size) in self._wishes.items() if of == job_id}
+        others = sum(known.get(one, wanted) for one in awake if one != worker)
+        return granted_size(wanted, waiting=self._waiting(job_id), others=others)
 
     def _waiting(self, job_id: JobId) -> int:
         job = self._live_state.jobs.get(job_id)

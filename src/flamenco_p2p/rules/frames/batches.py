@@ -32,13 +32,14 @@ def wanted_size(frame_s: float) -> int:
     return max(1, min(MOST_FRAMES, int(BATCH_S / max(frame_s, 0.001))))
 
 
-def granted_size(wanted: int, *, waiting: int, workers: int) -> int:
-    """Return how many of the waiting frames one of the workers gets.
+def granted_size(wanted: int, *, waiting: int, others: int) -> int:
+    """Return how many of the waiting frames a worker gets. `others`: what the other ones want.
 
-    Batches shrink towards the end of a job, so that all machines finish together.
+    Batches shrink towards the end of a job, a slow machine's first, so that all finish together.
     """
     wanted = min(wanted, MOST_FRAMES)
-    return max(1, min(wanted, max(waiting // (workers + 1), wanted // _SMALLEST_SHARE)))
+    share = waiting * wanted // (2 * wanted + others)
+    return max(1, min(wanted, max(share, wanted // _SMALLEST_SHARE)))
 
 
 def following_frames(first: bytes, others: Iterable[bytes]) -> list[int]:

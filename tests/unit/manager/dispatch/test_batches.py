@@ -289,3 +289,11 @@ async def test_a_batch_that_is_being_assigned_is_not_reserved_for_another_worker
     monkeypatch.setattr(dispatch, "_assign", assign_late)
     assert await farm.gets(anna) == batch.task
     assert [one.task.no for one in others] == [7]
+
+
+async def test_a_slow_machine_gets_no_batch_that_a_quick_one_would_wait_for(
+    farm: SmallFarm, workers
+) -> None:
+    quick, slow = workers
+    await farm.manager.dispatch.reserve_next(quick, await farm.gets(quick), 26)
+    assert (await farm.manager.dispatch.reserve_next(slow, await farm.gets(slow), 2)).batch == ()

@@ -26,10 +26,10 @@ def test_a_batch_takes_about_four_seconds(frame_s: float, size: int) -> None:
 
 
 def test_batches_shrink_towards_the_end_of_a_job() -> None:
-    sizes = [granted_size(100, waiting=waiting, workers=3) for waiting in (1000, 200, 60, 4)]
+    sizes = [granted_size(100, waiting=waiting, others=200) for waiting in (1000, 200, 60, 4)]
     assert sizes == [100, 50, 15, 10]
-    assert granted_size(4, waiting=3, workers=3) == 1
-    assert granted_size(10**9, waiting=10**9, workers=1) == MOST_FRAMES
+    assert granted_size(4, waiting=3, others=8) == 1
+    assert granted_size(10**9, waiting=10**9, others=0) == MOST_FRAMES
 
 
 @pytest.mark.parametrize(
