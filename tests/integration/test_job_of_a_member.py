@@ -2,22 +2,54 @@
 
 from __future__ import annotations
 
+import shutil
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.integration.studio import patiently, save_scene, studio_in
+from flamenco_p2p import Farm, FarmError
+from tests.integration.studio import Studio, patiently, save_scene, studio_in
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 
 
-def test_the_submitting_machine_names_the_folder_of_the_frames(tmp_path: Path) -> None:
-    scene, frames = tmp_path / "shot.blend", tmp_path / "frames"
-    save_scene(scene)
-    with studio_in(tmp_path / "anna", name="anna") as anna:
+@pytest.fixture
+def nodes(tmp_path: Path) -> Iterator[tuple[Studio, Studio]]:
+    """Return the manager, which renders, and the node that has submitted the paused job "shot"."""
+    save_scene(tmp_path / "shot.blend")
+    with studio_in(tmp_path / "anna", name="anna", worker=True) as anna:
         joins = {"solo": False, "discovery": False, "join": (anna.address,)}
         with studio_in(tmp_path / "bert", name="bert", **joins) as bert:
             patiently(lambda: "voter" in anna.run("nodes"))
-            bert.run("submit", scene, "--output", frames)
-            patiently(lambda: f"Frames: {frames}" in bert.run("jobs", "shot"))
-            assert "Frames:" not in anna.run("jobs", "shot")
+            options = "--paused", "--frames", "1", "--output", tmp_path / "disk" / "frames"
+            bert.run("submit", tmp_path / "shot.blend", *options)
+            yield anna, bert
+
+
+def test_the_submitting_machine_names_the_folder_of_the_frames(nodes, tmp_path: Path) -> None:
+    anna, bert = nodes
+    frames = tmp_path / "disk" / "frames"
+    patiently(lambda: f"Frames: {frames}" in bert.run("jobs", "shot"))
+    assert "Frames:" not in anna.run("jobs", "shot")
+    assert Farm(data_dir=bert.data_dir).job("shot").folder.is_relative_to(frames)
+
+
+def test_terminal_and_scripts_say_why_frames_cannot_be_saved(nodes, tmp_path: Path) -> None:
+    _, bert = nodes
+    disk = tmp_path / "disk"
+    shutil.rmtree(disk, ignore_errors=True)
+    disk.write_text("a file is in the way")
+    bert.run("resume", "shot")
+    job = Farm(data_dir=bert.data_dir).job("shot")
+    patiently(lambda: job.refresh().is_finished and str(disk) in job.why()[-1])
+    assert job.why()[-1] in " ".join(bert.run("jobs", "shot").split())
+
+    def timeout_names_the_folder() -> bool:  # a busy machine may not get that far in time
+        with pytest.raises(TimeoutError) as late:
+            job.wait(timeout=1)
+        return str(disk) in str(late.value)
+
+    patiently(timeout_names_the_folder)
+    with pytest.raises(FarmError, match="Nothing can be saved"):
+        job.fetch(disk / "other")

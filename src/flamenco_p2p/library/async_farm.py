@@ -62,10 +62,10 @@ class AsyncFarm:
         """Return the job with this id, beginning of an id or name; "last": the newest one."""
         require("name", name, str, "a text")
         if parse_id(name) is not None:
-            return AsyncJob(self._members, await self.call(lambda farm: farm.job_now(name)))
-        return AsyncJob(
-            self._members, await self.call(lambda farm: find_job_or_deleted(farm, name))
-        )
+            found = await self.call(lambda farm: farm.job_now(name))
+        else:
+            found = await self.call(lambda farm: find_job_or_deleted(farm, name))
+        return await AsyncJob(self._members, found).refresh()  # which finds its folder
 
     async def jobs(self, *, status: str = "", search: str = "") -> list[AsyncJob]:
         """Return jobs, oldest first: all, or those with a status, or that a search finds."""

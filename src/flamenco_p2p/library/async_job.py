@@ -123,6 +123,7 @@ class AsyncJob(JobFields):
     async def refresh(self) -> Self:
         """Ask the farm for its present state."""
         await self._members.call(self._load)
+        await self._members.call(self._find_output)
         return self
 
     async def _load(self, farm: FarmClient) -> None:
@@ -171,17 +172,23 @@ class AsyncJob(JobFields):
         if isinstance(timeout, timedelta):
             timeout = timeout.total_seconds()
         require("timeout", timeout, int | float | None, "a number of seconds")
+        delay = ""
+
+        def notice(why: str) -> None:
+            nonlocal delay
+            log.info(delay := why)
+
         try:
             async with asyncio.timeout(timeout), aclosing(self.changes()) as changes:
                 async for _ in changes:
                     pass
                 await self._members.call(self._find_output, patience_s=math.inf)
-                await wait_for_results(self._members, self.id, self._output, log.info, log.warning)
+                await wait_for_results(self._members, self.id, self._output, notice, log.warning)
         except TimeoutError:
             state = f"“{self.name}” is {self.status}: {self.done} of {self.total} are done."
             if self._members.is_lost:
                 state = f"no node of the farm answers. At the last answer, {state}"
-            raise TimeoutError(f"After {timeout} s, {state}") from None
+            raise TimeoutError(f"After {timeout} s, {state} {delay}".rstrip()) from None
         return self
 
     async def _find_output(self, farm: FarmClient) -> None:
@@ -232,9 +239,11 @@ class AsyncJob(JobFields):
         return await self._members.call(lambda farm: read_log(farm, task.id))
 
     async def why(self) -> list[str]:
-        """Return why it waits, in sentences."""
+        """Return why it waits, or why its results are not delivered, in sentences."""
         reasons = (await self._members.call(lambda farm: farm.why_job(self.id)))["reasons"]
-        return [f"{one['sentence']} {one.get('remedy', '')}".rstrip() for one in reasons]
+        files = await self._members.call(lambda farm: farm.job_files(self.id))
+        said = [f"{one['sentence']} {one.get('remedy', '')}".rstrip() for one in reasons]
+        return [*said, files["trouble"]] if "trouble" in files else said
 
     # Steering it
 

@@ -19,7 +19,7 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, parse_id
 from flamenco_p2p.files.output_folder import (
@@ -31,6 +31,7 @@ from flamenco_p2p.files.output_folder import (
 from flamenco_p2p.library.events import FINAL_STATUSES, NO_NODE_NOTICE
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.store.local.output_folders import OutputFolders
+from flamenco_p2p.system_errors import file_error_text
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, HeldThing, Holdings
 
 _POLL_INTERVAL_S: Final = 0.5
@@ -96,9 +97,15 @@ async def fetch_job(
     """Download the results of a job for a person. `token`: of this machine's own node."""
     files, is_final = await farm.job_files(job["id"]), job["status"] in FINAL_STATUSES
     release_copies = "home" not in files and is_final
-    fetched = await fetch_results(
-        farm, job["id"], folder, on_progress, release_copies=release_copies, say=say
-    )
+    try:
+        fetched = await fetch_results(
+            farm, job["id"], folder, on_progress, release_copies=release_copies, say=say
+        )
+    except OSError as error:
+        raise Refused(
+            f"Nothing can be saved in “{folder}”: {file_error_text(error)}.",
+            remedy="Choose another folder, or make this one writable.",
+        ) from error
     if token and is_final:
         with suppress(FarmError):  # an older node does not know this request
             await farm.forget_lost_folder(job["id"], token)

@@ -96,11 +96,12 @@ def _print_details(text: str, *, as_json: bool) -> None:
 
     async def request(farm: FarmClient) -> AnyJson:
         job = await farm.job_details((await find_job(farm, text))["id"])
-        folder = (await farm.job_files(job["id"], token)).get("folder", "")
+        files = await farm.job_files(job["id"], token)
         has_errors = job.get("summary", {}).get("failures") or _is_failing(job)
         errors = await farm.job_errors(job["id"]) if has_errors else {}
         return job | {
-            "output": output_path(job, folder),
+            "output": output_path(job, files.get("folder", "")),
+            "delivery_trouble": files.get("trouble", ""),
             "errors": errors.get("errors", []),
             "machine_time": await farm.machine_time(job["id"]),
             "doubtful_frames": await farm.doubtful_frames(job["id"]),
@@ -112,6 +113,7 @@ def _print_details(text: str, *, as_json: bool) -> None:
         return
     for line in (
         *detail_lines(job),
+        *filter(None, [job["delivery_trouble"]]),
         *failure_lines(job, job["errors"]),
         *_retry_lines(job),
         *condition_lines(job),
