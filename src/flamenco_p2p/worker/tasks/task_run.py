@@ -186,7 +186,17 @@ class TaskRun:
 
     async def run(self) -> bool:
         """Run the task; return whether the farm knows its result, or will."""
-        reported = False
+        try:
+            return await self._run_and_report()
+        finally:
+            self.resume()
+            if self._task_files is not None:
+                await self._task_files.release()
+            if self._batch is not None:
+                await self._batch.task_files.release()
+
+    async def _run_and_report(self) -> bool:
+        reported, returned = False, None
         try:
             if self.is_assigned:
                 await self._begin()
@@ -200,15 +210,11 @@ class TaskRun:
         except* TaskReassigned:
             log.info("task %s is no longer this worker's", self._task.uuid)
         except* (FilesUnavailable, _Returned) as errors:
-            if self.is_assigned:
-                with suppress(TaskReassigned):
-                    await self._reports.report_requeued(errors.exceptions[0])
-        finally:
-            self.resume()
-            if self._task_files is not None:
-                await self._task_files.release()
-            if self._batch is not None:
-                await self._batch.task_files.release()
+            returned = errors.exceptions[0]
+        # Not inside `except*`: there, Debian 12's Python makes a group of a cancellation.
+        if returned is not None and self.is_assigned:
+            with suppress(TaskReassigned):
+                await self._reports.report_requeued(returned)
         return reported
 
     async def _report_end(self, why: str | None) -> None:
