@@ -76,6 +76,8 @@ def copy_own(folder: Path) -> None:
     library = folder / "lib" / name
     stdlib = sysconfig.get_path("stdlib", vars={"installed_base": sys.base_prefix})
     shutil.copytree(stdlib, library, ignore=shutil.ignore_patterns(*_EXCLUDED))
+    (library / "dist-packages").mkdir()  # Debian's Python looks only there
+    (library / "dist-packages" / "site-packages.pth").write_text("../site-packages\n")
     _copy_libraries([program, *library.rglob("*.so")], folder / "lib")
 
 
