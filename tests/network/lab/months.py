@@ -165,6 +165,14 @@ class Months:
                 self._time.sleep(self._random.choice((0, 0, 0.5)))
             artist = present[0]
             self._studio.wait(lambda: artist.cluster().manager, "the farm has a manager", LONG_S)
+            # After a short first day it may still be a farm of its own; a job would keep it so.
+            self._studio.wait(
+                lambda: any(
+                    other.cluster().farm_id == artist.cluster().farm_id for other in present[1:]
+                ),
+                "the artist's machine has met another one",
+                LONG_S,
+            )
             if self._disk.is_plugged_in:
                 self._submit(artist)
             evening.enter_context(self._trouble_at_work(trouble))
