@@ -326,3 +326,17 @@ def test_a_node_trusts_the_certificates_that_its_environment_names(
         job = stopped.answer("submit", "--type", "echo-sleep-test", "--set", "message=Hi")["id"]
         stopped.run("cancel", job)
         eventually(lambda: receiver.accepted, 20)
+
+
+def test_a_command_trusts_the_certificates_that_its_environment_names(
+    stopped: Terminal, new_processes: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    certificate, receiver = self_signed(tmp_path), Receiver()
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certificate)
+    monkeypatch.setenv("SSL_CERT_FILE", str(certificate))
+    with receiver.listening(tls):
+        said = stopped.run_apart(
+            "jobs", "--manager", f"https://localhost:{receiver.port}", expect=2
+        )
+    assert "status 501" in said.stderr  # the receiver's own answer

@@ -11,6 +11,7 @@ import click
 from flamenco_p2p import __version__
 from flamenco_p2p.cli.command_list import COMMANDS
 from flamenco_p2p.cli.errors import ErrorReportingGroup
+from flamenco_p2p.cli.libraries import lean_imports
 from flamenco_p2p.cli.target import data_dir_option, manager_option, target_node
 
 _EPILOG = """
@@ -44,7 +45,8 @@ class LazyCommandGroup(ErrorReportingGroup):
 
 def import_command(name: str) -> click.Command:
     """Import and return a command."""
-    module = import_module(f"{__package__}.{COMMANDS[name].module}")
+    with lean_imports():
+        module = import_module(f"{__package__}.{COMMANDS[name].module}")
     command: click.Command = getattr(module, name.replace("-", "_") + "_" * iskeyword(name))
     return command
 

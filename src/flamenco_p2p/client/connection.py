@@ -16,6 +16,7 @@ from yarl import URL
 
 from flamenco_p2p import __version__
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
+from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.rules.errors.certificate_errors import certificate_problem
 from flamenco_p2p.system_errors import connection_error_text
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
@@ -86,7 +87,7 @@ class Connection:
     async def __aenter__(self) -> Self:
         self._session = aiohttp.ClientSession(
             headers=self._headers,
-            connector=aiohttp.TCPConnector(limit=0),
+            connector=aiohttp.TCPConnector(limit=0, ssl=await trust_for(self.url)),
         )
         return self
 

@@ -4,26 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import socket
-import ssl
-from functools import cache
 from ipaddress import ip_address
 from typing import Any
 from urllib.parse import urlsplit
 from urllib.request import getproxies, proxy_bypass
 
-_system_trust = cache(ssl.create_default_context)
+from flamenco_p2p.client.trust import trust_for
 
 
 async def route_to(address: str) -> dict[str, Any]:
     """Return aiohttp's arguments for a request."""
     proxy = await _proxy_for(address)
     return {"proxy": proxy, "ssl": await trust_for(address, proxy or "")}
-
-
-async def trust_for(*addresses: str) -> ssl.SSLContext | bool:
-    """Return aiohttp's argument `ssl`. In a node, its own context lacks the certificates."""
-    is_encrypted = any(urlsplit(one).scheme == "https" for one in addresses)
-    return await asyncio.to_thread(_system_trust) if is_encrypted else True
 
 
 async def _proxy_for(address: str) -> str | None:

@@ -23,11 +23,11 @@ from flamenco_p2p.autostart.windows import continue_without_window
 from flamenco_p2p.background import background
 from flamenco_p2p.cli import EXIT_INTERRUPTED
 from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, find_farm_error
+from flamenco_p2p.cli.libraries import use_less_memory
 from flamenco_p2p.cli.node import supervisor
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
 from flamenco_p2p.cli.node.farm_line import farm_line
 from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
-from flamenco_p2p.cli.node.memory import use_less_memory
 from flamenco_p2p.cli.node.temporary_start import check_temporary
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve

@@ -15,6 +15,7 @@ import msgspec
 from msgspec import Raw
 
 from flamenco_p2p.cli.jobs.condition_options import TypedConditions, condition_options
+from flamenco_p2p.cli.libraries import lean_imports
 from flamenco_p2p.cli.output import can_ask, escape_controls, print_json, print_note
 from flamenco_p2p.cli.target import TargetNode, node_options, target_node
 from flamenco_p2p.farm.errors import Refused
@@ -287,7 +288,8 @@ def _with_consent(
 
 def _import_node_requests() -> None:
     """Import the parts of this command that need a node; this takes half as long as Blender."""
-    import_module("flamenco_p2p.cli.submission.node_requests")
+    with lean_imports():
+        import_module("flamenco_p2p.cli.submission.node_requests")
 
 
 async def _build_job(

@@ -10,7 +10,7 @@ from typing import Final
 import aiohttp
 from yarl import URL
 
-from flamenco_p2p.integrations.routes import trust_for
+from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.rules.cluster.temporary_nodes import is_warning
 
 log = logging.getLogger(__name__)
