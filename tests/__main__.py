@@ -11,11 +11,13 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
-from tempfile import TemporaryFile
+from tempfile import TemporaryDirectory, TemporaryFile
 from typing import IO
 
 from downloads.debian import install
@@ -53,52 +55,74 @@ PACKAGES = {
 
 
 def main() -> int:
-    """Run the checks, then the tests; return 0 if all succeed."""
+    """Run the checks and the tests; return 0 if all succeed."""
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # several hundred nodes start
     arguments = sys.argv[1:]
     everything = "--all" in arguments
     if everything:
         arguments.remove("--all")
         install(packages_missing())
-    with ThreadPoolExecutor() as executor:
-        if any([*executor.map(run_check, CHECKS)]):
-            return 1
-    if any(not argument.startswith("-") for argument in arguments):
+    is_part = any(not argument.startswith("-") for argument in arguments)
+    if (is_part or not everything) and run_checks():
+        return 1
+    if is_part:
         return run_pytest(arguments, {})
     if sys.platform == "linux":
         # Else a thread that is woken interrupts the one whose GIL it needs: a tenth of the time.
         os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
-    if not everything:
-        return run_pytest([*TOGETHER, *arguments, *QUICK], in_memory())
-    alone = run_pytest([*arguments, ALONE], {})
-    # The network tests mostly wait. Their output is shown after that of the others.
+    with in_memory() as variables:
+        if everything:
+            return run_everything(arguments, variables)
+        return run_pytest([*TOGETHER, *arguments, *QUICK], variables)
+
+
+def run_everything(arguments: Sequence[str], variables: dict[str, str]) -> int:
+    """Run checks and tests side by side; return 0 if all succeed."""
     with TemporaryFile() as network_output, ThreadPoolExecutor() as executor:
-        network_result = executor.submit(run_pytest, [*arguments, *NETWORK], {}, network_output)
-        other_result = run_pytest([*TOGETHER, *arguments, *THOROUGH, *QUICK], in_memory())
-        result = max(alone, other_result, network_result.result())
+        checks = executor.submit(run_checks, "nice", "-n", "19")  # in the gaps
+        alone = run_pytest([*arguments, ALONE], {})
+        # The network tests mostly wait. Their output is shown after that of the others.
+        network = executor.submit(run_pytest, [*arguments, *NETWORK], {}, network_output)
+        others = run_pytest([*TOGETHER, *arguments, *THOROUGH, *QUICK], variables)
+        network.result()
         network_output.seek(0)
         shutil.copyfileobj(network_output, sys.stdout.buffer)
         sys.stdout.flush()
-    return result
+        if checks.result():
+            print("A check has failed; see above.")  # noqa: T201 -- this is a command
+        return int(any((checks.result(), alone, others, network.result())))
 
 
-def in_memory() -> dict[str, str]:
-    """Return the variables that keep temporary files in memory, if there is a place for them.
+@contextmanager
+def in_memory() -> Iterator[dict[str, str]]:
+    """Yield the variables that keep temporary files in memory, if there is a place for them.
 
     Each node flushes its files, which costs a twentieth of the time. Network tests use the disk.
     """
-    if sys.platform != "linux" or not os.access(MEMORY, os.W_OK):
-        return {}
-    if os.statvfs(MEMORY).f_flag & os.ST_NOEXEC or shutil.disk_usage(MEMORY).free < 8 * 2**30:
-        return {}
-    return {"PYTEST_DEBUG_TEMPROOT": str(MEMORY)}
+    if (
+        sys.platform != "linux"
+        or not os.access(MEMORY, os.W_OK)
+        or os.statvfs(MEMORY).f_flag & os.ST_NOEXEC
+        or shutil.disk_usage(MEMORY).free < 8 * 2**30
+    ):
+        yield {}
+        return
+    with TemporaryDirectory(dir=MEMORY, ignore_cleanup_errors=True) as folder:
+        yield {"PYTEST_DEBUG_TEMPROOT": str(MEMORY), "TMPDIR": folder}
 
 
-def run_check(check: Sequence[str]) -> int:
+def run_checks(*prefix: str) -> bool:
+    """Run all checks, with `prefix` if that program exists; return whether one has failed."""
+    before = prefix if prefix and shutil.which(prefix[0]) else ()
+    with ThreadPoolExecutor() as executor:
+        return any([*executor.map(partial(run_check, before), CHECKS)])
+
+
+def run_check(before: Sequence[str], check: Sequence[str]) -> int:
     """Run a check; show its output if it fails. Return 0 if it succeeds."""
     tool = Path(sys.executable).with_name(check[0])
     done = subprocess.run(
-        [str(tool), *check[1:]], cwd=ROOT, check=False, text=True,
+        [*before, str(tool), *check[1:]], cwd=ROOT, check=False, text=True,
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
     )  # fmt: skip
     result = f"failed\n{done.stdout}" if done.returncode else "ok"

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
+import tempfile
 import threading
 from asyncio.base_subprocess import BaseSubprocessTransport
 from asyncio.subprocess import Process, SubprocessStreamProtocol, create_subprocess_exec
@@ -17,7 +18,7 @@ from contextlib import suppress
 from importlib import import_module
 from typing import Any, Final
 
-from tests.forks import Fork, python_server
+from tests.forks import ROOT, Fork, python_server
 from tests.forks.serving import serve_python
 
 SERVER: Final = "TESTS_FORKED_CHILDREN"
@@ -73,8 +74,15 @@ class _Transport(BaseSubprocessTransport):
             loop.call_soon_threadsafe(self._process_exited, status)
 
 
+def _prepare() -> None:
+    """Import both, and read a scene: forks then know the structures of the installed Blender."""
+    from flamenco_p2p.submit.blend.data_blocks import Blend
+
+    for module in (COMPILER, SCAN):
+        import_module(module)
+    with Blend(ROOT / "examples" / "orrery.blend"):
+        tempfile.tempdir = None  # each scan has its own
+
+
 if __name__ == "__main__":
-    serve_python(
-        prepare=lambda: [*map(import_module, (COMPILER, SCAN))],
-        run=lambda module: import_module(module).main(),
-    )
+    serve_python(_prepare, run=lambda module: import_module(module).main())

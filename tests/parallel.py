@@ -7,6 +7,7 @@ processor time in all.
 
 from __future__ import annotations
 
+import gc
 import multiprocessing
 import os
 import sys
@@ -51,6 +52,7 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
             reported += 1
             if session.shouldfail:
                 files.drop_the_rest()
+    gc.freeze()  # pytest ends with five collections, but no test has run in this process
     if session.shouldfail:
         raise session.Failed(session.shouldfail)
     if missing := len(session.items) - reported:

@@ -1,13 +1,12 @@
 """Runs many seeds in new processes, on all cores.
 
-So nothing that a test or a planted bug has left in this process reaches them.
+Bugs are planted only there, so that none stays in this process.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from functools import partial
-from multiprocessing import get_context
 
 from tests.simulation.mutants import random_walks
 from tests.simulation.options import derive
@@ -25,5 +24,5 @@ def run_seeds(
     seeds: Iterable[int], profile: str, jobs: int, mutant: str | None = None
 ) -> Iterator[Outcome]:
     """Run seeds in `jobs` processes; the outcomes have the order of the seeds."""
-    with get_context("spawn").Pool(jobs) as pool:
+    with random_walks.PROCESSES.Pool(jobs) as pool:
         yield from pool.imap(partial(run_seed, profile=profile, mutant=mutant), seeds)

@@ -17,6 +17,8 @@ from tests.simulation.mutants import in_driver, in_merging
 from tests.simulation.options import derive
 from tests.simulation.run import simulate
 
+PROCESSES = get_context("fork" if sys.platform == "linux" else "spawn")  # forks import nothing
+
 CORE_MUTANTS = (
     "vote is not stored",
     "vote is stored with a new term only",
@@ -82,7 +84,7 @@ def find_bug(name: str, max_seeds: int) -> Finding:
 
 def find_all_bugs(names: list[str], jobs: int, max_seeds: int) -> Iterator[Finding]:
     """Look for each bug in a process of its own."""
-    with get_context("spawn").Pool(jobs, maxtasksperchild=1) as pool:
+    with PROCESSES.Pool(jobs, maxtasksperchild=1) as pool:
         yield from pool.imap(_find_bug, [(name, max_seeds) for name in names])
 
 
