@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import errno
 import gc
 import io
@@ -51,6 +52,7 @@ class ErrorReportingGroup(click.Group):
         On Windows the encoding is UTF-8: files and pipes would get an old one.
         """
         gc.set_threshold(*GC_THRESHOLD)  # imports make many objects, and hardly any garbage
+        atexit.register(gc.freeze)  # else Python searches them all again at its end
         encoding = "utf-8" if sys.platform == "win32" else None
         for stream in (sys.stdout, sys.stderr):
             if isinstance(stream, io.TextIOWrapper):
