@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 
 import msgspec
 from aiohttp import web
@@ -36,20 +36,15 @@ async def list_parts(request: web.Request) -> web.StreamResponse:
 
 
 def _pages(parts: ArtifactStore, request: web.Request) -> AsyncIterator[list[StoredPart]]:
+    files = parts.files
     if (text := request.query.get("task")) is not None:
         if (task := parse_task_id(text)) is None:
             raise Refused("The task's id is not a UUID.")
-        return _one_page(lambda: parts.log_parts(task))
-    for name, find in (("job", parts.picture_parts), ("stills", parts.thumbnail_parts)):
+        return parts.one_page(functools.partial(files.log_parts, task))
+    for name, find in (("job", files.picture_parts), ("stills", files.thumbnail_parts)):
         if (text := request.query.get(name)) is not None:
-            return _one_page(functools.partial(find, read_job_id(text)))
+            return parts.one_page(functools.partial(find, read_job_id(text)))
     return _all_parts(parts)
-
-
-async def _one_page(
-    find: Callable[[], Awaitable[list[StoredPart]]],
-) -> AsyncIterator[list[StoredPart]]:
-    yield await find()
 
 
 async def _all_parts(parts: ArtifactStore) -> AsyncIterator[list[StoredPart]]:

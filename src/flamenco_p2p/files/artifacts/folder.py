@@ -92,11 +92,10 @@ class ArtifactFolder:
     def _parts_in(self, job: JobId, folder: Path) -> Iterator[StoredPart]:
         with suppress(OSError), os.scandir(folder) as entries:
             for entry in entries:
-                stored = None
                 with suppress(FileNotFoundError):  # deleted meanwhile
                     stored = _part_with_size(job, self.folder(job), Path(entry.path))
-                if stored is not None and parse_part_path(f"{format_id(job)}/{stored.part.name}"):
-                    yield stored
+                    if parse_part_path(f"{format_id(job)}/{stored.part.name}"):
+                        yield stored
 
 
 def _part_with_size(job: JobId, folder: Path, path: Path) -> StoredPart:

@@ -14,7 +14,6 @@ from __future__ import annotations
 import asyncio
 import io
 import logging
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -26,7 +25,7 @@ from flamenco_p2p.farm.events import LastRendered
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.files.artifacts.folder import ArtifactFolder
 from flamenco_p2p.files.artifacts.growing_pictures import add_range, read_range
-from flamenco_p2p.files.artifacts.store import SerialThread, require_space
+from flamenco_p2p.files.artifacts.store import PartWriter, require_space
 from flamenco_p2p.wire.files.artifact_replication import (
     ArtifactPart,
     PreviewName,
@@ -61,22 +60,15 @@ class QueueFull(TemporarilyUnavailable):
     status = 429
 
 
-class Previews:
+class Previews(PartWriter):
     """The last rendered pictures of all jobs on this node."""
 
     def __init__(self, files: ArtifactFolder, bus: EventBus) -> None:
-        self._files = files
-        self._bus = bus
-        self._thread = SerialThread("previews")
+        super().__init__("previews", files, bus)
         self._waiting = 0
         # Stamps of the newest finished picture, and of the newest one in the queue.
         self._last = self._last_assigned = 0
-        self._listener: Callable[[ArtifactPart], None] = lambda _: None
         self.last_job: JobId | None = None
-
-    def listen(self, listener: Callable[[ArtifactPart], None]) -> None:
-        """Call `listener` on the event loop for each new picture."""
-        self._listener = listener
 
     def load(self) -> None:
         """Find the job that rendered last before this program started. Blocks."""
@@ -188,10 +180,6 @@ class Previews:
                 with suppress(OSError):  # Windows cannot delete open files; the next call does it
                     self._files.part(part).unlink(missing_ok=True)
         return newest
-
-    async def close(self) -> None:
-        """Finish the pictures in the queue."""
-        await asyncio.to_thread(self._thread.shutdown)
 
 
 def make_thumbnail(picture: bytes) -> bytes | None:

@@ -17,11 +17,14 @@ from itertools import islice
 from pathlib import Path
 from typing import TypeVar
 
-from flamenco_p2p.farm.ids import JobId, TaskKey
+from flamenco_p2p.disk import write_all
+from flamenco_p2p.event_bus import EventBus
+from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.files.artifacts.folder import ArtifactFolder
 from flamenco_p2p.wire.files.artifact_replication import (
     CANNOT_STORE,
     MAX_PIECES_BYTES,
+    ArtifactPart,
     PartChunk,
     StoredPart,
     format_part_path,
@@ -49,6 +52,33 @@ class SerialThread(ThreadPoolExecutor):
         return asyncio.get_running_loop().run_in_executor(self, action)
 
 
+class PartWriter:
+    """The base of what writes parts while this node is the manager, each in a thread of its own."""
+
+    def __init__(self, name: str, files: ArtifactFolder, bus: EventBus) -> None:
+        self._files = files
+        self._bus = bus
+        self._thread = SerialThread(name)
+        self._period = ""
+        self._listener: Callable[[ArtifactPart], None] = lambda _: None
+
+    def listen(self, listener: Callable[[ArtifactPart], None]) -> None:
+        """Call `listener` on the event loop for each part that is new or has grown."""
+        self._listener = listener
+
+    def start_new_parts(self, period: str) -> None:
+        """Write into new parts from now on, which follow all existing ones.
+
+        `period` names the time in which this node is the manager. A part begun before it is never
+        continued: copies on other nodes may be longer.
+        """
+        self._period = period
+
+    async def close(self) -> None:
+        """Finish pending work."""
+        await asyncio.to_thread(self._thread.shutdown)
+
+
 class ArtifactStore:
     """Reads and extends the parts that this node has."""
 
@@ -67,17 +97,11 @@ class ArtifactStore:
         """Return the jobs that have parts here."""
         return await self._thread.run(self.files.jobs)
 
-    async def log_parts(self, task: TaskKey) -> list[StoredPart]:
-        """Return the parts of a task's log that are here."""
-        return await self._thread.run(lambda: self.files.log_parts(task))
-
-    async def picture_parts(self, job: JobId) -> list[StoredPart]:
-        """Return the previews of a job that are here."""
-        return await self._thread.run(lambda: self.files.picture_parts(job))
-
-    async def thumbnail_parts(self, job: JobId) -> list[StoredPart]:
-        """Return the parts with thumbnails of a job that are here."""
-        return await self._thread.run(lambda: self.files.thumbnail_parts(job))
+    async def one_page(
+        self, find: Callable[[], list[StoredPart]]
+    ) -> AsyncIterator[list[StoredPart]]:
+        """Yield the parts that `find`, a method of `files`, lists."""
+        yield await self._thread.run(find)
 
     async def pages(self, job: JobId) -> AsyncIterator[list[StoredPart]]:
         """Yield all parts of a job that are here, a page at a time."""
@@ -174,8 +198,7 @@ def append(path: Path, data: bytes, *, had_space: bool = False) -> None:
     flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | getattr(os, "O_BINARY", 0)
     descriptor = os.open(path, flags, 0o644)
     try:
-        while data:
-            data = data[os.write(descriptor, data) :]
+        write_all(descriptor, data)
     finally:
         os.close(descriptor)
 

@@ -19,8 +19,8 @@ from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import TaskLogged
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.files.artifacts.folder import ArtifactFolder
-from flamenco_p2p.files.artifacts.store import SerialThread, append, last_bytes, size_of
-from flamenco_p2p.wire.files.artifact_replication import ArtifactPart, log_part
+from flamenco_p2p.files.artifacts.store import PartWriter, append, last_bytes, size_of
+from flamenco_p2p.wire.files.artifact_replication import log_part
 
 log = logging.getLogger(__name__)
 
@@ -32,32 +32,16 @@ MAX_BUFFERED_TASKS = 20_000  # tasks with unwritten lines
 DUPLICATE_SEARCH_BYTES = 256 * 1024  # how far back to look for a chunk that was sent twice
 
 
-class TaskLogs:
+class TaskLogs(PartWriter):
     """The logs of all tasks that run while this node is the manager."""
 
     def __init__(self, files: ArtifactFolder, bus: EventBus) -> None:
-        self._files = files
-        self._bus = bus
-        self._thread = SerialThread("task-logs")
+        super().__init__("task-logs", files, bus)
         self._buffer: dict[TaskKey, bytearray] = {}
         self._flush_scheduled = False  # or in progress
         self._closed = False
-        self._period = ""
         self._prepared_folders: dict[JobId, str] = {}  # the period for which each folder exists
-        self._listener: Callable[[ArtifactPart], None] = lambda _: None
         self._write_failed = False
-
-    def listen(self, listener: Callable[[ArtifactPart], None]) -> None:
-        """Call `listener` on the event loop for each part that has grown."""
-        self._listener = listener
-
-    def start_new_parts(self, period: str) -> None:
-        """Write into new parts from now on, which follow all existing ones.
-
-        `period` names the time in which this node is the manager. A part begun before it is never
-        continued: copies on other nodes may be longer.
-        """
-        self._period = period
 
     async def append(self, task: TaskKey, text: str, *, skip_duplicate: bool = False) -> None:
         """Append text, with a newline at its end, and return once it is written.
@@ -204,7 +188,7 @@ class TaskLogs:
         """Write the buffered lines."""
         self._flush()
         self._closed = True
-        await asyncio.to_thread(self._thread.shutdown)
+        await super().close()
 
 
 def _delete(folder: Path) -> None:

@@ -7,10 +7,9 @@ deleted first.
 
 from __future__ import annotations
 
-import asyncio
 import struct
 from collections import OrderedDict, defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -24,7 +23,7 @@ from flamenco_p2p.farm.events import ThumbnailStored
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.files.artifacts.folder import ArtifactFolder
 from flamenco_p2p.files.artifacts.frame_looks import READ_BYTES
-from flamenco_p2p.files.artifacts.store import SerialThread, append
+from flamenco_p2p.files.artifacts.store import PartWriter, append
 from flamenco_p2p.wire.files.artifact_replication import (
     ArtifactPart,
     is_thumbnails_part,
@@ -51,6 +50,11 @@ class _Location(NamedTuple):
     start: int
     size: int
 
+    def read(self, most: int) -> bytes:
+        with self.path.open("rb") as file:
+            file.seek(self.start)
+            return file.read(min(self.size, most))
+
 
 class _Index(Struct):
     """Where a job's thumbnails are. `read`: up to which offset each file is indexed."""
@@ -59,30 +63,18 @@ class _Index(Struct):
     read: dict[Path, int] = field(default_factory=dict)
 
 
-class Thumbnails:
+class Thumbnails(PartWriter):
     """The thumbnails of all jobs on this node."""
 
     def __init__(
         self, files: ArtifactFolder, bus: EventBus, budget_bytes: int = BUDGET_BYTES
     ) -> None:
-        self._files = files
-        self._bus = bus
+        super().__init__("thumbnails", files, bus)
         self._budget = budget_bytes
-        self._thread = SerialThread("thumbnails")
-        self._period = ""
-        self._listener: Callable[[ArtifactPart], None] = lambda _: None
         self._indexes: OrderedDict[JobId, _Index] = OrderedDict()
         self._newest: dict[JobId, tuple[int, Thumbnail]] = {}  # with the parts' size at that time
         self._written = self._last_ms = 0
         self._deleted_until = JobId(b"")  # thumbnails up to this job were deleted for the budget
-
-    def listen(self, listener: Callable[[ArtifactPart], None]) -> None:
-        """Call `listener` on the event loop for each part that has grown."""
-        self._listener = listener
-
-    def start_new_parts(self, period: str) -> None:
-        """Write into new parts from now on; see `TaskLogs.start_new_parts`."""
-        self._period = period
 
     def should_replicate(self, part: ArtifactPart) -> bool:
         """Return whether to copy a part from other nodes: not if the budget deleted it here."""
@@ -122,11 +114,7 @@ class Thumbnails:
 
         def read() -> bytes | None:
             location = self._update_index(job).locations.get(frame)
-            if location is None:
-                return None
-            with location.path.open("rb") as file:
-                file.seek(location.start)
-                return file.read(location.size)
+            return None if location is None else location.read(location.size)
 
         return await self._thread.run(read)
 
@@ -134,12 +122,8 @@ class Thumbnails:
         """Return the thumbnails of a job, each with the part that `frame_looks` reads."""
 
         def read() -> list[tuple[Thumbnail, bytes]]:
-            found = []
-            for location in sorted(self._update_index(job).locations.values()):
-                with location.path.open("rb") as file:
-                    file.seek(location.start)
-                    found.append((location.thumbnail, file.read(min(location.size, READ_BYTES))))
-            return found
+            locations = sorted(self._update_index(job).locations.values())
+            return [(one.thumbnail, one.read(READ_BYTES)) for one in locations]
 
         return await self._thread.run(read)
 
@@ -209,7 +193,3 @@ class Thumbnails:
                 with suppress(OSError):
                     self._files.part(part).unlink()
             self._deleted_until = max(self._deleted_until, job)
-
-    async def close(self) -> None:
-        """Finish pending work."""
-        await asyncio.to_thread(self._thread.shutdown)
