@@ -14,7 +14,7 @@ import shutil
 import stat
 import subprocess
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import cached_property
 from pathlib import Path
 from tempfile import NamedTemporaryFile
@@ -29,7 +29,7 @@ from flamenco_p2p.files.blobs.integrity_mark import (
     set_integrity_mark,
     sha256_of,
 )
-from flamenco_p2p.files.blobs.staging import StagingArea
+from flamenco_p2p.files.blobs.staging import Reservation, StagingArea
 
 _BAKED: Final = lazy_pattern(r"/meta/[^/]*[.]json\Z")
 
@@ -83,19 +83,14 @@ class BlobLinker:
             self._copy(to_copy)
 
     def _copy(self, files: Sequence[tuple[str, str]]) -> None:
-        reserved = sum(os.path.getsize(blob) for blob, _ in files)
-        self._staging.reserve(reserved)
-        try:
+        with closing(Reservation(self._staging)) as space:
+            space.add(sum(os.path.getsize(blob) for blob, _ in files))
             for blob, path in files:
                 copy(blob, path)
                 set_integrity_mark(path)
                 if needs_write_access(path):
                     os.chmod(path, stat.S_IRUSR | stat.S_IWUSR)
-                size = os.path.getsize(path)
-                self._staging.release(size)
-                reserved -= size
-        finally:
-            self._staging.release(reserved)
+                space.release(os.path.getsize(path))
 
     def _link(self, blob: str, path: str) -> bool:
         """Make a hard link, unless programs could write to the blob through it."""

@@ -22,7 +22,7 @@ from typing import BinaryIO, Final
 from flamenco_p2p.disk import PIECE_BYTES, flush, write_all
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.integrity_mark import delete_file
-from flamenco_p2p.files.blobs.staging import StagingArea
+from flamenco_p2p.files.blobs.staging import Reservation, StagingArea
 from flamenco_p2p.wire.files.peer_blobs import count_parts, part_bytes, part_range
 
 PARTS_PER_FLUSH: Final = 16  # spreads the disk's work over the download
@@ -47,9 +47,8 @@ class PartialBlob:
         self.path = f"{folder}/{blob.sha}-{blob.size}.blob"
         self._part_map_path = f"{folder}/{blob.sha}-{blob.size}.parts"
         self._parts = bytearray(self._read_part_map())
-        left = self._parts.count(0) * part_bytes(blob.size)
-        staging.reserve(left)
-        self._reserved = left
+        self._space = Reservation(staging)
+        self._space.add(self._parts.count(0) * part_bytes(blob.size))
         self._write_part_map()
         os.close(os.open(self.path, os.O_RDWR | os.O_CREAT, 0o644))
         self._lock = Lock()
@@ -102,7 +101,7 @@ class PartialBlob:
         with self._lock:
             if not self._parts[part]:
                 self._parts[part] = 1
-                self._release(part_bytes(self.blob.size))
+                self._space.release(part_bytes(self.blob.size))
             with open(self._part_map_path, "r+b") as file:
                 file.seek(part)
                 file.write(b"\1")
@@ -150,9 +149,4 @@ class PartialBlob:
         """Release the reserved space. The parts that have arrived stay for the next try."""
         with self._lock:
             self._closed = True
-            self._release(self._reserved)
-
-    def _release(self, size: int) -> None:
-        size = min(size, self._reserved)
-        self._reserved -= size
-        self._staging.release(size)
+            self._space.close()

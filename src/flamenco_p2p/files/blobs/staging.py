@@ -40,19 +40,6 @@ class StagingArea:
         self.committed_bytes = 0  # committed since this program started
         self._open = 0
 
-    def reserve(self, size: int) -> None:
-        """Reserve disk space until it is written. Raises `StorageFull`."""
-        with self.lock:
-            free_bytes = shutil.disk_usage(self.root).free - self.reserved_bytes
-            if free_bytes - size < MIN_FREE_BYTES:
-                raise storage_full(self.root)
-            self.reserved_bytes += size
-
-    def release(self, size: int) -> None:
-        """Release reserved space that is written now, or is not needed any more."""
-        with self.lock:
-            self.reserved_bytes -= size
-
     def commit(self, source: str, path: str, size: int) -> bool:
         """Move a complete, closed file to its final path, durably.
 
@@ -79,13 +66,6 @@ class StagingArea:
             self.committed_bytes += size
         return True
 
-    def create_file(self, place: str, size: int) -> StagedFile:
-        """Create an unfinished file.
-
-        `place`: a folder and a subfolder. `size` becomes part of its name.
-        """
-        return StagedFile(self, f"{self.folder}/{place}", size)
-
     def remove_leftovers(self, now_s: float) -> None:
         """Delete unfinished files of earlier runs of this program, and old ones of other nodes.
 
@@ -111,33 +91,55 @@ class StagingArea:
             os.rmdir(os.path.dirname(folder))
 
 
-class StagedFile:
-    """An unfinished file; always call `close`."""
+class Reservation:
+    """The disk space that one writer has reserved and not yet written; always call `close`."""
 
-    def __init__(self, staging: StagingArea, folder: str, size: int) -> None:
+    def __init__(self, staging: StagingArea) -> None:
         self._staging = staging
-        self._folder = folder
+        self._bytes = 0
+
+    def add(self, size: int) -> None:
+        """Reserve more space. Raises `StorageFull`."""
+        staging = self._staging
+        with staging.lock:
+            free_bytes = shutil.disk_usage(staging.root).free - staging.reserved_bytes
+            if free_bytes - size < MIN_FREE_BYTES:
+                raise storage_full(staging.root)
+            staging.reserved_bytes += size
+            self._bytes += size
+
+    def release(self, size: int) -> None:
+        """Release space that is written now, but no more than is reserved."""
+        with self._staging.lock:
+            size = min(size, self._bytes)
+            self._staging.reserved_bytes -= size
+            self._bytes -= size
+
+    def close(self) -> None:
+        """Release the rest."""
+        self.release(self._bytes)
+
+
+class StagedFile:
+    """A new, unfinished file; always call `close`.
+
+    `place`: a folder and a subfolder. `size` becomes part of its name.
+    """
+
+    def __init__(self, staging: StagingArea, place: str, size: int) -> None:
+        self._staging = staging
+        self._folder = folder = f"{staging.folder}/{place}"
         self.path = f"{folder}/{size}-{staging.owner}-{secrets.token_hex(4)}.tmp"
-        self._reserved = 0
+        self.space = Reservation(staging)
         with staging.lock:
             os.makedirs(folder, exist_ok=True)
             self.file: BinaryIO = open(self.path, "xb", buffering=0)  # noqa: SIM115 -- see `close`
             staging._open += 1
 
-    def reserve(self, size: int) -> None:
-        """Reserve disk space for this file. Raises `StorageFull`."""
-        self._staging.reserve(size)
-        self._reserved += size
-
     def write(self, piece: bytes | bytearray) -> None:
         """Append bytes."""
         write_all(self.file.fileno(), piece)
-        self._release(len(piece))
-
-    def _release(self, size: int) -> None:
-        size = min(size, self._reserved)
-        self._reserved -= size
-        self._staging.release(size)
+        self.space.release(len(piece))
 
     def commit_as(self, path: str, size: int) -> bool:
         """Move the file to its final path, durably; return False if one of this size is there."""
@@ -146,7 +148,7 @@ class StagedFile:
 
     def close(self) -> None:
         """Close the file, and delete it unless it was committed."""
-        self._release(self._reserved)
+        self.space.close()
         with self._staging.lock:
             self._staging._open -= 1
         with suppress(OSError):  # a full disk fails here, too

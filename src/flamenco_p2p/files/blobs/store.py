@@ -169,7 +169,7 @@ class BlobStore:
             os.close(source)
 
     def _put_file(self, source: int, path: str, on_progress: ProgressCallback) -> Blob:
-        with closing(self.staging.create_file("here/files", os.fstat(source).st_size)) as staged:
+        with closing(StagedFile(self.staging, "here/files", os.fstat(source).st_size)) as staged:
             return self._commit(staged, _copy(source, staged, path, on_progress))
 
     def put_files(self, paths: Sequence[str]) -> list[Blob]:
@@ -182,7 +182,7 @@ class BlobStore:
             for path in paths:
                 source = open_file(path)
                 try:
-                    staged = self.staging.create_file("here/files", os.fstat(source).st_size)
+                    staged = StagedFile(self.staging, "here/files", os.fstat(source).st_size)
                     stack.callback(staged.close)
                     blobs.append(blob := _copy(source, staged, path, ignore_progress))
                 finally:
@@ -202,10 +202,10 @@ class BlobStore:
         sha, size = hashlib.sha256(), 0
         with (
             as_storage_errors(self.root),
-            closing(self.staging.create_file("here/files", 0)) as staged,
+            closing(StagedFile(self.staging, "here/files", 0)) as staged,
         ):
             for piece in pieces:
-                staged.reserve(len(piece))
+                staged.space.add(len(piece))
                 staged.write(piece)
                 sha.update(piece)
                 size += len(piece)
@@ -294,7 +294,7 @@ def _copy(source: int, staged: StagedFile, path: str, on_progress: ProgressCallb
     """Copy an open file; return its blob. `path` is for messages."""
     if clone(source, staged.file.fileno()):
         return Blob(sha256_of(staged.path, on_progress), os.path.getsize(staged.path))
-    staged.reserve(os.fstat(source).st_size)
+    staged.space.add(os.fstat(source).st_size)
     return copy_and_hash(source, staged.file.fileno(), path, on_progress)
 
 
@@ -315,10 +315,9 @@ class _Upload:
         blob = self._blob
         with self._lock:
             if not self._ended:
-                self._staged = self._blobs.staging.create_file(
-                    f"{blob.sha[:2]}/{blob.sha[2:]}", blob.size
-                )
-                self._staged.reserve(blob.size)
+                place = f"{blob.sha[:2]}/{blob.sha[2:]}"
+                self._staged = StagedFile(self._blobs.staging, place, blob.size)
+                self._staged.space.add(blob.size)
 
     def write(self, piece: bytes | bytearray) -> None:
         """Append bytes."""

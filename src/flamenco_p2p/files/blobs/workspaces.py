@@ -144,7 +144,9 @@ class Workspaces:
         for local, blob in files:
             if not self._blobs.touch_intact(blob):
                 raise InputMissing(local)
-            _make_folder(root, local, known)
+            if (parent := local.rpartition("/")[0]) not in known:
+                os.makedirs(f"{root}/{parent}", exist_ok=True)
+                known.add(parent)
             yield self._blobs.path(blob), f"{root}/{local}"
 
     # --- outputs
@@ -205,13 +207,6 @@ class Workspaces:
         """Return the output folders of attempts that may continue after a restart."""
         with self._lock:
             return [idle for idle in _folders_in(self._outputs) if idle.name not in self._attempts]
-
-
-def _make_folder(root: str, path: str, known: set[str]) -> None:
-    parent = path.rpartition("/")[0]
-    if parent not in known:
-        os.makedirs(f"{root}/{parent}", exist_ok=True)
-        known.add(parent)
 
 
 def _folders_in(root: str) -> list[IdleFolder]:
