@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import struct
 from pathlib import Path
-from typing import IO, Final
+from typing import Final
 
 _SIGNATURE: Final = b"\x89PNG\r\n\x1a\n"
 _DESCRIPTION: Final = b"tEXt"
@@ -35,15 +35,9 @@ def _picture_digest(path: Path) -> bytes | None:
                 file.seek(size, 1)
                 continue
             digest.update(head)
-            if not _add(file, size, digest):
-                return None
+            while size:
+                if not (piece := file.read(min(size, _PIECE_BYTES))):
+                    return None
+                digest.update(piece)
+                size -= len(piece)
         return digest.digest() if kind == b"IEND" else None
-
-
-def _add(file: IO[bytes], size: int, digest: hashlib._Hash) -> bool:
-    while size:
-        if not (piece := file.read(min(size, _PIECE_BYTES))):
-            return False
-        digest.update(piece)
-        size -= len(piece)
-    return True

@@ -50,29 +50,27 @@ class Unwritable(TemporarilyUnavailable):
         places = [one for one in (path, *path.parents) if one.is_relative_to(folder)] or [folder]
         if is_disk_full(error) and has_too_many_files(folder):
             problem = f"The disk with “{folder}” has space, but can hold no more files."
-            remedy = "Delete some files there. The results are delivered automatically then."
+            remedy = "Delete some files there."
         elif is_disk_full(error):
             problem = f"The disk with “{folder}” is full."
-            remedy = "Free some space there. The results are delivered automatically then."
+            remedy = "Free some space there."
         elif error.errno == errno.EROFS:
             problem = f"The disk with “{folder}” can only be read at present."
             remedy = (
                 "Mount it with write access; systems take that away after errors, so check the "
-                "disk first. The results are delivered automatically then."
+                "disk first."
             )
         elif error.errno in _NO_RIGHT:
             place = next(filter(os.path.isdir, places), folder)
             problem = f"flamenco-p2p may not write to “{place}”: {error.strerror}."
-            remedy = "Give its user write access. The results are delivered automatically then."
+            remedy = "Give its user write access."
         elif error.errno in _NO_FOLDER and (file := next(filter(os.path.isfile, places), None)):
             problem = f"The file “{file}” is in the place of a folder."
-            remedy = "Move it away. The results are delivered automatically then."
+            remedy = "Move it away."
         else:
             problem = f"Cannot write to “{folder}”: {error.strerror or error}."
-            remedy = (
-                "Check the disk and its connection. The results are delivered automatically then."
-            )
-        super().__init__(problem, remedy=remedy)
+            remedy = "Check the disk and its connection."
+        super().__init__(problem, remedy=f"{remedy} The results are delivered automatically then.")
 
 
 class DiskNotMounted(TemporarilyUnavailable):
@@ -258,10 +256,8 @@ def find_lost_folder(
 def _is_missing(folder: Path) -> bool:
     try:
         folder.lstat()
-    except FileNotFoundError:
-        return True
-    except OSError:  # it may be there
-        return False
+    except OSError as error:  # after other errors, it may be there
+        return isinstance(error, FileNotFoundError)
     return False
 
 
@@ -367,10 +363,8 @@ def _write(source: str, blob: Blob, target: Path, part: str, *, is_ours: bool) -
 
 def _copy(source: int, target: int, path: str, blob: Blob) -> None:
     """Copy a stored blob. Raises `InternalError` if it is damaged."""
-    try:
+    with suppress(Unreadable):
         if copy_and_hash(source, target, path) == blob:
             return
-    except Unreadable:
-        pass
     clear_integrity_mark(path)
     raise InternalError(f"The stored file “{path}” is damaged.", remedy="It is downloaded again.")
