@@ -284,14 +284,9 @@ class Delivery(TransferPart):
         key = (results.task, results.epoch)
         if key in self._not_downloaded:
             return False
-        async for page in self._files.output_pages(results.task):
-            if not await asyncio.to_thread(self._has_blobs, page):
-                self._not_downloaded.add(key)
-                return False
-        return True
-
-    def _has_blobs(self, files: Sequence[OutputFile]) -> bool:
-        return all(self._blobs.has(file.blob) for file in files)
+        if not (is_here := await self._has_results(results.task)):
+            self._not_downloaded.add(key)
+        return is_here
 
     async def deliver_tasks(self, tasks: Sequence[TaskKey], checkout: Checkout) -> None:
         """Deliver all results of some tasks of a job. Raises `FarmError`, `OSError`."""

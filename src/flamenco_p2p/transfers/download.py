@@ -71,8 +71,17 @@ class Downloader:
         `StorageFull`, `StorageError`.
         """
         missing = await asyncio.to_thread(self._missing, wanted)
-        with self.incoming.expect(sum(blob.size for blob in missing), on_progress) as count:
-            await self._fetch(missing, count, idle_timeout_s)
+        size = sum(blob.size for blob in missing)
+        with self.incoming.expect(size, on_progress) as count, single_error():
+            small = [blob for blob in missing if blob.size <= SMALL_BYTES]
+            if len(small) >= MIN_BATCH_FILES:
+                await self._batches.fetch(small, count)
+                missing = await asyncio.to_thread(self._missing, missing)
+            queue = deque(missing)
+            context = DownloadContext(count, idle_timeout_s, queue)
+            async with asyncio.TaskGroup() as group:
+                for _ in range(min(AT_ONCE, len(missing))):
+                    group.create_task(self._process_queue(queue, context))
 
     async def unavailable(self, blobs: Sequence[Blob]) -> set[Blob]:
         """Return the blobs of which all connected nodes say that they do not have them."""
@@ -84,20 +93,6 @@ class Downloader:
         for blob in nowhere:
             self.locations.forget(blob)
         return nowhere
-
-    async def _fetch(
-        self, missing: Sequence[Blob], on_progress: ProgressCallback, idle_timeout_s: float
-    ) -> None:
-        with single_error():
-            small = [blob for blob in missing if blob.size <= SMALL_BYTES]
-            if len(small) >= MIN_BATCH_FILES:
-                await self._batches.fetch(small, on_progress)
-                missing = await asyncio.to_thread(self._missing, missing)
-            queue = deque(missing)
-            context = DownloadContext(on_progress, idle_timeout_s, queue)
-            async with asyncio.TaskGroup() as group:
-                for _ in range(min(AT_ONCE, len(missing))):
-                    group.create_task(self._process_queue(queue, context))
 
     def _missing(self, wanted: Iterable[Blob]) -> list[Blob]:
         return sorted(self._blobs.missing(wanted), key=self._download_order)

@@ -139,17 +139,12 @@ class FileLocations:
             if member.id in available and (member.id, blob) not in self._wrong_data
         ]
 
-    def peers_with(self, blob: Blob, part: int) -> list[Peer]:
-        """Return the connected members that have a blob, or one part of it."""
-        return [
-            member for member, available in self.available_from(blob) if has_part(available, part)
-        ]
-
     def is_source_busy(self, blob: Blob, part: int) -> bool:
         """Return whether a member has the blob but is busy with other requests."""
         return any(
             member.id in self._busy_peers or self._requests[member.id] >= MAX_PER_PEER
-            for member in self.peers_with(blob, part)
+            for member, available in self.available_from(blob)
+            if has_part(available, part)
         )
 
     def ready_sources(self, blob: Blob) -> list[tuple[Peer, AvailableParts]]:

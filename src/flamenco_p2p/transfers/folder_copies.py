@@ -13,11 +13,10 @@ from typing import Final
 
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.program_folders import FoundFolder, lay_out
 from flamenco_p2p.rules.file_sizes import size_text
-from flamenco_p2p.transfers.disk_cache import DiskCache, DiskShareFull
-from flamenco_p2p.transfers.download import Downloader
+from flamenco_p2p.transfers.context import TransferPart
+from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.wire.files.folder_listing import (
     FolderListing,
     ListedFile,
@@ -29,13 +28,8 @@ FILES_AT_ONCE: Final = 32  # a node that stops waits for so many
 IDLE_TIMEOUT_S: Final = 20.0
 
 
-class FolderCopies:
+class FolderCopies(TransferPart):
     """Stores folders for other machines, and fetches theirs. All methods raise `FarmError`."""
-
-    def __init__(self, blobs: BlobStore, downloader: Downloader, disk_cache: DiskCache) -> None:
-        self._blobs = blobs
-        self._downloader = downloader
-        self._disk_cache = disk_cache
 
     async def store(self, folder: FoundFolder) -> Blob:
         """Store the files of a folder; return the blob of their listing."""

@@ -15,6 +15,7 @@ from contextlib import aclosing, asynccontextmanager
 from itertools import islice
 from typing import Final
 
+from flamenco_p2p.background import background
 from flamenco_p2p.client.peer_blobs import PeerBlobs
 from flamenco_p2p.farm.errors import FarmError, single_error
 from flamenco_p2p.farm.files import Blob
@@ -76,11 +77,8 @@ class HeadStart:
                 del queues[member]
 
         with single_error():
-            async with asyncio.TaskGroup() as group:
-                serving = [group.create_task(serve(member)) for member in queues]
+            async with background(*map(serve, queues)):
                 yield offer
-                for task in serving:
-                    task.cancel()
 
     async def _send_offers(
         self, member: Peer, queue: asyncio.Queue[Blob], job: ExpectedJob, would_begin: WouldBegin

@@ -13,6 +13,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.background import background
 from flamenco_p2p.farm.errors import Refused, single_error
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, FileLocation, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import TaskKey
@@ -147,10 +148,8 @@ class LocalTaskFiles(TransferPart):
         await self._disk_cache.make_room(size)
         progress = _Progress(size, report_progress)
         with single_error():
-            async with asyncio.TaskGroup() as group:
-                reporting = group.create_task(progress.report())
+            async with background(progress.report()):
                 await self._downloader.fetch(missing, progress.add)
-                reporting.cancel()
 
     async def _fetch_earlier_results(
         self, task: TaskKey, report_progress: ReportProgress

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Sequence, Set
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence, Set
 from functools import partial
 from itertools import filterfalse, islice
 from typing import Final
@@ -37,20 +37,14 @@ VERIFY_EVERY_S: Final = 600.0
 JOBS_AHEAD: Final = 2  # the current job and the next one
 
 
+_Rank = Callable[[bytes, Collection[NodeId], NodeId | None], int | None]
+
+
 class _ReplicaQueue:
     """Remembers since when replicas have been missing, to tell whose turn it is."""
 
-    def __init__(
-        self,
-        node: NodeId,
-        up: Callable[[], Collection[NodeId]],
-        temporary: Callable[[], Collection[NodeId]],
-        outside: Callable[[], Collection[NodeId]],
-    ) -> None:
-        self._node = node
-        self._up = up
-        self._temporary = temporary
-        self._outside = outside
+    def __init__(self, rank: _Rank) -> None:
+        self._rank = rank
         self._since_s: dict[FileLocation, float] = {}
         self._missing: set[FileLocation] = set()
 
@@ -59,10 +53,7 @@ class _ReplicaQueue:
     ) -> bool:
         """Return whether this node is to make a replica now."""
         key = b"%b %d %d" % (location.job, location.task, location.epoch)
-        rank = replica_rank(
-            key, self._node, self._up(), holders, artist_node, self._temporary(), self._outside()
-        )
-        if rank is None:
+        if (rank := self._rank(key, holders, artist_node)) is None:
             return False
         self._missing.add(location)
         now_s = clock.steady_s()
@@ -95,8 +86,11 @@ class Replicator(TransferPart):
         self._up = up
         self._verified: set[FileLocation] = set()  # checked recently
         self._last_reset_s = clock.steady_s()
-        self._inputs = _ReplicaQueue(self._node, up, temporary, outside)
-        self._results = _ReplicaQueue(self._node, up, temporary, outside)
+
+        def rank(key: bytes, holders: Collection[NodeId], artist: NodeId | None) -> int | None:
+            return replica_rank(key, self._node, up(), holders, artist, temporary(), outside())
+
+        self._inputs, self._results = _ReplicaQueue(rank), _ReplicaQueue(rank)
         self._new_inputs, self._new_results = asyncio.Event(), asyncio.Event()
 
     def on_event(self, event: ResultsUndelivered | FileLocationChanged) -> None:
@@ -176,7 +170,8 @@ class Replicator(TransferPart):
                     results.task.job, results.task.no, results.epoch, ReplicaState.HELD
                 )
                 artist_node = results.checkout.submitting_node
-                await self._verify(location, results.holders, partial(self._has_results, results))
+                is_here = partial(self._has_results, results.task)
+                await self._verify(location, results.holders, is_here)
                 if artist_node == self._node:
                     continue  # `delivery` downloads them
                 if self._results.is_my_turn(location, results.holders, artist_node) and (
@@ -185,20 +180,10 @@ class Replicator(TransferPart):
                     self._report(location)
         self._results.end_round()
 
-    async def _has_results(self, results: UndeliveredResults) -> bool:
-        async for blobs in self._blobs_of(results):
-            if not await asyncio.to_thread(all, map(self._blobs.has, blobs)):
-                return False
-        return True
-
-    async def _blobs_of(self, results: UndeliveredResults) -> AsyncIterator[list[Blob]]:
-        async for page in self._files.output_pages(results.task):
-            yield [file.blob for file in page]
-
     async def _copy_results(self, results: UndeliveredResults) -> bool:
         with self._disk_cache.keep_incoming():
-            async for blobs in self._blobs_of(results):
-                if not await self._copy(blobs):
+            async for page in self._files.output_pages(results.task):
+                if not await self._copy([file.blob for file in page]):
                     return False
         return True
 

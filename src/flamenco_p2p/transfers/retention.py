@@ -18,7 +18,7 @@ from msgspec import Struct, field
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
+from flamenco_p2p.farm.ids import JobId, NodeId
 from flamenco_p2p.files.blobs.awaited_results import awaited_files
 from flamenco_p2p.files.blobs.manifests import manifest_files
 from flamenco_p2p.files.blobs.store import BlobStore
@@ -156,7 +156,8 @@ class RetentionFinder:
             for results in page:
                 if self._node in results.holders:
                     retention = retained.for_job(results.task.job)
-                    retention.results_bytes += await self._pin_results(results.task, retained)
+                    async for files in self._files.output_pages(results.task):
+                        retention.results_bytes += retained.pin(file.blob for file in files)
         return retained
 
     async def find_of_all_jobs(self) -> RetainedBlobs:
@@ -197,9 +198,3 @@ class RetentionFinder:
         with suppress(FileNotFoundError, Refused):
             return [one.job for one in awaited_files(self._blobs, manifest)]
         return []
-
-    async def _pin_results(self, task: TaskKey, retained: RetainedBlobs) -> int:
-        size = 0
-        async for page in self._files.output_pages(task):
-            size += retained.pin(file.blob for file in page)
-        return size

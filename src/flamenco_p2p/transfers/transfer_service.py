@@ -88,9 +88,9 @@ class TransferService:
             percent=settings.percent, jobs=settings.jobs,
         )  # fmt: skip
         self.head_start = HeadStart(blobs, self.downloader, self.disk_cache, self.peers, members)
-        self.folders = FolderCopies(blobs, self.downloader, self.disk_cache)
         report = self.location_reporter.report
         context = TransferContext(node, files, self.downloader, blobs, self.disk_cache, report)
+        self.folders = FolderCopies(context)
         self.shared_storage = SharedStorage(
             node, settings.shared_folders, members, self.peers, settings.folder.parent
         )
