@@ -17,7 +17,7 @@ from Xlib import X, Xatom
 from Xlib.display import Display
 from Xlib.ext import xtest
 
-from flamenco_p2p.presence import dbus, linux
+from flamenco_p2p.presence import dbus, linux, x11
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.workers.machine_use import Presence
 from flamenco_p2p.rules.workers.unknown_use import UnknownUse
@@ -147,7 +147,7 @@ async def test_a_full_screen_program_needs_the_machine_until_the_screen_is_dark(
 
     assert not (await sensor.look(())).occupied_by
     connection = await asyncio.to_thread(act_as_window_manager)
-    assert (await sensor.look(())).occupied_by == linux.FULL_SCREEN
+    assert (await sensor.look(())).occupied_by == x11.FULL_SCREEN
     connection.force_screen_saver(X.ScreenSaverActive)
     connection.sync()
     assert not (await sensor.look(())).occupied_by

@@ -24,7 +24,6 @@ from flamenco_p2p.presence.x11 import DisplayError, XServer, display_number, fin
 from flamenco_p2p.rules.workers.machine_use import Presence
 from flamenco_p2p.rules.workers.unknown_use import UnknownUse
 
-FULL_SCREEN: Final = "a full-screen program"
 SCREEN_KEPT_ON: Final = "a program that keeps the screen on"
 
 _ANSWER_S: Final = 2.0
@@ -43,32 +42,6 @@ class OwnDesktop(Protocol):
 
     def close(self) -> None:
         """Close the connection."""
-
-
-class XDesktop:
-    """A desktop on an X server."""
-
-    def __init__(self, server: XServer) -> None:
-        self._server = server
-        self.close = server.close
-
-    async def look(self) -> Presence:
-        display = await self._server.look()
-        is_watched = display.is_full and not display.is_dark
-        return Presence(idle_s=display.idle_s, occupied_by=FULL_SCREEN if is_watched else "")
-
-
-class WaylandDesktop:
-    """A Wayland desktop that reports when it becomes idle."""
-
-    def __init__(self, desktop: WaylandIdle) -> None:
-        self._desktop = desktop
-        self.close = desktop.close
-
-    async def look(self) -> Presence:
-        if not self._desktop.is_open:
-            raise DisplayError("the desktop has gone")
-        return Presence(idle_s=self._desktop.idle_s())
 
 
 class GnomeDesktop:
@@ -191,13 +164,13 @@ class LinuxPresence:
         if wayland := environment.get("WAYLAND_DISPLAY"):  # DISPLAY is for old programs there
             folder = Path(environment.get("XDG_RUNTIME_DIR") or f"/run/user/{os.getuid()}")
             desktop = await WaylandIdle.connect(folder / wayland)
-            return WaylandDesktop(desktop) if desktop.is_open else None
+            return desktop if desktop.is_open else None
         host = socket.gethostname()
         number = display_number(environment.get("DISPLAY", ""), host)
         if not number:
             return None
         cookie = await asyncio.to_thread(_read_cookie, environment, number, host)
-        return XDesktop(await XServer.connect(number, cookie, _X_SOCKETS))
+        return await XServer.connect(number, cookie, _X_SOCKETS)
 
 
 def _read_cookie(environment: Mapping[str, str], number: str, host: str) -> bytes:

@@ -8,6 +8,8 @@ from pathlib import Path
 from typing import Final, Self
 
 from flamenco_p2p import clock
+from flamenco_p2p.presence.x11 import DisplayError
+from flamenco_p2p.rules.workers.machine_use import Presence
 
 IDLE_AFTER_S: Final = 5.0
 """The desktop reports that it is idle after this time. Films and calls prevent it."""
@@ -39,10 +41,12 @@ class WaylandIdle(asyncio.Protocol):
             raise
         return desktop
 
-    def idle_s(self) -> float:
-        """Return the seconds since somebody last used the desktop; 0 for the first five."""
+    async def look(self) -> Presence:
+        """Return since when nobody has used the desktop; the first five seconds count as use."""
+        if not self.is_open:
+            raise DisplayError("the desktop has gone")
         since_s = self._idle_since_s
-        return 0.0 if since_s is None else clock.steady_s() - since_s
+        return Presence(idle_s=0.0 if since_s is None else clock.steady_s() - since_s)
 
     def close(self) -> None:
         """Close the connection."""

@@ -11,7 +11,11 @@ import struct
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, NamedTuple, Self
+from typing import Final, Self
+
+from flamenco_p2p.rules.workers.machine_use import Presence
+
+FULL_SCREEN: Final = "a full-screen program"
 
 _ERROR, _REPLY, _GENERIC_EVENT = 0, 1, 35
 _INTERN_ATOM, _GET_PROPERTY, _QUERY_EXTENSION = 16, 20, 98
@@ -23,14 +27,6 @@ _LOCAL_FAMILY, _WILD_FAMILY = 256, 65535
 
 class DisplayError(Exception):
     """The display cannot be used."""
-
-
-class Display(NamedTuple):
-    """What an X server tells. `is_dark`: the screen is off or shows a screen saver."""
-
-    idle_s: float
-    is_dark: bool
-    is_full: bool
 
 
 def display_number(display: str, host: str) -> str:
@@ -95,14 +91,15 @@ class XServer:
             raise
         return server
 
-    async def look(self) -> Display:
+    async def look(self) -> Presence:
         """Ask for the present state. Raises `DisplayError`, `OSError` or `EOFError`."""
         saver = await self._request(self._saver, _SAVER_QUERY_INFO, struct.pack("<I", self._root))
         if saver is None:
             raise DisplayError("the server does not tell its idle time")
         (idle_ms,) = struct.unpack_from("<I", saver, 16)
         is_dark = saver[1] == _SAVER_ON or await self._is_off()
-        return Display(idle_ms / 1000, is_dark, await self._is_full())
+        is_watched = await self._is_full() and not is_dark
+        return Presence(idle_s=idle_ms / 1000, occupied_by=FULL_SCREEN if is_watched else "")
 
     def close(self) -> None:
         """Close the connection."""
