@@ -15,15 +15,13 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.files.temporary_folder import temporary_folder
 from flamenco_p2p.process_activity import idle_timeout
-from flamenco_p2p.submit.job_settings import running_blender
+from flamenco_p2p.submit.job_settings import ADDON_CORE, running_blender
 from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile, UsedAddon
 
 _SCRIPT: Final = Path(__file__).with_name("read_profile.py")
-_ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
 _IDLE_S: Final = 60.0
 _FOLDERS: Final = {
     "win32": "~/AppData/Roaming/Blender Foundation/Blender",
@@ -71,7 +69,7 @@ async def _ask(blender: Sequence[str], blendfile: Path) -> tuple[UsedAddon, ...]
     try:
         async with temporary_folder() as folder:
             answer = folder / "answer.json"
-            argv += [str(answer), str(_ADDON_CORE)]
+            argv += [str(answer), str(ADDON_CORE)]
             async with (
                 running_blender(argv, folder / "log.txt") as process,
                 idle_timeout(_IDLE_S) as watch,

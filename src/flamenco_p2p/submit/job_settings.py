@@ -30,7 +30,7 @@ from flamenco_p2p.rules.durations import describe_duration
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 
 _SCRIPT: Final = Path(__file__).with_name("read_scene.py")
-_ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
+ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
 Number = TypeVar("Number", int, float)
 
 AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
@@ -168,7 +168,7 @@ class OpenScene:
             "overrides": {
                 name: override_script({name: value}) for name, value in overrides.items()
             },
-            "core": str(_ADDON_CORE),
+            "core": str(ADDON_CORE),
             "scene_output": scene_output,
         }
         answer = await self._ask_node(request) or await self._ask_blender(request, idle_s, on_wait)

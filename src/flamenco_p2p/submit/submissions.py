@@ -14,15 +14,10 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Conflict, TemporarilyUnavailable, Unknown
 from flamenco_p2p.submit import scene_questions
 from flamenco_p2p.submit.context import SubmissionContext
-from flamenco_p2p.submit.preflight import preflight
 from flamenco_p2p.submit.preparation import EarlyScan, prepare
 from flamenco_p2p.submit.submission_run import SubmissionRun
 from flamenco_p2p.wire.jobs.submissions import (
     ExpectedSubmission,
-    Preflight,
-    PreflightWanted,
-    SceneQuestion,
-    SceneReply,
     Submission,
     SubmissionWanted,
 )
@@ -46,7 +41,7 @@ class Submissions:
     """Runs submissions. `run` must be running."""
 
     def __init__(self, context: SubmissionContext) -> None:
-        self._context = context
+        self.context = context
         self._entries: dict[str, _Submission] = {}
         self._group: asyncio.TaskGroup | None = None
         self._prepared: tuple[str, asyncio.Task[EarlyScan | None]] | None = None  # the newest
@@ -66,20 +61,12 @@ class Submissions:
         """Whether a submission is under way."""
         return not all(entry.submission_run.is_over for entry in self._entries.values())
 
-    async def preflight(self, request: PreflightWanted) -> Preflight:
-        """Return what submitting a .blend would involve."""
-        return await preflight(request, self._context)
-
     async def expect(self, request: ExpectedSubmission) -> bool:
-        """Prepare a submission that will begin soon; return whether `answer` can read its scene."""
+        """Prepare a submission that will begin soon; return whether Blender can read its scene."""
         if self._group is not None:
-            preparation = self._group.create_task(prepare(request, self._context))
+            preparation = self._group.create_task(prepare(request, self.context))
             self._prepared = request.blendfile, preparation
-        return await scene_questions.takes_questions(request, self._context)
-
-    async def answer(self, question: SceneQuestion) -> SceneReply:
-        """Let the Blender that waits for a submission read its scene."""
-        return await scene_questions.answer(question, self._context)
+        return await scene_questions.takes_questions(request, self.context)
 
     def begin(self, request: SubmissionWanted, key: str) -> Submission:
         """Start to submit a .blend, or continue the submission with this key; return its progress.
@@ -102,7 +89,7 @@ class Submissions:
             preparation = None
             if self._prepared is not None and self._prepared[0] == request.blendfile:
                 preparation, self._prepared = self._prepared[1], None
-            submission_run = SubmissionRun(request, key, self._context, preparation)
+            submission_run = SubmissionRun(request, key, self.context, preparation)
             submission = self._entries[key] = _Submission(
                 submission_run, self._group.create_task(submission_run.run())
             )

@@ -22,6 +22,8 @@ from flamenco_p2p.api.request_context import (
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.files.existing_output import existing_output
 from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
+from flamenco_p2p.submit import scene_questions
+from flamenco_p2p.submit.preflight import preflight as run_preflight
 from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.wire.files.existing_output import ExistingOutput, ExistingOutputWanted
 from flamenco_p2p.wire.jobs.submissions import (
@@ -39,7 +41,7 @@ async def preflight(request: web.Request) -> Preflight:
     """POST /api/p2p/v1/preflight"""
     submissions = _local_submissions(request)
     body = await read_record(request, PreflightWanted, "request")
-    return await submissions.preflight(body)
+    return await run_preflight(body, submissions.context)
 
 
 async def expect_submission(request: web.Request) -> web.Response:
@@ -52,7 +54,8 @@ async def expect_submission(request: web.Request) -> web.Response:
 async def ask_about_scene(request: web.Request) -> SceneReply:
     """POST /api/p2p/v1/scene-questions"""
     submissions = _local_submissions(request)
-    return await submissions.answer(await read_record(request, SceneQuestion, "question"))
+    question = await read_record(request, SceneQuestion, "question")
+    return await scene_questions.answer(question, submissions.context)
 
 
 async def submit(request: web.Request) -> web.Response:
