@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterable, AsyncIterator
+from collections.abc import AsyncIterable, AsyncIterator, Mapping
 from contextlib import suppress
 
 import msgspec
@@ -74,18 +74,22 @@ class FileResponse(web.FileResponse):
         return await super().prepare(request)
 
 
+def range_response(
+    request: web.Request, headers: Mapping[str, str], size: int, start: int, stop: int
+) -> web.StreamResponse:
+    """Return the response for `size` bytes, or the requested range of them, without its body."""
+    response = web.StreamResponse(headers={**headers, hdrs.ACCEPT_RANGES: "bytes"})
+    response.content_length = stop - start
+    if has_range(request):
+        response.set_status(206)
+        response.headers[hdrs.CONTENT_RANGE] = f"bytes {start}-{stop - 1}/{size}"
+    return response
+
+
 def blob_response(request: web.Request, blob: Blob, start: int, stop: int) -> web.StreamResponse:
     """Return the response for a blob, or a range of it, without its body."""
-    headers = {
-        hdrs.CONTENT_TYPE: "application/octet-stream",
-        hdrs.CONTENT_LENGTH: str(stop - start),
-        hdrs.ACCEPT_RANGES: "bytes",
-        hdrs.ETAG: f'"{blob.sha}"',
-    }
-    is_part = has_range(request)
-    if is_part:
-        headers[hdrs.CONTENT_RANGE] = f"bytes {start}-{stop - 1}/{blob.size}"
-    return web.StreamResponse(status=206 if is_part else 200, headers=headers)
+    headers = {"Content-Type": "application/octet-stream", "Etag": f'"{blob.sha}"'}
+    return range_response(request, headers, blob.size, start, stop)
 
 
 def disconnect(request: web.Request) -> None:

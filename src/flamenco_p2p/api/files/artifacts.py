@@ -13,7 +13,7 @@ from pathlib import Path
 from aiohttp import hdrs, web
 
 from flamenco_p2p.api.request_context import CHUNK_BYTES, FARM, Farm
-from flamenco_p2p.api.streaming import FileResponse, has_range, requested_range
+from flamenco_p2p.api.streaming import FileResponse, range_response, requested_range
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import UUID, AttemptId, JobId, TaskKey, parse_id, parse_task_id
 from flamenco_p2p.files.artifacts.attempt_logs import find_attempt
@@ -92,11 +92,7 @@ async def _serve_joined(
     """Send files of these sizes one after the other, or the requested range of them."""
     size = sum(sizes)
     start, stop = requested_range(request, size)
-    response = web.StreamResponse(headers=_headers(TEXT_TYPE) | {hdrs.ACCEPT_RANGES: "bytes"})
-    response.content_length = stop - start
-    if has_range(request):
-        response.set_status(206)
-        response.headers[hdrs.CONTENT_RANGE] = f"bytes {start}-{stop - 1}/{size}"
+    response = range_response(request, _headers(TEXT_TYPE), size, start, stop)
     return await _send(request, response, _read_chunks(paths, sizes, start, stop))
 
 
