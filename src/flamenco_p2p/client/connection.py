@@ -110,24 +110,16 @@ class Connection:
         `limit_s`: None: no limit while bytes arrive now and then; infinite: no limit while
         connected. Raises `FarmUnreachable`.
         """
-        limit = aiohttp.ClientTimeout(
-            total=None if limit_s == math.inf else limit_s,
-            sock_connect=_CONNECT_LIMIT_S,
-            sock_read=_SILENCE_LIMIT_S if limit_s is None else None,
-        )
         sent = dict(headers or {})
         if body is not None:
             sent["Content-Type"] = kind
-        async with self._request(method, path, limit, sent, body) as response:
+        async with self._request(method, path, limit_s, sent, body) as response:
             return Answer(self.url, response.status, response.headers, await response.read())
 
     @asynccontextmanager
     async def stream(self, path: str) -> AsyncIterator[AsyncIterator[bytes]]:
         """Read an answer of any length in chunks. Raises `FarmUnreachable`, `FarmSaid`."""
-        limit = aiohttp.ClientTimeout(
-            total=None, sock_connect=_CONNECT_LIMIT_S, sock_read=_SILENCE_LIMIT_S
-        )
-        async with self._request("GET", path, limit, {}, None) as response:
+        async with self._request("GET", path, limit_s=None, headers={}, body=None) as response:
             if response.status != 200:
                 body = await response.read()
                 Answer(self.url, response.status, response.headers, body).must_be(200)
@@ -138,12 +130,17 @@ class Connection:
         self,
         method: str,
         path: str,
-        limit: aiohttp.ClientTimeout,
+        limit_s: float | None,
         headers: dict[str, str],
         body: bytes | AsyncIterator[bytes] | None,
     ) -> AsyncIterator[aiohttp.ClientResponse]:
         if self._session is None:
             raise RuntimeError("the connection is used outside its `async with`")
+        limit = aiohttp.ClientTimeout(
+            total=None if limit_s == math.inf else limit_s,
+            sock_connect=_CONNECT_LIMIT_S,
+            sock_read=_SILENCE_LIMIT_S if limit_s is None else None,
+        )
         if self.credentials is not None:
             pair = ":".join(self.credentials).encode()
             headers["Authorization"] = f"Basic {b64encode(pair).decode()}"
