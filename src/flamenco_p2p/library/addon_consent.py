@@ -5,10 +5,11 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from msgspec import structs
 
+from flamenco_p2p.disk import read_json
 from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
 
 _FILE: Final = "addons-to-copy.json"
@@ -28,7 +29,7 @@ def with_consent(
     somebody can answer. The answer is stored. Blocks.
     """
     file = data_dir / _FILE
-    known = _read(file)
+    known = read_json(file, dict[str, Any]) or {}
     chosen = {}
     for addon in profile.addons:
         name, choice = addon.module, wanted
@@ -45,14 +46,6 @@ def with_consent(
         structs.replace(addon, copy=chosen.get(addon.module, False)) for addon in profile.addons
     )
     return structs.replace(profile, addons=tuple(addons))
-
-
-def _read(file: Path) -> dict[str, bool]:
-    try:
-        found = json.loads(file.read_text(encoding="utf-8"))
-    except (OSError, ValueError):
-        return {}
-    return found if isinstance(found, dict) else {}
 
 
 def _write(file: Path, choices: dict[str, bool], say: Callable[[str], None]) -> None:

@@ -85,7 +85,7 @@ class KeepAwake:
         commands = self._commands
         if commands is None:
             desktop = os.environ.get("XDG_CURRENT_DESKTOP", "")
-            commands = await asyncio.to_thread(inhibitors, sys.platform, desktop, _exists)
+            commands = await asyncio.to_thread(inhibitors, sys.platform, desktop, shutil.which)
         _set_windows_state(_CONTINUOUS | _SYSTEM_REQUIRED)
         child = await self._start_first(commands)
         try:
@@ -126,7 +126,7 @@ class KeepAwake:
 
 
 def inhibitors(
-    platform: str, desktop: str, exists: Callable[[str], bool]
+    platform: str, desktop: str, exists: Callable[[str], object]
 ) -> Sequence[Sequence[str]]:
     """Return the commands that keep a machine awake while their input is open, best first.
 
@@ -142,10 +142,6 @@ def inhibitors(
         *((*_LOGIND_PROGRAM, what, _UNTIL_END_OF_INPUT) for what in _LOGIND_KINDS),
     )
     return [command for command in commands if exists(command[0])]
-
-
-def _exists(program: str) -> bool:
-    return shutil.which(program) is not None
 
 
 async def _start(command: Sequence[str]) -> asyncio.subprocess.Process | None:

@@ -5,14 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
-import sys
-from typing import Final
 
 import psutil
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.worker_client import WorkerClient
+from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.wire.blender_versions import InstalledBlender
 from flamenco_p2p.worker.credentials import Credentials, load_credentials, save_credentials
@@ -20,8 +19,6 @@ from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs, format_version
 
 log = logging.getLogger(__name__)
-
-_PLATFORMS: Final = {"win32": "windows"}  # Flamenco's names; the others are the same
 
 
 class Registration:
@@ -51,7 +48,7 @@ class Registration:
         secret, key = self._pending
         answer = await self._farm.register(
             name=self._options.name,
-            platform=_PLATFORMS.get(sys.platform, sys.platform),
+            platform=os_name(),
             secret=secret,
             task_types=self.task_types,
             idempotency_key=key,

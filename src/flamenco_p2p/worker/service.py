@@ -16,6 +16,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from flamenco_p2p import __version__
+from flamenco_p2p.background import background
 from flamenco_p2p.config import Config, save_settings
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
@@ -223,14 +224,11 @@ class WorkerService:
         )
         self._worker = worker = WorkerLoop(options)
         worker.giving_way.settings = use_settings(self.config)
-        async with asyncio.TaskGroup() as together:
-            asking = together.create_task(_ask_for_devices(programs, worker))
+        async with background(_ask_for_devices(programs, worker)):
             try:
-                why = await worker.run()
+                return await worker.run()
             finally:
                 await sensor.close()
-            asking.cancel()
-        return why
 
 
 def use_settings(config: Config) -> UseSettings:

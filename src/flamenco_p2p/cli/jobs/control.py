@@ -11,7 +11,14 @@ import click
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
 from flamenco_p2p.cli.jobs.conditions import waiting_note
 from flamenco_p2p.cli.lookup import AnyJson, find_job, find_task, label
-from flamenco_p2p.cli.output import confirm, print_json, print_line, print_note, short_id
+from flamenco_p2p.cli.output import (
+    confirm,
+    print_json,
+    print_line,
+    print_note,
+    print_result,
+    short_id,
+)
 from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
@@ -190,10 +197,7 @@ def priority(*, job: str, number: int, dry_run: bool, as_json: bool) -> None:
         _change_jobs((job,), partial(FarmClient.set_job_priority, priority=number), as_json=as_json)
         return
     outlook = call_farm(FarmClient.job_outlook, call_farm(find_job, job)["id"], number)
-    if as_json:
-        print_json(outlook)
-    else:
-        print_line(outlook["sentence"])
+    print_result(outlook, outlook["sentence"], as_json=as_json)
 
 
 def _set_job_statuses(jobs: tuple[str, ...], status: str, *, as_json: bool) -> None:
