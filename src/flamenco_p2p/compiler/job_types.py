@@ -34,7 +34,7 @@ class Script(Struct, frozen=True):
     @property
     def uses_require(self) -> bool:
         """Whether the script may use `require`."""
-        return "require" in self.text
+        return "require" in self.text.replace("required", "")  # which most settings are
 
 
 def job_type_name(file: str) -> str:

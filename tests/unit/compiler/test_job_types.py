@@ -95,3 +95,11 @@ def test_the_fingerprint_depends_on_the_script_and_its_modules(tmp_path: Path) -
         module.write_text(lib)
         seen.add(fingerprint([script], [tmp_path]))
     assert len(seen) == 3  # a script without require does not depend on other files
+
+
+def test_a_required_setting_does_not_make_a_script_depend_on_modules(tmp_path: Path) -> None:
+    script = tmp_path / "a.js"
+    script.write_text('const JOB_TYPE = { settings: [{ key: "frames", required: true }] };')
+    before = fingerprint([script], [tmp_path])
+    (tmp_path / "lib.js").write_text("1")
+    assert fingerprint([script], [tmp_path]) == before
