@@ -4,10 +4,13 @@ Such a Blender has seen no file, and executes its command line itself. It differ
 ways that some tests must avoid:
 
 - The process that the caller starts only stands for it. Blender ends a moment after that process,
-  and signals and measurements do not reach it.
+  and signals and measurements do not reach it, except through `fork_of`.
 - It has not printed its version, and has read its environment variables already.
 - Cycles has rendered once, and some modules of Python are imported.
 - Its pools have no threads, so it shows no races between them.
+- It has the factory's preferences, and ends without Blender's cleaning up.
+
+With another home folder, or with variables for Blender or its colours, a new Blender starts.
 """
 
 from __future__ import annotations
@@ -20,12 +23,13 @@ import shutil
 import sys
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import cache
 from itertools import product
 from pathlib import Path
 from typing import Final
 
+import psutil
 import pytest
 
 from flamenco_p2p.worker import programs
@@ -55,51 +59,44 @@ not_forked: Final = pytest.mark.parametrize("program", ["new"], indirect=True)
 
 
 @cache
-def _command(
-    program: tuple[str, ...],
-    options: tuple[str, ...],
-    otherwise: tuple[str, ...],
-    *,
-    is_general: bool = False,
-) -> tuple[str, ...]:
+def _command(program: str) -> tuple[str, ...]:
     """Return the command for a fork of the installed Blender, or of Python with `bpy`.
 
-    `is_general`: a fork also stands in without `-y` and `--factory-startup`, but never where
-    variables name other preferences, scripts or colours.
+    It starts `program` as usual where no fork can stand in: see `can_fork` of the server.
     """
-    accepted = [options]
-    if is_general:
-        scripts = ((), ("-y",), ("--disable-autoexec",))
-        accepted = [("-b", *a, *b) for a, b in product(scripts, ((), ("--factory-startup",)))]
+    scripts = ((), ("-y",), ("--disable-autoexec",))
     plan = {
-        "options": [sorted(one) for one in accepted],
-        "otherwise": otherwise,
-        "variables": {k: v for k, v in os.environ.items() if k.startswith(SETTINGS)}
-        if is_general
-        else None,
+        "options": [
+            sorted(("-b", *a, *b)) for a, b in product(scripts, ((), ("--factory-startup",)))
+        ],
+        "otherwise": [program],
+        "variables": {k: v for k, v in os.environ.items() if k.startswith(SETTINGS)},
     }
     server = str(HERE / "server.py")
-    if program[0] == sys.executable:
-        argv = [sys.executable, server]
+    if program == sys.executable:
+        argv = [program, server]
     else:
-        argv = [*program, *options, "--python", server, "--", *["-"] * MOST_ARGUMENTS]
+        argv = [program, *OPTIONS, "--python", server, "--", *["-"] * MOST_ARGUMENTS]
     return sys.executable, "-IS", str(CLIENT), start_server([*THRIFTY, *argv, json.dumps(plan)])
 
 
 @contextmanager
-def forking(
-    program: Sequence[str], options: Sequence[str] = OPTIONS, otherwise: Sequence[str] = ()
-) -> Iterator[tuple[str, ...]]:
-    """Yield a command to use in place of `program`, the installed Blender or the embedded one.
+def forking(program: Sequence[str]) -> Iterator[tuple[str, ...]]:
+    """Yield a command to use in place of `program`, the installed Blender or the embedded one."""
+    yield (*_command(program[0]), *program[1:]) if sys.platform == "linux" else tuple(program)
 
-    `options`: those that the installed Blender reads before it runs any script. For a command line
-    with other ones, `otherwise` is started, or `program` as usual.
-    """
+
+def fork_of(pid: int) -> int:
+    """Return the id of the running fork for which a process stands. Only they share a pipe."""
     if sys.platform != "linux":
-        yield tuple(program)
-        return
-    argv = _command(tuple(program), tuple(options), tuple(otherwise or program))
-    yield (*argv, program[1]) if program[0] == sys.executable else argv
+        return pid
+    pipe, sharing = Path(f"/proc/{pid}/fd/2").readlink(), set()
+    for other in psutil.pids():
+        with suppress(OSError):
+            if Path(f"/proc/{other}/fd/2").readlink() == pipe:
+                sharing.add(other)
+    (fork,) = sharing - {pid}
+    return fork
 
 
 def _write_program(path: Path, argv: Sequence[str], before: str = "") -> None:
@@ -109,11 +106,7 @@ def _write_program(path: Path, argv: Sequence[str], before: str = "") -> None:
 
 @contextmanager
 def stand_in_for_installed() -> Iterator[Path | None]:
-    """Yield a folder for `PATH` with a `blender` that forks; None if there can be none.
-
-    Its forks have the factory's preferences, and end without Blender's cleaning up. With another
-    home folder, or with variables for Blender or its colours, it starts a new Blender.
-    """
+    """Yield a folder for `PATH` with a `blender` that forks; None if there can be none."""
     yield _folder_for_installed()
 
 
@@ -127,7 +120,7 @@ def _folder_for_installed() -> Path | None:
     # Each submission asks, as the version of a script is never remembered.
     version = f"echo Blender {programs.format_version(found.version)}"
     answer = f'case " $* " in *" --version "*) {version}; exit;; esac\n'
-    folder, argv = lasting_folder(), _command((installed,), OPTIONS, (installed,), is_general=True)
+    folder, argv = lasting_folder(), _command(installed)
     _write_program(folder / "blender", argv, answer)
     return folder
 
@@ -138,8 +131,7 @@ def stand_ins_for_embedded() -> Iterator[Path | None]:
     if sys.platform != "linux":
         yield None
         return
-    folder, python = lasting_folder(), (sys.executable,)
-    argv = _command(python, (), python, is_general=True)
+    folder, argv = lasting_folder(), _command(sys.executable)
     _write_program(folder / "python", argv)
     arguments = f"import sys\nsys.argv[1:1] = {argv[-1]!r}, {str(EMBEDDED)!r}\n"
     (folder / EMBEDDED.name).write_text(arguments + CLIENT.read_text("utf-8"), encoding="utf-8")

@@ -34,6 +34,7 @@ def serve():
     spec.loader.exec_module(serving := module_from_spec(spec))
     read_colour_tables()
     fill_tables_of_cycles()
+    load_software_driver()
     prepare_scripts()
     end_threads_of_openexr()
     wait_for_other_threads()
@@ -55,8 +56,9 @@ def can_fork(words, variables):
     """Return whether a new Blender with these arguments and variables would begin as this one."""
     if IS_INSTALLED and sorted(READ_AT_START.intersection(words)) not in PLAN["options"]:
         return False
-    if (own := PLAN["variables"]) is None or "--version" in words:
+    if "--version" in words:
         return True
+    own = PLAN["variables"]
     names = [name for name in (*variables, *own) if name.startswith(("BLENDER_", "OCIO"))]
     if "--factory-startup" not in words:
         names += "HOME", "XDG_CONFIG_HOME"
@@ -66,7 +68,10 @@ def can_fork(words, variables):
 def read_colour_tables():
     """Save a pixel. For the first picture this takes longer than a small frame."""
     image = bpy.data.images.new("", 1, 1, float_buffer=True)
-    image.save_render(f"{sys.argv[-1]}.png")
+    view = bpy.context.scene.view_settings
+    for name in ("Standard", view.view_transform):
+        view.view_transform = name
+        image.save_render(f"{sys.argv[-1]}.png")
     bpy.data.images.remove(image)
 
 
@@ -80,6 +85,13 @@ def fill_tables_of_cycles():
     bpy.ops.render.render(scene=scene.name)
     bpy.data.scenes.remove(scene)
     bpy.data.images.remove(bpy.data.images["Render Result"])
+
+
+def load_software_driver():
+    """Load what EEVEE and Workbench draw with. Linking it takes longer than their small frames."""
+    for path in Path("/usr/lib").glob("*/dri/swrast_dri.so"):
+        with suppress(OSError):  # it is for another kind of processor
+            ctypes.CDLL(path)
 
 
 def prepare_scripts():
@@ -115,10 +127,9 @@ def go_on_with(words):
     if "-y" in sys.argv[:first] and "-y" not in words:
         bpy.context.preferences.filepaths.use_scripts_auto_execute = False  # this revokes `-y`
     rest = [*(word for word in words if word not in READ_AT_START), "--"]
-    if PLAN["variables"] is not None:  # Blender's cleaning up takes longer than a small frame
-        sys.end_at_once = end_at_once
-        last = rest.index("--")
-        rest[last:last] = "--python-expr", "import sys; sys.end_at_once(0)"
+    sys.end_at_once = end_at_once  # Blender's cleaning up takes longer than a small frame
+    last = rest.index("--")
+    rest[last:last] = "--python-expr", "import sys; sys.end_at_once(0)"
     if first + len(rest) > len(sys.argv):
         sys.exit("Error: too many arguments for a forked Blender")
     stack = int(Path("/proc/self/stat").read_text().rpartition(")")[2].split()[25])

@@ -86,7 +86,7 @@ EMBEDDED = (sys.executable, str(EMBEDDED_SCRIPT))
 
 @pytest.fixture(scope="module")
 def installed() -> Iterator[tuple[str, ...]]:
-    with forking(BLENDER, READING) as argv:
+    with forking(BLENDER) as argv:
         yield argv
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -13,6 +14,7 @@ import pytest
 from flamenco_p2p.farm.blender_features import CYCLES, DENOISER
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.submit.blend.scan import scan_blend
+from tests.forked_blender import OPTIONS, forking
 
 DENOISED = (CYCLES, DENOISER)
 SCENES = """
@@ -90,10 +92,11 @@ def file(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
     folder = tmp_path_factory.mktemp("devices")
     script, saved = folder / "make.py", folder / "scenes.blend"
     script.write_text(SCENES)
-    argv = [sys.executable, str(script), str(saved)]
+    program, words = sys.executable, [script, saved]
     if request.param == "blender":
-        argv = ["blender", "-b", "--factory-startup", "-P", str(script), "--", str(saved)]
-    subprocess.run(argv, check=True, capture_output=True, timeout=60)
+        program, words = shutil.which("blender"), [*OPTIONS, "-P", script, "--", saved]
+    with forking([program]) as argv:
+        subprocess.run([*argv, *words], check=True, capture_output=True, timeout=60)
     return saved
 
 

@@ -30,7 +30,7 @@ from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram, Programs
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
-from tests.forked_blender import not_forked
+from tests.forked_blender import fork_of, not_forked
 from tests.unit.worker.blender import tricky_scenes
 from tests.unit.worker.recording_context import RecordingContext
 
@@ -51,8 +51,6 @@ independent_scenes = pytest.mark.parametrize(
     [(name, "new" if name == "animated" else "forked") for name in INDEPENDENT],
     indirect=["program"],
 )
-# Signals do not reach a fork, but one can replace the Blender that got them.
-first_not_forked = pytest.mark.parametrize("program", ["first new"], indirect=True)
 
 
 @pytest.fixture(scope="module")
@@ -113,6 +111,12 @@ async def read_early(
     blender = context.resident_blender.early.waiting(program.argv)
     await blender.call(READ_SCENE, "answer_and_forget", [request, str(folder), str(answer)])
     return json.loads(answer.read_text())
+
+
+def freeze(pid: int) -> None:
+    """Stop a Blender, so that only SIGKILL ends it."""
+    for one in (fork_of(pid), pid):
+        os.kill(one, signal.SIGSTOP)
 
 
 def pixels(path: Path) -> bytes:
@@ -214,7 +218,6 @@ async def test_a_frame_whose_script_fails_is_the_one_of_the_whole_animation(
     assert pixels(tmp_path / "0008.png") == pixels(tmp_path / "all-0008.png")
 
 
-@not_forked
 async def test_times_tell_starting_blender_from_opening_the_file_again(
     context: RecordingContext, scenes: Path, tmp_path: Path
 ) -> None:
@@ -333,16 +336,16 @@ async def test_the_file_is_opened_again_after_it_was_saved(
     assert len(context.started) == 2
 
 
-@first_not_forked
 async def test_a_blender_that_dies_costs_one_frame(
     context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file = scenes / "sparkling" / "scene.blend"
     await run_command("blender-render", render(file, tmp_path, 1), context)
+    blender = fork_of(context.started[0])
 
     async def kill_when_used(line: str) -> None:
         if "begins to render" in line:
-            os.kill(context.started[0], signal.SIGKILL)
+            os.kill(blender, signal.SIGKILL)
 
     monkeypatch.setattr(context, "log", kill_when_used)
     await run_command("blender-render", render(file, tmp_path, 2), context)
@@ -350,13 +353,12 @@ async def test_a_blender_that_dies_costs_one_frame(
     assert pixels(tmp_path / "0002.png")
 
 
-@not_forked
 async def test_cancelling_ends_the_frame_and_blender_within_a_second(
     context: RecordingContext, scenes: Path, tmp_path: Path
 ) -> None:
     file = scenes / "sparkling" / "scene.blend"
     await run_command("blender-render", render(file, tmp_path, 1), context)
-    os.kill(context.started[0], signal.SIGSTOP)  # as if the frame took long
+    freeze(context.started[0])  # as if the frame took long
     async with asyncio.TaskGroup() as group:
         frame = group.create_task(run_command("blender-render", render(file, tmp_path, 2), context))
         await asyncio.sleep(0.1)
@@ -379,7 +381,6 @@ time.sleep(600)
 """
 
 
-@not_forked
 def test_blender_ends_with_the_program_that_started_it(
     program: BlenderProgram, scenes: Path, tmp_path: Path
 ) -> None:
@@ -411,7 +412,6 @@ def test_blender_ends_with_the_program_that_started_it(
     pytest.fail("Blender still runs after a second")
 
 
-@first_not_forked
 async def test_a_stuck_blender_is_replaced(
     context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -419,13 +419,12 @@ async def test_a_stuck_blender_is_replaced(
     file = scenes / "sparkling" / "scene.blend"
     await run_command("blender-render", render(file, tmp_path, 1), context)
     monkeypatch.setattr(context.resident_blender._idle, "_slowest_s", 0.0)
-    os.kill(context.started[0], signal.SIGSTOP)
+    freeze(context.started[0])
     await run_command("blender-render", render(file, tmp_path, 2), context)
     assert len(context.started) == 2
     assert context.ended[0] == context.started[0]
 
 
-@not_forked
 async def test_the_machine_is_measured_even_if_each_frame_follows_at_once(
     context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -495,7 +494,7 @@ async def test_a_job_with_other_arguments_gets_a_blender_of_its_own(
     assert len(context.started) == 2
 
 
-@first_not_forked
+@pytest.mark.parametrize("program", ["first new"], indirect=True)
 async def test_a_new_blender_takes_over_when_the_early_one_dies(
     program: BlenderProgram,
     context: RecordingContext,

@@ -224,7 +224,8 @@ def changing(folder):
     animate(larger, "value", 0, 1)
     animate(cube.modifiers.new("Array", "ARRAY"), "count", 1, 6)
     cube.modifiers.new("Hair", "PARTICLE_SYSTEM")
-    cube.particle_systems[0].settings.type = "HAIR"
+    settings = cube.particle_systems[0].settings
+    settings.type, settings.count = "HAIR", 100
     bpy.ops.mesh.primitive_monkey_add(location=(2, 0, 0))
     animate(bpy.context.object, "hide_render", False, True)
     animate(bpy.data.objects["Light"].data, "energy", 100, 3000)
@@ -313,7 +314,8 @@ def sparkling(folder):
     settings.particle_size = 0.4
     bpy.ops.mesh.primitive_grid_add(x_subdivisions=8, y_subdivisions=8, size=4)
     grid = bpy.context.object
-    grid.modifiers.new("Subdivision", "SUBSURF").levels = 0  # a picture has other points
+    subdivision = grid.modifiers.new("Subdivision", "SUBSURF")
+    subdivision.levels, subdivision.render_levels = 0, 1  # a picture has other points
     grid.modifiers.new("Cloth", "CLOTH")
 
 
@@ -346,6 +348,7 @@ def drawn(folder):
 def resting(folder):
     """The same, and a rigid body that was not baked, and was moved after it became one."""
     drawn(folder)
+    bpy.context.scene.display.render_aa = "OFF"
     bpy.ops.mesh.primitive_monkey_add(location=(2, 0, 0))
     bpy.ops.rigidbody.object_add()
     bpy.context.object.location.z = 2
@@ -360,7 +363,7 @@ def kept(folder):
 def burning(folder):
     """Smoke that is simulated while frames are rendered."""
     scene, cube = start()
-    scene.render.engine = "BLENDER_WORKBENCH"
+    scene.render.engine, scene.display.render_aa = "BLENDER_WORKBENCH", "OFF"
     scene.frame_end = 12
     cube.modifiers.new("Fluid", "FLUID").fluid_type = "FLOW"
     flow = cube.modifiers["Fluid"].flow_settings
@@ -409,7 +412,7 @@ def smooth(folder):
     bpy.ops.mesh.primitive_monkey_add(size=4)
     bpy.ops.object.shade_smooth()
     monkey = bpy.context.object
-    monkey.modifiers.new("Subdivision", "SUBSURF").render_levels = 2
+    monkey.modifiers.new("Subdivision", "SUBSURF").render_levels = 1
     animate(monkey, "rotation_euler", (0, 0, 0), (0, 0, 2))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
@@ -78,12 +79,13 @@ async def test_a_task_without_another_blender_fails_with_the_cause(
 
 async def test_a_blender_that_a_person_chose_is_not_replaced(
     denoised_scene: Path,
-    installed_blender: BlenderProgram,
-    embedded_blender: BlenderProgram,
+    forked_installed: BlenderProgram,
+    forked_embedded: BlenderProgram,
     tmp_path: Path,
 ) -> None:
-    context = RecordingContext(programs=Programs((installed_blender, embedded_blender)))
-    values = render(denoised_scene, tmp_path, exe=installed_blender.path)
+    chosen = fake_blender(tmp_path, "chosen", f'exec {shlex.join(forked_installed.argv)} "$@"')
+    context = RecordingContext(programs=Programs((chosen, forked_embedded)))
+    values = render(denoised_scene, tmp_path, exe=chosen.path)
     with pytest.raises(CommandFailed, match="lacks OpenImageDenoise"):
         await run_command("blender-render", values, context)
 
