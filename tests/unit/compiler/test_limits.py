@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 import psutil
@@ -14,7 +15,7 @@ from flamenco_p2p.compiler.job_compiler import JobCompiler, Limits, ScriptFailed
 from flamenco_p2p.compiler.job_types import Script
 from flamenco_p2p.compiler.messages import Describe, JobType, ListNames, StartUp
 from flamenco_p2p.compiler.runner_process import RunnerProcess
-from tests.jobtypes.in_this_process import request
+from tests.jobtypes.in_this_process import SHIPPED, request
 from tests.unit.compiler.conftest import SOUND, names_of_tasks
 
 pytestmark = pytest.mark.usefixtures("new_children")
@@ -67,14 +68,23 @@ GREEDY = {
 }
 
 
+@pytest.fixture
+async def strict(tmp_path: Path) -> AsyncIterator[JobCompiler]:
+    """Return a compiler whose time limits suffice only for a child's start and a small script."""
+    limits = Limits(time_s=0.3, describe_time_s=0.3, grace_s=0.5, memory_mib=64)
+    compiler = JobCompiler([tmp_path, SHIPPED], limits=limits)
+    yield compiler
+    await compiler.close()
+
+
 @pytest.mark.parametrize("what", GREEDY)
 async def test_a_script_that_exceeds_a_limit_fails(
-    what: str, compiler: JobCompiler, patient: JobCompiler, tmp_path: Path
+    what: str, strict: JobCompiler, patient: JobCompiler, tmp_path: Path
 ) -> None:
     body, words = GREEDY[what]
     (tmp_path / "greedy.js").write_text(SOUND + f"compileJob = (job) => {{\n{body};\n}};")
     (tmp_path / "sound.js").write_text(SOUND)
-    one = compiler if words is SLOW else patient
+    one = strict if words is SLOW else patient
     with pytest.raises(ScriptFailed, match=words.replace("(", r"\(").replace(")", r"\)")):
         await names_of_tasks(one, "greedy")
     assert await names_of_tasks(one, "sound") == ["a"]
@@ -86,11 +96,11 @@ async def test_a_script_that_exceeds_a_limit_fails(
     ids=["in the script", "inside the engine"],
 )
 async def test_an_endless_script_does_not_hide_the_other_job_types(
-    body: str, compiler: JobCompiler, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    body: str, strict: JobCompiler, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     (tmp_path / "endless.js").write_text(body)
     for _ in range(2):
-        names = [job_type.name for job_type in await compiler.job_types()]
+        names = [job_type.name for job_type in await strict.job_types()]
         assert names == [
             "bake-then-render",
             "echo-sleep-test",

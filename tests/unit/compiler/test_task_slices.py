@@ -11,8 +11,10 @@ from flamenco_p2p.compiler.script_runner import pack_slices
 from tests.jobtypes.in_this_process import decode_tasks
 
 LIMITS = Limits(slice_tasks=7, slice_bytes=200_000)
+RANGES = [(2 * i + 1, 2 * i + 1) for i in range(12_000)]
 TASKS = st.lists(
-    st.tuples(st.text(max_size=20), st.integers(0, 60_000), st.integers(0, 12_000)), max_size=30
+    st.tuples(st.text(max_size=20), st.integers(0, 60_000), st.integers(0, len(RANGES))),
+    max_size=30,
 )
 
 
@@ -25,11 +27,7 @@ def test_slices_are_complete_and_within_the_limits(
     for start in range(0, len(tasks), per_batch):
         part = list(enumerate(tasks[start : start + per_batch], start + 1))
         heads = [(no, name, "t", 50, 1) for no, (name, _, _) in part]
-        waits = [
-            (no, [(2 * i + 1, 2 * i + 1) for i in range(ranges)])
-            for no, (_, _, ranges) in part
-            if ranges
-        ]
+        waits = [(no, RANGES[:ranges]) for no, (_, _, ranges) in part if ranges]
         commands = [msgspec.json.encode(["x" * size]) for _, (_, size, _) in part]
         lines = [msgspec.json.encode(heads), msgspec.json.encode(waits), *commands]
         batches.append(b"\n".join(lines).decode())

@@ -169,7 +169,8 @@ async def test_a_slow_callback_gets_all_output() -> None:
     async def slow(_line: str) -> None:
         nonlocal count
         count += 1
-        await asyncio.sleep(0)
+        if count % 200 == 0:
+            await asyncio.sleep(0.002)
 
     script = "print(''.join(f'{i:27}\\n' for i in range(200_000)), end='')"
     status = await process.run(

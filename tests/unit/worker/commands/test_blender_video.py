@@ -16,7 +16,14 @@ from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS
 from tests.projects.blenders import make
 from tests.projects.older import save_with_xvid
-from tests.unit.worker.commands.test_ffmpeg import ARGS, colours, installed, picture, streams_of
+from tests.unit.worker.commands.test_ffmpeg import (
+    ARGS,
+    DECODER,
+    colours,
+    installed,
+    picture,
+    streams_of,
+)
 from tests.unit.worker.recording_context import RecordingContext
 
 BLENDER = ("blender", " ".join(OPTIONS))
@@ -51,7 +58,7 @@ def _film(made_film: Path, tmp_path: Path) -> None:
 
 def loud_from(video: Path) -> float:
     """Return after how many seconds the sound begins."""
-    argv = ["ffmpeg", "-i", str(video), "-af", "silencedetect=n=-40dB:d=0.05", "-f", "null", "-"]
+    argv = [DECODER, "-i", str(video), "-af", "silencedetect=n=-40dB:d=0.05", "-f", "null", "-"]
     output = subprocess.run(argv, capture_output=True, text=True, check=True).stderr
     return float(output.partition("silence_end: ")[2].split()[0])
 
@@ -79,9 +86,9 @@ async def test_videos_look_and_sound_like_the_scene(
     )
     video = folder / "film_0005-0009.mkv"
     assert [round(red / 10) for red, _, _ in colours(video)] == [5, 6, 7, 8, 9]
-    assert [stream["codec_name"] for stream in streams_of(video)] == ["h264", "aac"]
-    assert streams_of(video)[0]["color_primaries"] == "bt709"
-    sound = streams_of(video)[1]
+    pictures, sound = streams_of(video)
+    assert (pictures["codec_name"], sound["codec_name"]) == ("h264", "aac")
+    assert pictures["color_primaries"] == "bt709"
     assert (sound["channels"], sound["sample_rate"]) == (6, "96000")
     assert loud_from(video) == pytest.approx(0.1, abs=0.05)
 

@@ -29,6 +29,8 @@ VALUES: dict[str, Any] = {
     "outputFile": "path/to/renders/preview.mkv",
 }
 
+# The wheel's FFmpeg starts ten times faster than one that must link its libraries.
+DECODER = next(iter(programs._embedded_ffmpegs()), "ffmpeg")
 ARGS = [
     *("-c:v", "h264", "-crf", "10", "-vf", "pad=ceil(iw/2)*2:ceil(ih/2)*2"),
     *("-pix_fmt", "yuv420p", "-y"),
@@ -52,20 +54,17 @@ def make_frames(folder: Path) -> None:
         Image.new("RGB", (64, 36), (number * 30, 0, 0)).save(folder / f"{number:04d}.png")
 
 
-async def made_of(
-    tmp_path: Path, pattern: Path, fps: float = 24, **more: Any
-) -> tuple[list[int], dict[str, Any]]:
-    """Make a video; return the frame shown by each of its pictures, and FFmpeg's output.
+async def made_of(tmp_path: Path, pattern: Path, fps: float = 24, **more: Any) -> list[int]:
+    """Make the video `out.mp4`; return the frame shown by each of its pictures.
 
     The red of each picture is ten times its frame number.
     """
-    seen, stream = await colours_made_of(tmp_path, pattern, fps, **more)
-    return [round(red / 10) for red, _, _ in seen], stream
+    return [round(red / 10) for red, _, _ in await colours_made_of(tmp_path, pattern, fps, **more)]
 
 
 async def colours_made_of(
     tmp_path: Path, pattern: Path, fps: float = 24, **more: Any
-) -> tuple[list[tuple[int, int, int]], dict[str, Any]]:
+) -> list[tuple[int, int, int]]:
     video = tmp_path / "out.mp4"
     values = {
         "exe": "ffmpeg",
@@ -78,7 +77,7 @@ async def colours_made_of(
     await run_command(
         "frames-to-video", values, RecordingContext(programs=Programs(ffmpeg=installed()))
     )
-    return colours(video), stream_of(video)
+    return colours(video)
 
 
 def installed() -> FfmpegProgram:
@@ -92,7 +91,7 @@ def colours(video: Path) -> list[tuple[int, int, int]]:
     """Return the colour in the middle of each picture, as players show it."""
     folder = video.with_suffix(".decoded")
     folder.mkdir()
-    argv = ["ffmpeg", "-v", "error", "-i", str(video), "-fps_mode", "passthrough"]
+    argv = [DECODER, "-v", "error", "-i", str(video), "-fps_mode", "passthrough"]
     subprocess.run([*argv, str(folder / "%06d.png")], check=True)
     pictures = [Image.open(path).convert("RGB") for path in sorted(folder.iterdir())]
     return [image.getpixel((image.width // 2, image.height // 2)) for image in pictures]
@@ -137,9 +136,9 @@ async def test_each_frame_is_shown_once_at_every_rate(
 ) -> None:
     for frame in range(1, 21):
         picture(tmp_path / "f" / f"{frame:04}.png", frame)
-    shown, stream = await made_of(tmp_path, tmp_path / "f" / "*.png", fps)
+    shown = await made_of(tmp_path, tmp_path / "f" / "*.png", fps)
     assert shown == list(range(1, 21))
-    assert stream["r_frame_rate"] == rate
+    assert stream_of(tmp_path / "out.mp4")["r_frame_rate"] == rate
 
 
 async def test_a_video_shows_only_the_jobs_frames(tmp_path: Path) -> None:
@@ -155,14 +154,14 @@ async def test_a_video_shows_only_the_jobs_frames(tmp_path: Path) -> None:
         "renderedPaths": [f"{folder}/######"],
         "renderedFrames": ["999998-1000000,1000002,1000003"],
     }
-    shown, _ = await made_of(tmp_path, folder / "*.png", **rendered)
+    shown = await made_of(tmp_path, folder / "*.png", **rendered)
     assert shown == [1, 2, 3, 5]
 
 
 async def test_frames_in_another_format_are_found(tmp_path: Path) -> None:
     picture(tmp_path / "f" / "000004.jpg", 4)
     rendered = {"renderedPaths": [f"{tmp_path}/f/######"], "renderedFrames": ["4"]}
-    assert (await made_of(tmp_path, tmp_path / "f" / "*.png", **rendered))[0] == [4]
+    assert await made_of(tmp_path, tmp_path / "f" / "*.png", **rendered) == [4]
 
 
 @pytest.mark.parametrize(("encoders", "codec"), [(("libvpx-vp9", "mpeg4"), "vp9"), ((), "h264")])
@@ -186,7 +185,7 @@ async def test_the_first_view_of_stereo_frames_is_shown(tmp_path: Path) -> None:
         picture(tmp_path / "f" / f"{frame:06}_L.png", frame)
         picture(tmp_path / "f" / f"{frame:06}_R.png", frame + 10)
     rendered = {"renderedPaths": [f"{tmp_path}/f/######"], "renderedFrames": ["1,2"]}
-    assert (await made_of(tmp_path, tmp_path / "f" / "*.png", **rendered))[0] == [1, 2]
+    assert await made_of(tmp_path, tmp_path / "f" / "*.png", **rendered) == [1, 2]
 
 
 async def test_frames_of_an_unknown_job_are_in_numerical_order(
@@ -194,7 +193,7 @@ async def test_frames_of_an_unknown_job_are_in_numerical_order(
 ) -> None:
     for frame in (9, 10, 11):
         picture(tmp_path / "f" / f"shot_{frame}.png", frame)
-    assert (await made_of(tmp_path, tmp_path / "f" / "shot_*.{png,jpg}"))[0] == [9, 10, 11]
+    assert await made_of(tmp_path, tmp_path / "f" / "shot_*.{png,jpg}") == [9, 10, 11]
 
 
 @pytest.mark.parametrize(
@@ -206,7 +205,8 @@ async def test_a_video_has_the_colours_of_its_frames(
     colour = (30, 160, 60)
     (tmp_path / "f").mkdir()
     Image.new("RGB", size, colour).save(tmp_path / "f" / f"1.{kind}")
-    (seen,), stream = await colours_made_of(tmp_path, tmp_path / "f" / f"*.{kind}")
+    (seen,) = await colours_made_of(tmp_path, tmp_path / "f" / f"*.{kind}")
+    stream = stream_of(tmp_path / "out.mp4")
     assert max(abs(a - b) for a, b in zip(seen, colour, strict=True)) <= 3
     assert stream["color_space"] == stream["color_primaries"] == "bt709"
 
@@ -215,7 +215,7 @@ async def test_transparent_areas_are_black_and_frame_sizes_may_differ(tmp_path: 
     picture(tmp_path / "f" / "1.png", 20)
     Image.new("RGBA", (64, 36), (200, 200, 200, 0)).save(tmp_path / "f" / "2.png")
     picture(tmp_path / "f" / "3.png", 10, (32, 18))
-    assert (await made_of(tmp_path, tmp_path / "f" / "*.png"))[0] == [20, 0, 10]
+    assert await made_of(tmp_path, tmp_path / "f" / "*.png") == [20, 0, 10]
 
 
 async def test_a_failed_preview_video_is_a_remark_not_a_failure(
