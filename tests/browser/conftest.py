@@ -10,10 +10,10 @@ names on the farm contain markup that would load one.
 
 from __future__ import annotations
 
-import shutil
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
+from pathlib import Path
 from typing import Any, Protocol
 
 import pytest
@@ -29,7 +29,7 @@ from playwright.sync_api import (
 )
 
 from tests.browser.farm import FLAGS, LIMIT_S, Farm
-from tests.browser.tabs import Interceptor
+from tests.browser.tabs import Interceptor, network, new_tab, resize
 from tests.conftest import leaving_nothing_behind
 from tests.forked_farm import forking_farms
 from tests.integration.api.node_in_a_thread import NodeInAThread
@@ -81,7 +81,7 @@ def farm(forked_farm: None, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 def browser(nothing_left_behind: None) -> Iterator[Browser]:
     """A headless browser."""
     with sync_playwright() as playwright:
-        program = shutil.which("chromium-headless-shell")
+        program = Path(__file__).with_name("chromium.sh")
         browser = playwright.chromium.launch(executable_path=program, args=FLAGS)
         yield browser
         browser.close()
@@ -105,10 +105,16 @@ class OpenTab(Protocol):
     """Open a tab. Console messages that begin with `allowed` do not fail the test.
 
     By default only broken connections are allowed: the page connects again. `script` runs before
-    each page of the tab.
+    each page of the tab, and its requests have the `headers`.
     """
 
-    def __call__(self, where: BrowserContext, allowed: str = BROKEN, script: str = "") -> Page: ...
+    def __call__(
+        self,
+        where: BrowserContext,
+        allowed: str = BROKEN,
+        script: str = "",
+        headers: dict[str, str] | None = None,
+    ) -> Page: ...
 
 
 @pytest.fixture
@@ -118,18 +124,20 @@ def open_tab(desk: BrowserContext, phone: BrowserContext) -> Iterator[OpenTab]:
     wrong: list[str] = []
     afterwards = ExitStack()
 
-    def open_tab(where: BrowserContext, allowed: str = BROKEN, script: str = "") -> Page:
+    def open_tab(where: BrowserContext, allowed=BROKEN, script="", headers=None) -> Page:
         def check(message: ConsoleMessage) -> None:
             if message.type in ("error", "warning") and not message.text.startswith(allowed):
                 wrong.append(f"{message.text} ({message.location['url']})")
 
-        page = where.pages[0] if where.pages and where.pages[0] not in pages else where.new_page()
+        page = where.pages[0] if where.pages and where.pages[0] not in pages else new_tab(where)
         pages.append(page)
         if where in (desk, phone) and page is where.pages[0]:
             afterwards.callback(_empty, page, page.viewport_size)
         else:
             afterwards.callback(page.close)
         page.set_default_timeout(LIMIT_S * 1000)
+        if headers:
+            afterwards.enter_context(network(page, headers))
         if script:
             afterwards.enter_context(page.add_init_script(script))
         listeners: dict[Any, Callable[[Any], None]] = {
@@ -153,11 +161,9 @@ def _empty(page: Page, size: ViewportSize) -> None:
         if page.url != BLANK:
             page.evaluate(FORGET_WHEN_LEFT)
             page.goto(BLANK)
-        page.unroute_all(behavior="ignoreErrors")
-        page.set_extra_http_headers({})
         page.mouse.move(-1, -1)  # or it would hover over something on the next page
         if page.viewport_size != size:
-            page.set_viewport_size(size)
+            resize(page, **size)
     except Error:
         page.close()
 

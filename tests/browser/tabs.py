@@ -1,14 +1,16 @@
-"""Cheap ways to do what would make the browser load all modules of the page again."""
+"""Cheap ways to do what would make the browser load all modules again, or paint and report much."""
 
 from __future__ import annotations
 
 import base64
 import json
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Any
 
-from playwright.sync_api import CDPSession, Error, Page
+from playwright.sync_api import BrowserContext, CDPSession, Error, Page
+
+from tests.browser.farm import eventually
 
 _FOLLOW_LINK = """async (href) => {
   const ask = window.fetch, asked = [];
@@ -28,12 +30,58 @@ _FOLLOW_LINK = """async (href) => {
 }"""
 
 
+def new_tab(where: BrowserContext) -> Page:
+    """Open a tab that paints only a corner."""
+    page = where.new_page()
+    _paint_only_a_corner(page)
+    return page
+
+
+def resize(page: Page, width: int, height: int) -> None:
+    """Change the size of a tab, which still paints only a corner."""
+    page.set_viewport_size({"width": width, "height": height})
+    _paint_only_a_corner(page)
+
+
+def _paint_only_a_corner(page: Page) -> None:
+    """Spare pixels that no test looks at. The page is laid out and clicked in its whole size."""
+    session = page.context.new_cdp_session(page)
+    session.send("Emulation.setVisibleSize", {"width": 16, "height": 16})
+    session.detach()
+
+
 def follow_link(page: Page, address: str) -> None:
     """Open another view of the loaded page; return when what it requests is drawn.
 
     The page still knows the last click: another one at the same place may count as a double click.
     """
     page.evaluate(_FOLLOW_LINK, address)
+
+
+@contextmanager
+def network(page: Page, headers: dict[str, str] | None = None) -> Iterator[CDPSession]:
+    """Yield a session that reports a tab's requests, and add headers to them meanwhile.
+
+    Playwright's own ways to watch, route or change requests do not work: see `chromium.sh`.
+    """
+    session = page.context.new_cdp_session(page)
+    session.send("Network.enable", {"maxPostDataSize": 0})  # with a parameter, it gets through
+    session.send("Network.setExtraHTTPHeaders", {"headers": headers or {}})
+    try:
+        yield session
+    finally:
+        session.detach()
+
+
+@contextmanager
+def expect_answer(page: Page, path: str) -> Iterator[None]:
+    """Wait at the end until the tab has got an answer from this path."""
+    answered: list[str] = []
+    with network(page) as session:
+        session.on("Network.responseReceived", lambda got: answered.append(got["response"]["url"]))
+        yield
+        # A call lets events arrive.
+        eventually(lambda: page.title() and any(url.endswith(path) for url in answered))
 
 
 class HeldRequest:
@@ -54,8 +102,12 @@ class HeldRequest:
 
     def answer(self, body: object, status: int = 200) -> None:
         """Answer with JSON in place of the node."""
-        headers = [{"name": "Content-Type", "value": "application/json"}]
-        encoded = base64.b64encode(json.dumps(body).encode()).decode()
+        self.answer_text(json.dumps(body), "application/json", status)
+
+    def answer_text(self, text: str, content_type: str, status: int = 200) -> None:
+        """Answer in place of the node."""
+        headers = [{"name": "Content-Type", "value": content_type}]
+        encoded = base64.b64encode(text.encode()).decode()
         self._end("fulfillRequest", responseCode=status, responseHeaders=headers, body=encoded)
 
     def _end(self, how: str, **details: object) -> None:
@@ -64,7 +116,7 @@ class HeldRequest:
 
 
 class Interceptor:
-    """Holds requests of a tab. Unlike `Page.route`, it leaves the browser's cache on."""
+    """Holds requests of a tab. It leaves the browser's cache on."""
 
     def __init__(self) -> None:
         self._sessions: list[CDPSession] = []

@@ -18,8 +18,8 @@ def test_a_farm_is_locked_joined_and_shared_with_clicks(
     open_tab: OpenTab, browser: Browser, tmp_path: Path
 ) -> None:
     with NodeInAThread(tmp_path / "anna") as anna:
-        owner = open_tab(browser.new_context(extra_http_headers=ELSEWHERE), REFUSED)
-        guest = open_tab(browser.new_context(extra_http_headers=ELSEWHERE), REFUSED)
+        owner = open_tab(browser.new_context(), REFUSED, headers=ELSEWHERE)
+        guest = open_tab(browser.new_context(), REFUSED, headers=ELSEWHERE)
         guest.goto(f"{anna.url}/jobs")
         owner.goto(f"{anna.url}/settings/access")
         expect(owner.get_by_text("serves this page")).to_be_visible()

@@ -9,7 +9,7 @@ from playwright.sync_api import Page, expect
 
 from flamenco_p2p import clock
 from tests.browser.accessibility import serious_violations
-from tests.browser.tabs import follow_link
+from tests.browser.tabs import follow_link, resize
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, Worker
@@ -177,7 +177,7 @@ def test_the_buttons_of_a_failed_job_stay_in_one_row_on_a_phone(
     failed = render(farm, "Kitchen")
     work(node, farm.worker("anna", "blender", "misc", "ffmpeg"), lambda name: name == "render-3")
     waiting = render(farm, "Hall")
-    page.set_viewport_size({"width": 390, "height": 844})
+    resize(page, 390, 844)
     for job in (failed, waiting):
         page.goto(f"{node.url}/jobs/{job}")
         buttons = page.locator("job-view > header > .actions button:visible")

@@ -8,6 +8,7 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from tests.browser.farm import Farm, eventually
+from tests.browser.tabs import resize
 
 
 def rows(page: Page) -> Locator:
@@ -58,7 +59,7 @@ def test_a_click_on_a_column_sorts_by_it_and_another_reverses(
 def test_jobs_of_the_same_name_differ_by_their_time(
     page: Page, farm: Farm, ponds: dict[str, str], width: int
 ) -> None:
-    page.set_viewport_size({"width": width, "height": 900})
+    resize(page, width, 900)
     page.goto(f"{farm.url}/jobs?q=pond")
     head = page.get_by_role("group", name="Columns")
     expect(head.get_by_role("button", name="Submitted")).to_be_visible()

@@ -10,7 +10,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from tests.browser.farm import LIMIT_S, Farm, eventually
-from tests.browser.tabs import HeldRequest, Interceptor
+from tests.browser.tabs import HeldRequest, Interceptor, network, resize
 from tests.integration.api import requests
 
 
@@ -116,14 +116,17 @@ def test_the_times_tab_steps_through_frames_with_keys(page: Page, jobs: JobUrls)
     expect(page.locator(".frame-cards li").first).to_contain_text(f"anna, {peaks[0]} of memory")
 
 
-def test_a_thumbnail_shows_all_of_a_square_frame(page: Page, jobs: JobUrls) -> None:
+def test_a_thumbnail_shows_all_of_a_square_frame(
+    page: Page, intercept: Interceptor, jobs: JobUrls
+) -> None:
     square = '<svg xmlns="http://www.w3.org/2000/svg" width="64" height="64"/>'
-    page.route(
-        "**/stills/*", lambda route: route.fulfill(body=square, content_type="image/svg+xml")
-    )
-    page.goto(jobs.whole)
-    cut_off = "one => one.decode().then(() => one.offsetHeight - one.parentElement.offsetHeight)"
-    assert page.locator(".sheet img").first.evaluate(cut_off) == 0
+    intercept(page, "*/stills/*", lambda request: request.answer_text(square, "image/svg+xml"))
+    picture = page.locator(".sheet img").first
+    with network(page) as session:
+        session.send("Network.setCacheDisabled", {"cacheDisabled": True})  # it has the real ones
+        page.goto(jobs.whole)
+        expect(picture).to_have_js_property("naturalHeight", 64)
+    assert picture.evaluate("one => one.offsetHeight - one.parentElement.offsetHeight") == 0
 
 
 def test_the_player_is_controlled_with_keys(page: Page, jobs: JobUrls) -> None:
@@ -187,21 +190,20 @@ def test_details_are_requested_only_for_the_frame_that_rests(page: Page, jobs: J
     page.goto(f"{jobs.whole}?frame=4")
     expect(page.locator(".attempts")).to_contain_text("anna")
     requested: list[str] = []
-    note = lambda request: requested.append(request.url)  # noqa: E731
-    page.on("request", note)
     strip = page.get_by_role("slider", name="Frames")
-    for key in ("Home", "ArrowRight", "End", "Home"):
-        strip.press(key)
-    expect(page).to_have_url(re.compile("frame=1$"))
-    expect(page.locator(".attempts")).to_contain_text("anna")
-    page.remove_listener("request", note)
+    with network(page) as session:
+        session.on("Network.requestWillBeSent", lambda one: requested.append(one["request"]["url"]))
+        for key in ("Home", "ArrowRight", "End", "Home"):
+            strip.press(key)
+        expect(page).to_have_url(re.compile("frame=1$"))
+        expect(page.locator(".attempts")).to_contain_text("anna")
     assert len([url for url in requested if url.endswith("/attempts")]) == 1
 
 
 @pytest.mark.parametrize("size", [(390, 844), (1440, 900), (1920, 1080), (2560, 1440)])
 def test_the_whole_frame_is_visible(page: Page, jobs: JobUrls, size: tuple[int, int]) -> None:
     width, height = size
-    page.set_viewport_size({"width": width, "height": height})
+    resize(page, width, height)
     page.goto(f"{jobs.whole}?frame=2")
     picture, figure = page.locator("figure img"), page.locator("figure")
     expect(picture).to_be_visible()

@@ -14,7 +14,7 @@ from playwright.sync_api import BrowserContext, Locator, Page, expect
 from tests.browser.accessibility import serious_violations
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import HOSTILE, NAMES, Farm, eventually
-from tests.browser.tabs import HeldRequest, Interceptor, follow_link
+from tests.browser.tabs import HeldRequest, Interceptor, follow_link, new_tab
 
 VIEWS = (
     "/",
@@ -209,9 +209,9 @@ def test_a_read_only_visitor_is_told_why_changes_fail(
     open_tab: OpenTab, desk: BrowserContext, farm: Farm
 ) -> None:
     node = farm.urls[farm.manager()]
-    page = open_tab(desk, allowed="Failed to load resource")
     # All nodes run on this machine and trust each other's forwarded addresses.
-    page.set_extra_http_headers({"X-Flamenco-Forwarded": "a node", "X-Forwarded-For": "10.9.9.9"})
+    forwarded = {"X-Flamenco-Forwarded": "a node", "X-Forwarded-For": "10.9.9.9"}
+    page = open_tab(desk, allowed="Failed to load resource", headers=forwarded)
     job = farm.submit("a visitor's job", "1-2", paused=True)
     farm.ask("PATCH", "/api/p2p/v1/settings", {"guests_only_look": True})
     page.goto(f"{node}/jobs/{job}")
@@ -378,7 +378,7 @@ def test_all_views_fit_on_a_phone(open_tab: OpenTab, phone: BrowserContext, farm
 def test_the_page_moves_to_another_node_when_its_own_dies(
     desk: BrowserContext, farm: Farm, request: pytest.FixtureRequest
 ) -> None:
-    page = desk.new_page()  # not `open_tab`: the console reports the lost node
+    page = new_tab(desk)  # not `open_tab`: the console reports the lost node
     request.addfinalizer(page.close)
     own, other = farm.urls
     page.goto(f"{farm.urls[own]}/jobs?show=done")

@@ -20,6 +20,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.cli.program import import_command
 from flamenco_p2p.manager import live_state
 from tests.browser.conftest import OpenTab
+from tests.browser.tabs import resize
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, Worker, eventually
 
@@ -207,7 +208,7 @@ def test_page_terminal_and_add_on_say_the_same(
     gone = "Failed to load resource"  # requests about a job that was deleted meanwhile
     home, jobs = open_tab(desk, allowed=gone), open_tab(desk, allowed=gone)
     for tab in (home, jobs):
-        tab.set_viewport_size({"width": 600, "height": 900})
+        resize(tab, 600, 900)
     home.goto(f"{node.url}/")
     jobs.goto(f"{node.url}/jobs?sort=name")
     wrong = []

@@ -18,7 +18,7 @@ from flamenco_p2p import clock
 from tests.browser.accessibility import serious_violations
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import Farm, eventually
-from tests.browser.tabs import HeldRequest, Interceptor, follow_link
+from tests.browser.tabs import HeldRequest, Interceptor, expect_answer, follow_link, new_tab
 from tests.browser.test_page import message, rows
 
 MORE_THAN_BROWSER_CONNECTIONS = 7
@@ -123,7 +123,7 @@ def test_in_quiet_hours_there_are_no_browser_notifications(
     around = [f"{clock.local_now() + timedelta(hours=hours):%H:%M}" for hours in (-1, 2)]
     for job, hours in zip(jobs, ("-".join(around), None), strict=True):
         farm.ask("PATCH", "/api/p2p/v1/settings", {"quiet_hours": hours})
-        with page.expect_response("**/api/p2p/v1/settings"):
+        with expect_answer(page, "/api/p2p/v1/settings"):
             resume(farm, job)
     expect(message(page, "2 jobs are done: by night and by day")).to_be_visible()
     page.wait_for_function("notices.length")
@@ -332,7 +332,7 @@ def test_browser_settings_move_to_another_node(
     open_tab: OpenTab, browser: Browser, farm: Farm
 ) -> None:
     desk = browser.new_context(color_scheme="light")
-    page = desk.new_page()  # not `open_tab`: the console reports the lost node
+    page = new_tab(desk)  # not `open_tab`: the console reports the lost node
     own, other = farm.urls
     page.goto(f"{farm.urls[own]}/settings/you")
     page.get_by_label("Your name").fill("Ana")

@@ -9,7 +9,7 @@ from playwright.sync_api import Page, expect
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import format_id
-from tests.browser.tabs import Interceptor, follow_link
+from tests.browser.tabs import Interceptor, expect_answer, follow_link
 from tests.browser.test_failures import render, work
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.api.files.test_outputs import PICTURE, give
@@ -169,7 +169,7 @@ def test_the_end_of_all_jobs_is_shown_only_if_it_is_known(
     eta = {"earliest_s": 8000, "likely_s": 9600, "latest_s": 14000}
     outlook = {"eta": eta, "unknown": unknown, "jobs": {}}
     intercept(page, "*/api/p2p/v1/outlook", lambda request: request.answer(outlook))
-    with page.expect_response("**/api/p2p/v1/outlook"):
+    with expect_answer(page, "/api/p2p/v1/outlook"):
         page.goto(node.url)
     expect(page.locator(".headline h1")).to_contain_text("Rendering")
     if text is None:
@@ -214,7 +214,7 @@ def test_a_job_says_why_its_end_is_unknown(
     details = farm.ask("GET", f"/api/p2p/v1/jobs/{job}").json()
     earlier = details | {"at_work": [], "eta": {"why": "No machine is working on it now."}}
     intercept(page, f"*/api/p2p/v1/jobs/{job}", lambda request: request.answer(earlier))
-    with page.expect_response(f"**/api/p2p/v1/jobs/{job}"):
+    with expect_answer(page, f"/api/p2p/v1/jobs/{job}"):
         page.reload()
     expect(summary).to_contain_text("rendering")
     expect(summary).not_to_contain_text("No machine")
