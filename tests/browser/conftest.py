@@ -1,8 +1,8 @@
 """One farm and one browser for all tests of the page.
 
 A page costs three times as much in a new tab, or from a new address, since the browser then loads
-and compiles all its modules again. So tests get emptied tabs of earlier ones, and `node` keeps its
-port. Even so, loading takes most of the time: see `tabs` for ways around it.
+and compiles all its modules again. So tests get emptied tabs of earlier ones, and nodes share one
+`port`. Even so, loading takes most of the time: see `tabs` for ways around it.
 
 A test fails if the browser's console shows an error, also for an image that does not exist: some
 names on the farm contain markup that would load one.
@@ -183,7 +183,7 @@ def intercept(open_tab: OpenTab) -> Iterator[Interceptor]:
 
 @pytest.fixture(scope="package")
 def port() -> int:
-    """The port of `node`. If it is taken by then, a node uses the next one."""
+    """The port of one node after the other. If it is taken by then, a node uses the next one."""
     with socket.create_server(("127.0.0.1", 0)) as probe:
         return int(probe.getsockname()[1])
 

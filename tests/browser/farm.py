@@ -53,10 +53,14 @@ def eventually(condition: Callable[[], object], within_s: float = LIMIT_S) -> No
 
 
 class Farm:
-    """A farm of several nodes. `urls`: the addresses of the running nodes, by name."""
+    """A farm of several nodes. `urls`: the addresses of the running nodes, by name.
 
-    def __init__(self, folder: Path, names: Sequence[str] = NAMES) -> None:
+    `port`: that of the first node.
+    """
+
+    def __init__(self, folder: Path, names: Sequence[str] = NAMES, port: int = 0) -> None:
         self.folder = folder
+        self._port = port
         self._names = names
         self.nodes: dict[str, subprocess.Popen[bytes]] = {}
         self.urls: dict[str, str] = {}
@@ -64,7 +68,7 @@ class Farm:
     def start(self) -> None:
         """Start all nodes; return when they are one farm and can render."""
         first, *others = self._names
-        self._start(first)
+        self._start(first, port=self._port)
         self._wait_for(first)
         for name in others:
             self._start(name, "--join", self.urls[first].removeprefix("http://"))
@@ -72,14 +76,14 @@ class Farm:
             self._wait_for(name)
         eventually(lambda: len(self.workers()) == len(self._names))
 
-    def _start(self, name: str, *more: str) -> None:
+    def _start(self, name: str, *more: str, port: int = 0) -> None:
         kept = {key: value for key, value in os.environ.items() if "FLAMENCO" not in key}
         kept["XDG_CURRENT_DESKTOP"] = "XFCE"  # which starts programs at login
         self.nodes[name] = start_process(
             [
                 *(sys.executable, "-m", "flamenco_p2p.cli"),
                 *("--data-dir", str(self._data_of(name)), "--name", name),
-                *("--farm", "Lantern Studio", "--host", "127.0.0.1", "--port", "0"),
+                *("--farm", "Lantern Studio", "--host", "127.0.0.1", "--port", str(port)),
                 *("--no-discovery", *more),
             ],
             env=kept | {"PYTHONPATH": str(ROOT / "src"), "FLAMENCO_P2P_JOB_TYPES": str(JOB_TYPES)},

@@ -16,12 +16,12 @@ SETTLED_MS = 700  # later clicks do not count as repeated
 
 
 @pytest.fixture(scope="module")
-def farm(forked_farm: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+def farm(forked_farm: None, port: int, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
     """One node, on a system without systemd and with empty settings."""
     folder = tmp_path_factory.mktemp("clicks")
     (folder / "systemctl").write_text("#!/bin/sh\nexit 1\n")
     (folder / "systemctl").chmod(0o755)
-    farm = Farm(folder, ("anna",))
+    farm = Farm(folder, ("anna",), port)
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PATH", f"{folder}{os.pathsep}{os.environ['PATH']}")
         patch.setenv("XDG_CONFIG_HOME", str(folder / "config"))

@@ -22,9 +22,11 @@ class JobUrls(NamedTuple):
 
 
 @pytest.fixture(scope="module")
-def jobs(forked_farm: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JobUrls]:
+def jobs(
+    forked_farm: None, port: int, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[JobUrls]:
     """Two jobs that have ended."""
-    farm = Farm(tmp_path_factory.mktemp("one-job"), ("anna",))
+    farm = Farm(tmp_path_factory.mktemp("one-job"), ("anna",), port)
     try:
         farm.start()
         broken = farm.submit("Fern, close", "2,3", chunk_size=1, broken="3")

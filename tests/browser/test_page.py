@@ -359,7 +359,9 @@ def test_all_views_are_accessible(page: Page, farm: Farm) -> None:
     for view in all_views(farm):
         follow_link(page, view)
         expect(page).to_have_url(farm.url + view)
-        if serious := serious_violations(page):
+        # The list beside a job is the same for all of its tabs, and takes longer than they do.
+        checked = ["list-box[aria-label=Jobs]"] if re.search("tab=.", view) else []
+        if serious := serious_violations(page, *checked):
             found[view] = serious
     assert found == {}
 

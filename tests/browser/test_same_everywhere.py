@@ -98,12 +98,12 @@ FARMS = {
 
 @pytest.fixture(scope="module")
 def node(
-    nothing_left_behind: None, tmp_path_factory: pytest.TempPathFactory
+    nothing_left_behind: None, port: int, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[NodeInAThread]:
     """A node without a worker. A job waits as soon as its last task has ended."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(live_state, "BETWEEN_TASKS_MS", 0)
-        with NodeInAThread(tmp_path_factory.mktemp("node")) as node:
+        with NodeInAThread(tmp_path_factory.mktemp("node"), port=port) as node:
             yield node
 
 

@@ -26,9 +26,9 @@ JOURNAL_PAGE = 100  # lines that are loaded at once
 
 
 @pytest.fixture(scope="module")
-def farm(forked_farm: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+def farm(forked_farm: None, port: int, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
     """Two nodes that render."""
-    farm = Farm(tmp_path_factory.mktemp("pair"), ("anna", "bert"))
+    farm = Farm(tmp_path_factory.mktemp("pair"), ("anna", "bert"), port)
     try:
         farm.start()
         yield farm

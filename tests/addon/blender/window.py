@@ -6,7 +6,7 @@ import traceback
 import bpy
 
 LOOK_S = 0.3
-REST_S = 0.02
+REST_S = 0.1
 SETTLE_S = 1.0
 
 
