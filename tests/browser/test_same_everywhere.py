@@ -20,6 +20,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.cli.program import import_command
 from flamenco_p2p.manager import live_state
 from tests.browser.conftest import OpenTab
+from tests.browser.tabs import resize
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, Worker, eventually
 
@@ -97,12 +98,12 @@ FARMS = {
 
 @pytest.fixture(scope="module")
 def node(
-    nothing_left_behind: None, tmp_path_factory: pytest.TempPathFactory
+    nothing_left_behind: None, port: int, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[NodeInAThread]:
     """A node without a worker. A job waits as soon as its last task has ended."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(live_state, "BETWEEN_TASKS_MS", 0)
-        with NodeInAThread(tmp_path_factory.mktemp("node")) as node:
+        with NodeInAThread(tmp_path_factory.mktemp("node"), port=port) as node:
             yield node
 
 
@@ -207,7 +208,7 @@ def test_page_terminal_and_add_on_say_the_same(
     gone = "Failed to load resource"  # requests about a job that was deleted meanwhile
     home, jobs = open_tab(desk, allowed=gone), open_tab(desk, allowed=gone)
     for tab in (home, jobs):
-        tab.set_viewport_size({"width": 600, "height": 900})
+        resize(tab, 600, 900)
     home.goto(f"{node.url}/")
     jobs.goto(f"{node.url}/jobs?sort=name")
     wrong = []
