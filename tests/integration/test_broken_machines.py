@@ -17,6 +17,7 @@ from tests.integration.api import requests
 from tests.integration.api.requests import eventually
 from tests.integration.studio import patiently
 from tests.integration.terminal import LIMIT_S, Farm, command, environment
+from tests.on_disk import files_below
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
 
@@ -105,7 +106,7 @@ def render_only_on(farm: Farm, worker: str, job: str, *, status: str, count: int
 
 def black_frames(folder: Path) -> list[str]:
     found = []
-    for path in sorted(folder.rglob("*.png")):
+    for path in files_below(folder, "*.png"):
         with Image.open(path) as picture:
             if picture.convert("L").getextrema()[1] < 20:
                 found.append(path.name)
@@ -125,7 +126,7 @@ def test_black_frames_of_one_machine_are_replaced(
         render_only_on(farm, worker, job, status="completed", count=3)
     farm.run("worker", "anna", "wake")
     wait_until_completed(farm, job)
-    frames = list((farm.folder / "made").rglob("*.png"))
+    frames = files_below(farm.folder / "made", "*.png")
     assert len(frames) == FRAMES
     patiently(lambda: not black_frames(farm.folder / "made"))
     assert [one["worker_name"] for one in farm.answer("jobs", job)["blocklist"]] == ["berta"]

@@ -13,6 +13,7 @@ import pytest
 from tests.integration.api import requests
 from tests.integration.studio import patiently
 from tests.integration.terminal import Farm
+from tests.on_disk import files_below
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
@@ -29,7 +30,7 @@ function compileJob(job) {
 
 def written(folder: Path) -> dict[str, int]:
     """Return the time at which each frame was written, by name."""
-    return {path.name: path.stat().st_mtime_ns for path in folder.rglob("*.png")}
+    return {path.name: path.stat().st_mtime_ns for path in files_below(folder, "*.png")}
 
 
 def is_done(farm: Farm) -> bool:
@@ -59,7 +60,7 @@ def test_re_rendering_a_frame_changes_no_other_file(
     after = written(frames)
     assert sorted(after) == [f"{number:06}.png" for number in (1, 2, 3, 5)]
     assert {name for name in before if before[name] != after[name]} == {"000002.png"}
-    assert [path.name for path in frames.rglob("*.old")] == []
+    assert files_below(frames, "*.old") == []
 
 
 def test_a_task_that_exceeds_the_time_limit_is_stopped(farm: Farm) -> None:

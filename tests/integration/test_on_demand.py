@@ -21,6 +21,7 @@ from tests.integration.studio import Studio, save_scene, studio_in
 from tests.integration.terminal import LIMIT_S, command, environment
 from tests.integration.terminal import Farm as Terminal
 from tests.integration.test_hooks import Receiver, submit
+from tests.on_disk import files_below
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
@@ -56,7 +57,7 @@ def test_a_requested_machine_renders_hands_over_and_is_forgotten(
         finally:
             node.terminate()
         assert node.wait(LIMIT_S) == 0
-    eventually(lambda: len([*(tmp_path / "frames").rglob("*.png")]) == 2, LIMIT_S)
+    eventually(lambda: len(files_below(tmp_path / "frames", "*.png")) == 2, LIMIT_S)
     eventually(lambda: not studio.own("/provider")["running"], LIMIT_S)
     assert len(studio.own("/cluster")["nodes"]) == 1
     assert re.search(r"cloud-[0-9a-f]{6}\b", studio.run("attempts", "shot/1"))

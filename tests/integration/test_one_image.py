@@ -19,6 +19,7 @@ from tests.bench.callers import Submitter
 from tests.bench.many_workers import farm_of
 from tests.forked_nodes import start_process
 from tests.integration.terminal import LIMIT_S, Farm, command
+from tests.on_disk import files_below
 from tests.projects.blenders import BOTH, run_script
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
@@ -44,7 +45,7 @@ def channels(path: Path) -> dict[str, np.ndarray]:
 
 def differences(alone: Path, other: Path, *, is_exact: bool) -> list[str]:
     """Return what differs between two folders by more than adding up floats explains."""
-    names = [{one.relative_to(top) for one in top.rglob("*.*")} for top in (alone, other)]
+    names = [{one.relative_to(top) for one in files_below(top, "*.*")} for top in (alone, other)]
     assert names[0] == names[1] != set()
     found = []
     for name in names[0]:
@@ -122,7 +123,7 @@ async def test_a_machine_that_is_killed_costs_only_its_range(tmp_path: Path, ima
         stack.enter_context(submit)
         stack.callback(submit.kill)
         async with asyncio.timeout(LIMIT_S):
-            while submit.poll() is None and not any(other.folder.rglob("samples-*.exr")):  # noqa: ASYNC110 -- other processes
+            while submit.poll() is None and not files_below(other.folder, "samples-*.exr"):  # noqa: ASYNC110 -- other processes
                 await asyncio.sleep(0.01)
         await other.kill()
         output, _ = await asyncio.to_thread(submit.communicate, timeout=LIMIT_S)
@@ -139,5 +140,7 @@ async def test_a_machine_that_is_killed_costs_only_its_range(tmp_path: Path, ima
     assert 2 < len(everything) - len(shown) < 30
     assert not list(folder.glob("farm/.ranges"))
     assert (job["summary"]["total"], job["summary"]["noun"]) == (1, "image")
-    logs = "".join(one.read_text("utf-8") for one in home.folder.rglob(f"*{tasks[-1]['id']}.txt"))
+    logs = "".join(
+        one.read_text("utf-8") for one in files_below(home.folder, f"*{tasks[-1]['id']}.txt")
+    )
     assert "ranges of samples" in logs

@@ -13,6 +13,7 @@ from PIL import Image
 from flamenco_p2p.rules.frames.overrides import override_script
 from tests.integration.studio import ONE_TRY, patiently
 from tests.integration.terminal import Farm
+from tests.on_disk import files_below
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
 
@@ -37,7 +38,7 @@ def one_try(farm: Farm) -> Iterator[None]:
 
 def sizes(folder: Path) -> set[tuple[int, int]]:
     found = set()
-    for path in folder.rglob("*.png"):
+    for path in files_below(folder, "*.png"):
         with Image.open(path) as picture:
             found.add(picture.size)
     return found

@@ -14,6 +14,7 @@ from flamenco_p2p.worker.blender.idle_cores import IdleCores
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.api.requests import Farm
 from tests.integration.studio import patiently, run_command, studio_in
+from tests.on_disk import files_below
 from tests.projects.blenders import BOTH, make
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy")
@@ -61,7 +62,7 @@ def test_a_scene_that_gains_is_offered_it_after_its_test_frames_and_at_the_next_
     patiently(lambda: "speed_up" in farm.job(job)["summary"])
     patiently(lambda: farm.job(job)["status"] == "paused")
     summary = farm.job(job)["summary"]
-    assert not list((tmp_path / "out").rglob("*0998.png"))  # the compared one
+    assert not files_below(tmp_path / "out", "*0998.png")  # the compared one
     offer = f"{summary['speed_up']['sentence']} To use it for the rest: flamenco-p2p override"
     assert offer in in_terminal(farm.url, "jobs", job)
     assert offer in submit(farm, tmp_path, scenes / "heavy.blend")[1]
@@ -78,7 +79,7 @@ def test_a_scene_whose_pictures_change_is_not_offered_it(
     (finding,) = findings(caplog)
     assert "Frame 1001 has other pixels" in finding
     assert "speed_up" not in farm.job(job)["summary"]
-    assert not list((tmp_path / "out").rglob("*1001.png"))
+    assert not files_below(tmp_path / "out", "*1001.png")
 
 
 def test_a_plain_scene_is_not_compared(

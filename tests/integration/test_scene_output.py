@@ -10,6 +10,7 @@ import pytest
 
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm
+from tests.on_disk import files_below
 from tests.projects.blenders import HERE as PROJECTS
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
@@ -42,7 +43,7 @@ def run_blender(*arguments: str) -> None:
 
 
 def frames(folder: Path) -> set[str]:
-    found = {str(path.relative_to(folder)) for path in folder.rglob("*.png*")}
+    found = {str(path.relative_to(folder)) for path in files_below(folder, "*.png*")}
     return {name for name in found if "fp2p" not in name}
 
 
@@ -123,7 +124,8 @@ add_file_output(tree, picture, "//layers/", "all", "shot_")
 
 
 def results(folder: Path) -> set[str]:
-    return {str(path.relative_to(folder)) for path in folder.rglob("*.*") if path.suffix != ".mp4"}
+    files = files_below(folder, "*.*")
+    return {str(path.relative_to(folder)) for path in files if path.suffix != ".mp4"}
 
 
 def test_file_output_nodes_save_where_render_animation_would(farm: Farm) -> None:
@@ -170,7 +172,7 @@ def test_a_scene_that_saves_a_video_leaves_only_that(farm: Farm) -> None:
     farm.run("frames", "last", "9,11")
     eventually(lambda: (folder / "shot_0008-0011.mkv").exists(), LIMIT_S)
     assert (folder / "shot_0008-0011.mkv").stat().st_size > before
-    eventually(lambda: not [*folder.rglob("*.png")], 10)
+    eventually(lambda: not files_below(folder, "*.png"), 10)
     listed = farm.run("files", "last").stdout
     assert listed.count("in the video") == 4
     assert "renamed or deleted" not in listed

@@ -12,6 +12,7 @@ from PIL import Image
 from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
 from flamenco_p2p.submit.file_upload import write_edited_blend
 from tests.integration.terminal import Farm
+from tests.on_disk import files_below
 from tests.projects.blenders import BOTH, make, run_script
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
@@ -82,7 +83,7 @@ def test_the_open_scene_is_rendered_even_if_the_file_has_another_one_of_its_name
     file, made = rendered / "gone/linked_scene/all.blend", farm.folder / "made"
     options = ("--override", "camera=eye", "--override", "samples=2", "--output", str(made))
     farm.run("submit", str(file), "--type", job_type, *options, "--wait")
-    for path in made.rglob("*.png"):
+    for path in files_below(made, "*.png"):
         with Image.open(path) as picture:
             red, green, blue = picture.convert("RGB").getpixel((12, 12))
             assert max(red, green) < 100 < 200 < blue

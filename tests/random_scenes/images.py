@@ -19,6 +19,7 @@ from flamenco_p2p.farm.errors import single_error
 from tests.bench.many_workers import farm_of
 from tests.bench.own_node import OwnNode
 from tests.integration.test_one_image import differences
+from tests.on_disk import files_below
 from tests.projects.blenders import run_script
 from tests.random_scenes.rendering import VERSIONS, BlenderFailed, run_program
 
@@ -26,7 +27,7 @@ PROGRAM = str(Path(sys.executable).with_name("flamenco-p2p"))
 
 
 def _range_files(node: OwnNode) -> set[Path]:
-    return set(node.folder.glob("*/outputs/*/.ranges/*/*.exr"))
+    return {one for one in files_below(node.folder, "*.exr") if one.parents[1].name == ".ranges"}
 
 
 async def _render(scene: Path, home: OwnNode, others: list[OwnNode], *, kills: bool) -> str:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.bundled_files import bundled_folder
+from tests import on_disk
 from tests.bench.many_workers import farm_of
 from tests.bench.own_node import python_environment
 from tests.forked_blender import python_with_bpy
@@ -79,7 +80,7 @@ async def make_scenes(version: str, folder: Path, seeds: Sequence[int]) -> None:
 async def render_alone(version: str, scene: Path, output: Path) -> None:
     """Render a copy of a scene's folder as `blender -a` does; its new files are the result."""
     shutil.copytree(scene.parent, output)
-    before = _files(output)
+    before = on_disk.files_below(output)
     blendfile = output / scene.name
     if version == "3.4":
         start = ["blender", "-b", "--factory-startup", "-y", str(blendfile)]
@@ -89,12 +90,8 @@ async def render_alone(version: str, scene: Path, output: Path) -> None:
         await run_program(_blender(version, "render_animation", blendfile, f"{output}/{FRAMES}"))
     for path in before:
         path.unlink()
-    if not _files(output):
+    if not on_disk.files_below(output):
         raise BlenderFailed("it saves no frames")
-
-
-def _files(folder: Path) -> list[Path]:
-    return [path for path in sorted(folder.rglob("*")) if path.is_file()]
 
 
 class Farm:
@@ -134,7 +131,7 @@ def files_below(folder: Path) -> dict[str, bytes]:
 
     Empty ones are left out: Blender leaves *Placeholders* beside the frames of both eyes.
     """
-    files = [path for path in _files(folder) if path.stat().st_size]
+    files = [path for path in on_disk.files_below(folder) if path.stat().st_size]
     frames = min((path.parent for path in files), key=lambda one: len(one.parts), default=folder)
     return {os.fspath(path.relative_to(frames)): _content(path) for path in files}
 
