@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -11,7 +9,14 @@ from typing import Final
 import pytest
 
 from flamenco_p2p.worker import programs
-from tests.integration.studio import ONE_TRY, Studio, patiently, save_scenes, studio_in
+from tests.integration.studio import (
+    ONE_TRY,
+    Studio,
+    before_each_frame,
+    patiently,
+    save_scenes,
+    studio_in,
+)
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 
@@ -27,15 +32,13 @@ for path in Path({folder!r}).glob("*.hdr"):
     tree.links.new(mix.outputs[0], color)
     color = mix.inputs[2]
 """
-INSTALLED: Final = shutil.which("blender")  # not a fork, which would not get the limit
-SMALL: Final = """#!/bin/sh
-case "$*" in --version | *list_devices* | *read_scene.py*) exec '{forked}' "$@";; esac
-ulimit -v {kb}
-export MALLOC_CONF=thp:always  # large pages fill more quickly
-exec '{new}' "$@"
+SMALL_MACHINE: Final = """
+import resource
+used = int(open("/proc/self/statm").read().split()[0]) * resource.getpagesize()
+resource.setrlimit(resource.RLIMIT_AS, (used + 640 * 2**20, resource.RLIM_INFINITY))
 """
-MEMORY_KB: Final = 1_700_000  # Blender alone needs about half of it
-TEXTURES: Final = 36  # of 32 MiB each
+"""Lets Blender grow by 640 MiB. With smaller textures it takes about half of that."""
+TEXTURES: Final = 24  # of 32 MiB each
 
 
 def texture(brightness: int) -> bytes:
@@ -54,20 +57,10 @@ def scenes(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "left_eye": "scene.camera.name = 'Left “eye”'\nscene.camera = None",
         "no_camera": "scene.camera = None",
         "denoised": "scene.cycles.use_denoising = True",
-        "large": LARGE_TEXTURES.format(folder=str(folder)),
+        "large": LARGE_TEXTURES.format(folder=str(folder)) + before_each_frame(SMALL_MACHINE),
     }
     save_scenes({folder / f"{name}.blend": change for name, change in changes.items()})
     return folder
-
-
-@pytest.fixture
-def small_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Give the Blenders that render as much memory as a small machine has."""
-    small = tmp_path / "bin" / "blender"
-    small.parent.mkdir()
-    small.write_text(SMALL.format(forked=shutil.which("blender"), kb=MEMORY_KB, new=INSTALLED))
-    small.chmod(0o755)
-    monkeypatch.setenv("PATH", f"{small.parent}{os.pathsep}{os.environ['PATH']}")
 
 
 @pytest.fixture
@@ -126,7 +119,7 @@ def test_the_terminal_names_a_failure_repairs_it_and_forgets_it(
 
 
 def test_a_scene_that_is_too_large_for_the_memory_uses_smaller_textures(
-    small_machine: None, plain: Studio, scenes: Path
+    plain: Studio, scenes: Path
 ) -> None:
     plain.run(*ONE_TRY)
     job = submit(plain, scenes / "large.blend", "--frames", "1")
