@@ -15,7 +15,14 @@ from PIL import Image
 
 from flamenco_p2p.worker.blender.idle_cores import IdleCores
 from flamenco_p2p.worker.tasks import batch
-from tests.integration.studio import ONE_TRY, Studio, patiently, save_scenes, studio_in
+from tests.integration.studio import (
+    ONE_TRY,
+    Studio,
+    before_each_frame,
+    patiently,
+    save_scenes,
+    studio_in,
+)
 from tests.integration.terminal import LIMIT_S
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
@@ -56,7 +63,7 @@ def scenes(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "plain": "",
         "ends_at_17": DRIVER.format("__import__('os')._exit(1)"),
         "ends_at_2": HANDLER,
-        "counting": COUNTING,
+        "counting": COUNTING + before_each_frame("time.sleep(0.25)"),  # for batches of few frames
         "long_at_17": DRIVER.format("__import__('time').sleep(0.4)"),
     }
     save_scenes({folder / f"{name}.blend": SCENE + more for name, more in changes.items()})
@@ -156,7 +163,7 @@ def test_no_saved_frame_is_lost_when_batches_are_interrupted(
     monkeypatch.setattr(batch.Batch, "report", report_late)
     with studio_in(tmp_path / "node", worker=True) as farm, ExitStack() as in_any_case:
         in_any_case.callback(interrupted.set)
-        farm.run("submit", shot, "--frames", "1-300", "--set", "fps=0", "--output", tmp_path)
+        farm.run("submit", shot, "--frames", "1-100", "--set", "fps=0", "--output", tmp_path)
         patiently(lambda: reporting)
         last = len(reporting[0]) + sum(task["status"] == "completed" for task in first_tasks(farm))
         patiently(lambda: len(saved.read_text().split()) > last + 1)  # one more is finished
