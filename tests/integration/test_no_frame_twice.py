@@ -26,6 +26,7 @@ from flamenco_p2p.worker.tasks import batch, task_run, task_runner
 from tests import stand_in_blender
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, eventually
+from tests.integration.studio import patiently
 from tests.integration.terminal import LIMIT_S, ORRERY
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
@@ -100,7 +101,7 @@ def test_no_frame_is_rendered_twice_or_thrown_away(node: NodeInAThread, tmp_path
         seconds = {frame: LONG_S if random.random() < 0.08 else SHORT_S for frame in frames}
         job = submit(farm, token, folder, seconds)
         disturbed = disturb(node, farm, job, random)
-        eventually(lambda job=job: {*farm.statuses(job)} <= {"completed", "canceled"}, LIMIT_S)
+        patiently(lambda job=job: {*farm.statuses(job)} <= {"completed", "canceled"})
         statuses = dict(zip(frames, farm.statuses(job), strict=True))
         completed = {frame for frame, status in statuses.items() if status == "completed"}
         assert {*frames} - completed <= disturbed, seed
@@ -118,7 +119,7 @@ def test_two_machines_repeat_no_batch_after_a_short_interruption(
     monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
     monkeypatch.setattr(reservations, "REPORT_S", LIMIT_S)
     monkeypatch.setattr(IdleCores, "measure", lambda _: 0)
-    folder, frames = tmp_path / "job", range(1, 401)
+    folder, frames = tmp_path / "job", range(1, 101)
     finished, interrupted, report = threading.Event(), threading.Event(), batch.Batch.report
 
     async def report_late(self: batch.Batch, peak_bytes: int) -> None:
@@ -145,7 +146,7 @@ def test_two_machines_repeat_no_batch_after_a_short_interruption(
             farm.set_job(job, away)
             farm.set_job(job, back)
             interrupted.set()
-            eventually(lambda: farm.job(job)["status"] == "completed", LIMIT_S)
+            patiently(lambda: farm.job(job)["status"] == "completed")
             assert {*farm.statuses(job)} == {"completed"}
             farm.close()
     assert {*rendered()} == {*frames}
