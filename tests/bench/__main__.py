@@ -37,6 +37,7 @@ class Plan:
     gaps: int
     large_job: int
     stored_jobs: int
+    repeats: int
     nodes: tuple[int, ...]
     file_mib: int
     mbit: int
@@ -66,7 +67,7 @@ async def measure(plan: Plan, url: str, node: OwnNode | None, console: Console) 
         results += measures.memory(node, "after all runs")
     if node and "lists" in plan.only:  # only on our own node: it deletes all jobs that have ended
         console.print(f"storing {plan.stored_jobs:,} jobs …")
-        results += await lists(url, plan.stored_jobs)
+        results += await lists(url, plan.stored_jobs, plan.repeats)
     if node and {"start", "throughput"} <= set(plan.only):
         console.print("starting once more …")
         results += await measures.start_up(node, f"{max(plan.tasks):,} tasks stored")
@@ -146,6 +147,7 @@ def read_arguments(arguments: list[str] | None = None) -> tuple[Plan, str, Path 
     parser.add_argument("--seconds", type=float, help="maximum duration of each run")
     parser.add_argument("--large-job", type=int, help="number of tasks of a large job")
     parser.add_argument("--jobs", type=int, help="number of jobs, of 1000 tasks each, in the lists")
+    parser.add_argument("--repeats", type=int, help="how often single requests are timed")
     parser.add_argument(
         "--nodes", type=_numbers, help="numbers of nodes that download a file at once: 1,2,4,8"
     )
@@ -163,10 +165,11 @@ def read_arguments(arguments: list[str] | None = None) -> tuple[Plan, str, Path 
         tasks=given.tasks or defaults[0],
         workers=given.workers or (1, 10, 100),
         seconds=defaults[1] if given.seconds is None else given.seconds,
-        jobs=10 if given.quick else 30,
-        gaps=50 if given.quick else 200,
+        jobs=given.repeats or (10 if given.quick else 30),
+        gaps=given.repeats or (50 if given.quick else 200),
         large_job=given.large_job or defaults[2],
         stored_jobs=given.jobs or (10 if given.quick else 1000),
+        repeats=given.repeats or 20,
         nodes=given.nodes or ((1, 2) if given.quick else (1, 2, 4, 8)),
         file_mib=given.file_mib or (80 if given.quick else 1000),
         mbit=given.mbit,

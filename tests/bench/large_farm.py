@@ -12,12 +12,11 @@ from tests.bench.figures import Figure, from_times
 from tests.bench.measures import MEASURED, PAUSE_S, STORED
 
 TASKS = 1000  # of each job
-TIMES = 20
 GOAL = "100 ms"
 V3, P2P = "/api/v3", "/api/p2p/v1"
 
 
-async def lists(url: str, jobs: int) -> list[Figure]:
+async def lists(url: str, jobs: int, repeats: int) -> list[Figure]:
     """Store `jobs` jobs; time each list, then workers while the canceled jobs are deleted."""
     submitter, worker = Submitter(url), PretendedWorker(url, "bench-lists")
     stored = [await submitter.sleeps(TASKS - 1, priority=STORED) for _ in range(jobs)]
@@ -26,18 +25,18 @@ async def lists(url: str, jobs: int) -> list[Figure]:
     setting = f"{jobs:,} jobs, {jobs * TASKS:,} tasks"
     results = [
         from_times(
-            "a list", await _times(submitter, f"{V3}/jobs"), setting=setting, goal=GOAL,
+            "a list", await _times(submitter, f"{V3}/jobs", repeats), setting=setting, goal=GOAL,
             how="one request after the other, until the whole answer is there; first all jobs, "
             "below it the other lists",
         )
     ]  # fmt: skip
     for what, path in _lists(stored[1]):
-        results += [from_times(f"· {what}", await _times(submitter, path), goal=GOAL)]
+        results += [from_times(f"· {what}", await _times(submitter, path, repeats), goal=GOAL)]
 
     await worker.arrive()
     job = await submitter.sleeps(min(50_000, jobs * TASKS), priority=MEASURED)
     await worker.complete(await worker.wait_for_task())  # the echo task, on which all others depend
-    results.append(from_times("· a worker's next task", await _work(worker, TIMES * 10)))
+    results.append(from_times("· a worker's next task", await _work(worker, repeats * 10)))
     begin = time.perf_counter()
     await submitter.delete_ended(clock.local_now().isoformat())
     answered = time.perf_counter() - begin
@@ -77,9 +76,9 @@ def _lists(job: str) -> Sequence[tuple[str, str]]:
     )
 
 
-async def _times(submitter: Submitter, path: str) -> list[float]:
+async def _times(submitter: Submitter, path: str, repeats: int) -> list[float]:
     times = []
-    for _ in range(TIMES):
+    for _ in range(repeats):
         begin = time.perf_counter()
         await submitter.get(path)
         times.append(time.perf_counter() - begin)

@@ -10,8 +10,8 @@ import pytest
 from tests.integration.running import run_module
 
 TINY = (
-    *("--tasks", "40,80", "--workers", "1,3", "--seconds", "0.3", "--large-job", "600"),
-    *("--jobs", "2", "--nodes", "1", "--file-mib", "4"),
+    *("--tasks", "40,80", "--workers", "1,3", "--seconds", "0.1", "--large-job", "600"),
+    *("--jobs", "2", "--nodes", "1", "--file-mib", "4", "--repeats", "2"),
 )
 
 
