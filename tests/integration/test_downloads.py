@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import gzip
 import os
 import shutil
 import subprocess
 import urllib.request
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
@@ -33,6 +36,10 @@ def machine(folder: Path) -> dict[str, str]:
     return {"HOME": str(folder), "PATH": str(tools), "DISPLAY": ":1", **settings}
 
 
+def quickly_packed(name: str, mode: str, _level: int, *more: Any, **named: Any) -> gzip.GzipFile:
+    return gzip.GzipFile(name, mode, 1, *more, **named)
+
+
 def url_in(pages: Path) -> str:
     """Return what the browser was asked to open; "" as long as the file lacks it."""
     return pages.read_text().strip() if pages.exists() else ""
@@ -43,6 +50,8 @@ def test_a_double_click_starts_a_node_and_a_second_one_opens_its_page(
 ) -> None:
     monkeypatch.setenv("UV_PYTHON_DOWNLOADS", "never")
     monkeypatch.delenv("SSL_CERT_FILE", raising=False)  # packages come from their registry
+    # Packing quickly only makes the file larger.
+    monkeypatch.setattr("downloads.tools.gzip", SimpleNamespace(GzipFile=quickly_packed))
     with in_the_machines_network():
         ((program, message),) = linux.build(build_wheel(tmp_path), tmp_path, "0.1.2345")
     assert "machines like this one" in message
