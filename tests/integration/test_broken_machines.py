@@ -14,8 +14,7 @@ from PIL import Image
 
 from tests.forked_nodes import start_process
 from tests.integration.api import requests
-from tests.integration.api.requests import eventually
-from tests.integration.studio import patiently
+from tests.integration.studio import before_each_frame, patiently, save_scene
 from tests.integration.terminal import LIMIT_S, Farm, command, environment
 from tests.on_disk import files_below
 
@@ -36,16 +35,6 @@ def spoil(scene, *_):
 
 spoil.forgets_frames = True
 bpy.app.handlers.render_init.append(spoil)
-"""
-TAKES_A_SECOND = """
-import bpy
-text = bpy.data.texts.new("wait.py")
-text.write("import bpy, time\\n"
-           "def wait(*_): time.sleep(1.1)\\n"
-           "wait.forgets_frames = True\\n"
-           "bpy.app.handlers.render_pre.append(wait)")
-text.use_module = True
-bpy.ops.wm.save_as_mainfile(filepath={path!r})
 """
 
 
@@ -88,7 +77,8 @@ def submit(farm: Farm, scene: Path) -> str:
 
 
 def wait_until_completed(farm: Farm, job: str) -> None:
-    patiently(lambda: farm.answer("jobs", job)["status"] == "completed")
+    with closing(requests.Farm(address(farm))) as api:
+        patiently(lambda: api.job(job)["status"] == "completed")
 
 
 def render_only_on(farm: Farm, worker: str, job: str, *, status: str, count: int) -> None:
@@ -101,7 +91,7 @@ def render_only_on(farm: Farm, worker: str, job: str, *, status: str, count: int
         return states.count((status, worker)) >= count
 
     with closing(requests.Farm(address(farm))) as api:
-        eventually(reached, LIMIT_S)  # soon, so that frames are left for the other worker
+        patiently(reached)
 
 
 def black_frames(folder: Path) -> list[str]:
@@ -113,14 +103,11 @@ def black_frames(folder: Path) -> list[str]:
     return found
 
 
-def test_black_frames_of_one_machine_are_replaced(
-    farm: Farm, broken: Path, small_scene: Path
-) -> None:
+def test_black_frames_of_one_machine_are_replaced(farm: Farm, broken: Path) -> None:
     broken.write_text("black")
     # In batches, the broken machine could get all last frames, which looks like a fade to black.
     scene = farm.folder / "slow.blend"
-    argv = ["blender", "-b", small_scene, "--python-expr", TAKES_A_SECOND.format(path=str(scene))]
-    subprocess.run(argv, check=True, capture_output=True, timeout=LIMIT_S)
+    save_scene(scene, before_each_frame("time.sleep(1.1)"))
     job = submit(farm, scene)
     for worker in ("anna", "berta"):
         render_only_on(farm, worker, job, status="completed", count=3)
@@ -132,11 +119,10 @@ def test_black_frames_of_one_machine_are_replaced(
     assert [one["worker_name"] for one in farm.answer("jobs", job)["blocklist"]] == ["berta"]
 
 
-def test_another_machine_renders_the_frame_of_one_that_hangs(
-    farm: Farm, broken: Path, small_scene: Path
-) -> None:
+def test_another_machine_renders_the_frame_of_one_that_hangs(farm: Farm, broken: Path) -> None:
     broken.write_text("hangs")
-    job = submit(farm, small_scene)
+    save_scene(scene := farm.folder / "shot.blend")
+    job = submit(farm, scene)
     render_only_on(farm, "berta", job, status="active", count=1)
     farm.run("worker", "anna", "wake")
     wait_until_completed(farm, job)
