@@ -4,20 +4,26 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import Iterator
+from asyncio.subprocess import Process
+from collections.abc import Awaitable, Iterator, Sequence
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from flamenco_p2p.installation import program_command
+from flamenco_p2p.worker import memory_use
 from flamenco_p2p.worker.blender.devices import ask_for_devices
 from flamenco_p2p.worker.programs import find_blenders
+from tests import forked_children
 from tests.forked_blender import (
     stand_in_for_installed,
     stand_ins_for_embedded,
     using_embedded,
     using_installed,
 )
-from tests.forked_nodes import STARTER, starter
+from tests.forked_nodes import MODULES, STARTER, starter
+from tests.forks import Fork
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S, Farm, smaller_scene
 from tests.projects.blenders import BOTH, NEW, make
@@ -58,7 +64,9 @@ def forked_blender(installed_stand_in: Path | None) -> Iterator[None]:
 
     Name it in `pytestmark`, so that it comes before the module's nodes.
     """
-    with using_installed(installed_stand_in):
+    with using_installed(installed_stand_in), pytest.MonkeyPatch.context() as patch:
+        if installed_stand_in is not None:  # no search of all processes finds a child of a stand-in
+            patch.setattr(memory_use, "_LAUNCHER_BYTES", 0)
         yield
 
 
@@ -76,6 +84,23 @@ def forked_nodes(node_starter: str | None) -> Iterator[None]:
         if node_starter is not None:
             patch.setenv(STARTER, node_starter)
         yield
+
+
+@pytest.fixture
+def forked_own_nodes(node_starter: str | None, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Fork the nodes that a command in this process starts for itself, as `demo` does."""
+    usual = asyncio.create_subprocess_exec
+
+    def start(*argv: str, **options: Any) -> Awaitable[Process]:
+        if node_starter is None or argv[:4] != program_command():
+            return usual(*argv, **options)
+        return forked_children._fork(sys.executable, *argv[2:], **options)
+
+    def at_its_server(server: str, argv: Sequence[str], **options: Any) -> Fork:
+        return Fork(node_starter if argv[2] in MODULES else server, argv, **options)
+
+    monkeypatch.setattr(asyncio, "create_subprocess_exec", start)
+    monkeypatch.setattr(forked_children, "Fork", at_its_server)
 
 
 @pytest.fixture

@@ -281,6 +281,7 @@ def test_a_failed_job_prints_its_reason_and_log_and_exits_with_1(farm: Farm) -> 
 
 
 @pytest.mark.blender
+@pytest.mark.usefixtures("forked_own_nodes")
 def test_the_demo_finishes_without_its_manager_and_keeps_only_its_results(
     stopped: Farm, small_scene: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

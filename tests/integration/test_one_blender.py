@@ -15,7 +15,7 @@ from flamenco_p2p.node import RunningNode
 from tests.integration.nodes import node
 from tests.integration.studio import before_each_frame, run_command, save_scene
 
-pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
+pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_bpy")]
 
 RENDERS: Final = {"worker": True, "use": "always"}
 LIMIT_S: Final = 240.0

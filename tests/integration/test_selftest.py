@@ -48,6 +48,7 @@ def test_a_working_machine_passes_all_steps(
     assert LAN.address not in report
 
 
+@pytest.mark.usefixtures("forked_own_nodes")
 def test_without_blender_the_report_has_a_remedy_and_the_steps_not_run(
     stopped: Farm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
