@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.rules.frames import batches
+from flamenco_p2p.rules.jobs import persistent_data
 from flamenco_p2p.worker.blender.idle_cores import IdleCores
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.api.requests import Farm
@@ -65,13 +66,14 @@ def test_a_scene_that_gains_is_offered_it_after_its_test_frames_and_at_the_next_
     assert not files_below(tmp_path / "out", "*0998.png")  # the compared one
     offer = f"{summary['speed_up']['sentence']} To use it for the rest: flamenco-p2p override"
     assert offer in in_terminal(farm.url, "jobs", job)
-    assert offer in submit(farm, tmp_path, scenes / "heavy.blend")[1]
+    assert offer in submit(farm, tmp_path, scenes / "heavy.blend", "--frames", "1-9")[1]
     assert offer in in_terminal(farm.url, "status")
 
 
 def test_a_scene_whose_pictures_change_is_not_offered_it(
-    farm: Farm, scenes: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    farm: Farm, scenes: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch
 ) -> None:
+    monkeypatch.setattr(persistent_data, "_LEAST_SAVING_S", 15.0)  # so a smaller scene will do
     job, _ = submit(farm, tmp_path, scenes / "simplified.blend")
     patiently(lambda: findings(caplog))
     done = farm.job(job)["summary"]["done"]

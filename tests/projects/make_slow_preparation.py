@@ -19,10 +19,19 @@ scene.camera.location.z += 1
 scene.camera.keyframe_insert("location", frame=2000)
 bpy.ops.wm.save_as_mainfile(filepath=str(folder / "plain.blend"))
 
-bpy.ops.mesh.primitive_grid_add(x_subdivisions=400, y_subdivisions=400, size=20)
-bpy.context.object.hide_viewport = True  # windows without a graphics card would draw it for long
+
+def add_grid(lines):
+    bpy.ops.mesh.primitive_grid_add(x_subdivisions=lines, y_subdivisions=lines, size=20)
+    grid = bpy.context.object
+    grid.hide_viewport = True  # windows without a graphics card would draw it for long
+    return grid
+
+
+heavy = add_grid(400)
 bpy.ops.wm.save_as_mainfile(filepath=str(folder / "heavy.blend"))
 
+bpy.data.meshes.remove(heavy.data)
+add_grid(220)
 cube.modifiers.new("smooth", "SUBSURF").render_levels = 3
 scene.render.use_simplify = True
 for frame, level in ((1, 0), (100, 3)):
