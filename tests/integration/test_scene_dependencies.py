@@ -176,9 +176,8 @@ def test_a_scene_that_blender_cannot_render_is_reported(projects: Path) -> None:
 
 
 @pytest.mark.parametrize("projects", [OLD], indirect=True)  # newer ones are compressed
-@pytest.mark.parametrize("name", ["warnings/shot.blend", "oddities/odd.blend"])
 def test_any_field_may_be_missing_in_a_file(
-    projects: Path, name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    projects: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first versions of Blender had few of today's fields."""
     asked: set[bytes] = set()
@@ -188,20 +187,20 @@ def test_any_field_may_be_missing_in_a_file(
         asked.add(path if isinstance(path, bytes) else path[-1])
         return get(piece, path, *more)
 
+    contents, fields, old = [], set(), tmp_path / "old.blend"
     with monkeypatch.context() as patch:
         patch.setattr(BlendFileBlock, "get", remember)
-        DependencyTracer(str(projects / name)).run()
-    content, old = (projects / name).read_bytes(), tmp_path / "old.blend"
-    names = content.rindex(b"SDNANAME")
-    for field in sorted(asked - {b"id", b"name", b"next", b"first"}):  # all versions have these
-        old.write_bytes(
-            content[:names]
-            + re.sub(
-                rb"(?<=[\0*])%b(?=[\0\[])" % re.escape(field), b"_" * len(field), content[names:]
-            )
-        )
-        DependencyTracer(str(old)).run()
-    assert len(asked) > 25
+        for name in ("warnings/shot.blend", "oddities/odd.blend"):
+            asked.clear()
+            DependencyTracer(str(projects / name)).run()
+            assert len(asked) > 25
+            contents.append((projects / name).read_bytes().rpartition(b"SDNANAME"))
+            fields |= asked
+    for field in sorted(fields - {b"id", b"name", b"next", b"first"}):  # all versions have these
+        named = rb"(?<=[\0*])%b(?=[\0\[])" % re.escape(field)
+        for blocks, mark, names in contents:  # in turn, so that their structures are decoded once
+            old.write_bytes(blocks + mark + re.sub(named, b"_" * len(field), names))
+            DependencyTracer(str(old)).run()
 
 
 @pytest.mark.parametrize("projects", [OLD], indirect=True)  # newer ones are compressed
