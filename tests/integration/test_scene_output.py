@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.api.requests import eventually
+from tests.integration.studio import copy_known_blenders
 from tests.integration.terminal import LIMIT_S, Farm
 from tests.on_disk import files_below
 from tests.projects.blenders import HERE as PROJECTS
@@ -94,12 +95,14 @@ def test_frames_of_earlier_jobs_are_replaced_without_copies(
     run = farm.run if has_node else farm.run_apart  # without one, each command remembers on disk
     if not has_node:
         monkeypatch.setenv("XDG_CACHE_HOME", str(farm.folder / "cache"))
+        copy_known_blenders(farm.folder / "cache")
         url = (farm.data_dir / "address").read_text(encoding="ascii").strip()
         submit += ["--manager", url, "--data-dir", str(farm.folder / "none")]
     own = file.parent / "shot_0009.png"
     own.write_bytes(b"painted")
     notes = [run(*submit).stderr for _ in range(2)]
     before = own.read_bytes()
+    submit += ["--set", "fps=0"]  # the video has been replaced once
     notes.append(run(*submit, "--override", "size=50%").stderr)
     assert own.read_bytes() != before
     assert frames(file.parent) == {
