@@ -167,6 +167,8 @@ def test_frames_are_those_of_the_artists_blender(
         path.write_text(text)
     artist, scene = Artist(tmp_path, variables), tmp_path / "scene.blend"
     make = ("--python-exit-code", "1", "--python", str(tmp_path / "make.py"))
+    if uses == HAS_SCRIPT:  # it needs no preferences, so a fork will do
+        make = ("--factory-startup", *make)
     artist.blender(*make, str(scene), "-o", f"{tmp_path}/expected", "-f", str(FRAME))
     (expected,) = tmp_path.glob("expected*.png")
     assert looks_as(artist.submits(farm, scene, "--with-addons"), expected)
