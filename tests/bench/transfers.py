@@ -19,6 +19,7 @@ from typing import Any
 
 from tests.bench.figures import Figure
 from tests.bench.own_node import ROOT
+from tests.integration.running import start_module
 from tests.network.lab.lan import Lan
 
 HOW = (
@@ -35,7 +36,7 @@ PROJECT_FILES = 20
 class Machine:
     """A node as a process (transfer_node)."""
 
-    def __init__(self, process: asyncio.subprocess.Process, about: list[str]) -> None:
+    def __init__(self, process: subprocess.Popen[bytes], about: list[str]) -> None:
         self._process = process
         self.about = about
 
@@ -43,12 +44,13 @@ class Machine:
         """Send a command to the node; return its answer."""
         assert self._process.stdin is not None
         self._process.stdin.write(json.dumps({"do": do, **words}).encode() + b"\n")
+        self._process.stdin.flush()
         return await _answer(self._process)
 
 
-async def _answer(process: asyncio.subprocess.Process) -> Any:
+async def _answer(process: subprocess.Popen[bytes]) -> Any:
     assert process.stdout is not None
-    if not (line := await process.stdout.readline()):
+    if not (line := await asyncio.to_thread(process.stdout.readline)):
         raise RuntimeError("The node has ended; its output is above.")
     return json.loads(line)
 
@@ -75,13 +77,11 @@ async def _machines(folder: Path, count: int, mbit: int) -> AsyncIterator[list[M
             machines = []
             for number, (host, begin) in enumerate(lines, start=1):
                 words = ["-m", "tests.bench.transfer_node", str(number), str(folder), host]
-                process = await asyncio.create_subprocess_exec(
-                    *begin, sys.executable, *words,
+                process = start_module(
+                    [*begin, sys.executable, *words],
                     cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                 )  # fmt: skip
-                stack.push_async_callback(process.wait)
-                assert process.stdin is not None
-                stack.callback(process.stdin.close)
+                stack.enter_context(process)  # it ends with its input
                 machines.append(Machine(process, await _answer(process)))
             for machine in machines:
                 everybody = [other.about for other in machines if other is not machine]

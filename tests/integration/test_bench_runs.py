@@ -9,13 +9,14 @@ import pytest
 
 from tests.integration.running import run_module
 
+pytestmark = pytest.mark.usefixtures("forked_nodes")
+
 TINY = (
     *("--tasks", "40,80", "--workers", "1,3", "--seconds", "0.1", "--large-job", "600"),
     *("--jobs", "2", "--nodes", "1", "--file-mib", "4", "--repeats", "2"),
 )
 
 
-@pytest.mark.usefixtures("forked_nodes")
 def test_the_benchmark_measures_everything_that_it_lists(tmp_path: Path) -> None:
     target = tmp_path / "figures.json"
     run_module("tests.bench", "--quick", *TINY, "--json", str(target))

@@ -8,6 +8,8 @@ import pytest
 
 from tests.integration.running import run_module
 
+pytestmark = pytest.mark.usefixtures("forked_nodes")
+
 
 def test_every_acknowledged_change_survives_forty_kills() -> None:
     output = run_module("tests.restarts", "--count", "40", "--seed", "1")
@@ -19,7 +21,6 @@ def test_state_lost_in_a_power_cut_is_restored_from_the_log() -> None:
     assert "12 of all with a power cut" in output
 
 
-@pytest.mark.usefixtures("forked_nodes")
 def test_killing_a_node_during_work_loses_no_task_and_blocks_none() -> None:
     output = run_module("tests.restarts", "--daemon", "--count", "4", "--seed", "1")
     assert "every one present and completed, none assigned again" in output
