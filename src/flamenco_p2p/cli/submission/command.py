@@ -8,7 +8,7 @@ import os
 from contextlib import AsyncExitStack, nullcontext
 from importlib import import_module
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 import msgspec
@@ -26,6 +26,9 @@ from flamenco_p2p.submit.job_settings import IDLE_S
 from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
 from flamenco_p2p.wire.jobs.submissions import SubmissionWanted, WantedWay
 from flamenco_p2p.worker.programs import Programs
+
+if TYPE_CHECKING:
+    from flamenco_p2p.library.submitted_job import SubmittedJob
 
 
 def _complete_job_type(
@@ -242,11 +245,20 @@ def submit(
             submitted = node_requests.submit_with_scene(
                 target, submission, may_lack_files=missing_ok is None, quiet=as_json
             )
-    from flamenco_p2p.cli.submission import outcome  # slow to import: the farm works meanwhile
+    _report(target, submitted, job.get("conditions", {}), wait=wait, as_json=as_json)
 
-    outcome.note_ignored_conditions(target, submitted, job.get("conditions", {}))
+
+def _report(
+    target: TargetNode, submitted: SubmittedJob, conditions: Any, *, wait: bool, as_json: bool
+) -> None:
+    """Tell about the job. Imports take time from its first frame, so only needed ones are made."""
+    from flamenco_p2p.cli.submission import confirmation
+
+    if wait:  # before the job is announced, as from then on Ctrl+C gets an answer
+        from flamenco_p2p.cli.submission import outcome
+    confirmation.note_ignored_conditions(target, submitted, conditions)
     if not as_json:
-        outcome.print_submitted(target, submitted, wait=wait)
+        confirmation.print_submitted(target, submitted, wait=wait)
     status = outcome.wait_until_finished(target, submitted, quiet=as_json) if wait else None
     if as_json:
         shown = outcome.current_job(target, submitted.job) if wait else submitted.job

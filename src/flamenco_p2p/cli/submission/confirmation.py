@@ -1,0 +1,55 @@
+"""Tells what there is to know about a job that was just submitted."""
+
+from __future__ import annotations
+
+import msgspec
+
+from flamenco_p2p.cli.farm_requests import call_node
+from flamenco_p2p.cli.jobs.summary import speed_up_lines
+from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
+from flamenco_p2p.cli.lookup import AnyJson
+from flamenco_p2p.cli.output import duration, print_note, short_id
+from flamenco_p2p.cli.target import TargetNode
+from flamenco_p2p.client.answers import Job
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.library.submitted_job import SubmittedJob
+
+
+def print_submitted(target: TargetNode, submitted: SubmittedJob, *, wait: bool) -> None:
+    """Print where the job's results go and, unless it is followed with `wait`, why it waits."""
+    job = submitted.job
+    print_note(f"{job.name} is submitted: job {job.id}. {submitted.transfer_reason}".rstrip())
+    if submitted.needs_fetch and not wait:
+        print_note(f"Download its frames with `flamenco-p2p fetch {short_id(job.id)} FOLDER`.")
+    elif submitted.folder:
+        print_note(f"Frames go to {submitted.folder}")
+    if duration_text := _previous_duration_text(target, job):
+        print_note(duration_text)
+    if not wait:  # else the progress shows it
+        for line in speed_up_lines(msgspec.to_builtins(job)):
+            print_note(line)
+        if job.status == "queued" and (why := call_node(target, why_waiting, job.id)):
+            print_note(why)
+
+
+def note_ignored_conditions(target: TargetNode, submitted: SubmittedJob, sent: AnyJson) -> None:
+    """Say so if a job lacks the conditions that it was submitted with: older managers skip them."""
+    if not any(sent.values()):
+        return
+    if "conditions" not in call_node(target, FarmClient.job_details, submitted.job.id):
+        print_note(
+            "The job neither waits nor has limits: the farm's manager has an older flamenco-p2p. "
+            f"To stop it: flamenco-p2p pause {short_id(submitted.job.id)}"
+        )
+
+
+def _previous_duration_text(target: TargetNode, job: Job) -> str:
+    """Return a note on the machine time of the last job of the same file; "" if unknown."""
+    try:
+        before = call_node(target, FarmClient.machine_time, job.id).get("before")
+    except FarmError:  # this is only a note
+        return ""
+    if before is None:
+        return ""
+    return f"The last job of this file took {duration(before['seconds'])} of machine time."
