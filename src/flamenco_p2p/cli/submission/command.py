@@ -252,18 +252,20 @@ def _report(
     target: TargetNode, submitted: SubmittedJob, conditions: Any, *, wait: bool, as_json: bool
 ) -> None:
     """Tell about the job. Imports take time from its first frame, so only needed ones are made."""
-    from flamenco_p2p.cli.submission import confirmation
+    from flamenco_p2p.cli.submission.confirmation import confirm_submission
 
-    if wait:  # before the job is announced, as from then on Ctrl+C gets an answer
-        from flamenco_p2p.cli.submission import outcome
-    confirmation.note_ignored_conditions(target, submitted, conditions)
-    if not as_json:
-        confirmation.print_submitted(target, submitted, wait=wait)
-    status = outcome.wait_until_finished(target, submitted, quiet=as_json) if wait else None
+    if not wait:
+        confirm_submission(target, submitted, conditions, wait=False, quiet=as_json)
+        if as_json:
+            print_json(submitted.with_local_paths(submitted.job))
+        return
+    from flamenco_p2p.cli.submission import outcome  # first, so that Ctrl+C then gets an answer
+
+    confirm_submission(target, submitted, conditions, wait=True, quiet=as_json)
+    status = outcome.wait_until_finished(target, submitted, quiet=as_json)
     if as_json:
-        shown = outcome.current_job(target, submitted.job) if wait else submitted.job
-        print_json(submitted.with_local_paths(shown))
-    if status not in (None, "completed"):
+        print_json(submitted.with_local_paths(outcome.current_job(target, submitted.job)))
+    if status != "completed":
         click.get_current_context().exit(1)
 
 

@@ -16,8 +16,13 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.library.submitted_job import SubmittedJob
 
 
-def print_submitted(target: TargetNode, submitted: SubmittedJob, *, wait: bool) -> None:
+def confirm_submission(
+    target: TargetNode, submitted: SubmittedJob, conditions: AnyJson, *, wait: bool, quiet: bool
+) -> None:
     """Print where the job's results go and, unless it is followed with `wait`, why it waits."""
+    _note_ignored_conditions(target, submitted, conditions)
+    if quiet:
+        return
     job = submitted.job
     print_note(f"{job.name} is submitted: job {job.id}. {submitted.transfer_reason}".rstrip())
     if submitted.needs_fetch and not wait:
@@ -33,7 +38,7 @@ def print_submitted(target: TargetNode, submitted: SubmittedJob, *, wait: bool) 
             print_note(why)
 
 
-def note_ignored_conditions(target: TargetNode, submitted: SubmittedJob, sent: AnyJson) -> None:
+def _note_ignored_conditions(target: TargetNode, submitted: SubmittedJob, sent: AnyJson) -> None:
     """Say so if a job lacks the conditions that it was submitted with: older managers skip them."""
     if not any(sent.values()):
         return
