@@ -6,6 +6,7 @@ then it drops the timer that would cancel.
 
 import shutil
 import tempfile
+import time
 from functools import partial
 from pathlib import Path
 
@@ -104,9 +105,11 @@ def _render(scene, engine):
     scene.render.engine = engine.bl_idname
     try:
         click(bpy.ops.render.render, scene=scene.name)
-        for _ in range(round(BEGINS_WITHIN_S / LOOK_S)):
-            if not engine.has_begun and _is_rendering(unknown=True):
-                yield LOOK_S
+        # If an engine begins while the script of a panel draws, Blender stays read-only for all
+        # scripts after the render. So the window waits, but not for long.
+        for _ in _looks_until_begun(engine):
+            time.sleep(LOOK_S)
+        yield from _looks_until_begun(engine)
     except RuntimeError as error:  # for instance, it has no camera
         show_message(f"The farm goes on, but Blender cannot show the image: {error}", "WARNING")
     scene.render.engine = own
@@ -114,6 +117,12 @@ def _render(scene, engine):
         yield LOOK_S
     if hasattr(bpy.app, "is_job_running"):
         bpy.utils.unregister_class(engine)  # else people could choose it
+
+
+def _looks_until_begun(engine):
+    for _ in range(round(BEGINS_WITHIN_S / LOOK_S)):
+        if not engine.has_begun and _is_rendering(unknown=True):
+            yield LOOK_S
 
 
 def _is_rendering(*, unknown=False):

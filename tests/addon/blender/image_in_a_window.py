@@ -7,6 +7,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import bpy
@@ -55,6 +56,22 @@ def screenshot(name):
         bpy.ops.screen.screenshot(filepath=f"{folder}/{name}.png")
 
 
+def begin_beside_a_slow_panel():
+    """Let the first render take a while to begin, and a panel draw until it has."""
+    began = []
+
+    def prepare(*_):
+        began.append(time.monotonic())
+        time.sleep(max(0, began[0] + 1.5 - time.monotonic()))
+
+    def draw(*_):
+        while began and not Growing.has_begun and time.monotonic() < began[0] + 3:
+            time.sleep(0.01)
+
+    bpy.app.handlers.render_pre.append(prepare)
+    bpy.types.STATUSBAR_HT_header.append(draw)
+
+
 def steps():
     """Yield the condition to wait for before each next step."""
     bpy.context.preferences.view.show_splash = False
@@ -66,6 +83,7 @@ def steps():
     endless = bpy.data.texts.new("endless.py")
     endless.write(ENDLESS)
     endless.use_module = True
+    begin_beside_a_slow_panel()
     click(bpy.ops.flamenco_p2p.render_image)
     yield has_ranges
     screenshot("growing")
