@@ -312,31 +312,32 @@ def test_the_examples_render_a_dropped_file_and_upload_its_video(
     assert [*receiver.uploads.values()] == [video.read_bytes()]
 
 
-def test_a_node_trusts_the_certificates_that_its_environment_names(
-    stopped: Terminal, new_processes: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def trusted(
+    new_processes: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Receiver]:
+    """Yield a receiver with HTTPS whose certificate the environment names."""
     certificate, receiver = self_signed(tmp_path), Receiver()
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate)
     monkeypatch.setenv("SSL_CERT_FILE", str(certificate))
-    stopped.start("--no-worker")
     with receiver.listening(tls):
-        address = f"https://localhost:{receiver.port}/"
-        stopped.run("hooks", "add", "tracker", address, "--event", "job-canceled")
-        job = stopped.answer("submit", "--type", "echo-sleep-test", "--set", "message=Hi")["id"]
-        stopped.run("cancel", job)
-        eventually(lambda: receiver.accepted, 20)
+        yield receiver
+
+
+def test_a_node_trusts_the_certificates_that_its_environment_names(
+    trusted: Receiver, stopped: Terminal
+) -> None:
+    stopped.start("--no-worker")
+    address = f"https://localhost:{trusted.port}/"
+    stopped.run("hooks", "add", "tracker", address, "--event", "job-canceled")
+    job = stopped.answer("submit", "--type", "echo-sleep-test", "--set", "message=Hi")["id"]
+    stopped.run("cancel", job)
+    eventually(lambda: trusted.accepted, 20)
 
 
 def test_a_command_trusts_the_certificates_that_its_environment_names(
-    stopped: Terminal, new_processes: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    trusted: Receiver, stopped: Terminal
 ) -> None:
-    certificate, receiver = self_signed(tmp_path), Receiver()
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(certificate)
-    monkeypatch.setenv("SSL_CERT_FILE", str(certificate))
-    with receiver.listening(tls):
-        said = stopped.run_apart(
-            "jobs", "--manager", f"https://localhost:{receiver.port}", expect=2
-        )
+    said = stopped.run_apart("jobs", "--manager", f"https://localhost:{trusted.port}", expect=2)
     assert "status 501" in said.stderr  # the receiver's own answer
