@@ -306,17 +306,25 @@ def _worker_reason(
         names = join_names(
             [f"{one.name} ({one.code})" for one in details if one.code not in PERMANENT_OBSTACLES]
         )
-        failing = [one.name for one in details if one.code is WorkerCode.TRIAL]
         return Reason(
             code=Code.NOT_AWAKE,
-            sentence=f"Only {join_names(failing)} could {work_of(task_type)} now, but it "
-            "failed what others completed."
-            if failing
-            else f"No machine that can {work_of(task_type)} is awake.",
+            sentence=_not_awake_sentence(task_type, context, workers),
             remedy=f"Wake one up, or start flamenco-p2p there: {names}.",
             workers=workers,
         )
     return no_suitable_worker(job, task_type, context, workers)
+
+
+def _not_awake_sentence(
+    task_type: str, context: FarmContext, workers: Sequence[WorkerEligibility]
+) -> str:
+    work = work_of(task_type)
+    if failing := [one.name for one in workers if one.code is WorkerCode.TRIAL]:
+        return f"Only {join_names(failing)} could {work} now, but it failed what others completed."
+    if one := next((one for one in workers if one.code is WorkerCode.DECLINED), None):
+        why = end_sentence(context.declined[one.id])
+        return f"{one.name} returned its work: {why} No other machine can {work} now."
+    return f"No machine that can {work} is awake."
 
 
 def _busy_reason(

@@ -299,6 +299,20 @@ async def test_a_worker_that_returns_a_task_gets_other_work_and_the_reason_is_sh
     assert farm.manager.file_availability.check_nodes(later_s), "waiting workers are woken"
 
 
+async def test_a_machine_that_is_off_does_not_hide_why_the_others_returned_a_task(
+    farm: SmallFarm,
+) -> None:
+    up(farm, HOME, OTHER)
+    full, off = await farm.worker("full", node=OTHER), await farm.worker("spare", node=THIRD)
+    await farm.manager.worker_sessions.sign_off(off, clock.fresh_request_id())
+    job = await job_with_files(farm)
+    back = TaskUpdate(status=TaskStatus.QUEUED, activity="This machine's disk is full.")
+    await farm.manager.task_updates.handle(full, await farm.gets(full), back)
+    _, (reason,) = await farm.manager.job_reports.why_job(job)
+    assert "full returned its work: This machine's disk is full." in reason.sentence
+    assert "spare (offline)" in reason.remedy
+
+
 async def test_a_worker_that_returned_a_task_tries_again_when_a_node_comes_up(
     farm: SmallFarm,
 ) -> None:
