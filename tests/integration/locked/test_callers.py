@@ -8,6 +8,7 @@ import json
 import re
 import secrets
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from pathlib import Path
 
 import aiohttp
@@ -184,8 +185,9 @@ async def test_a_link_works_at_every_node_in_every_form_until_it_is_revoked(stud
         async with session.get(f"{link['url']}/api/p2p/v1/follow") as stream:
             assert stream.status == 200
             await ben.revoke_link(link["id"])
-            with pytest.raises(aiohttp.ClientError):
-                await stream.read()
+            # Ben cuts it. If he relays it and the manager cuts first, he ends it in good order.
+            with suppress(aiohttp.ClientPayloadError, aiohttp.ClientOSError):
+                await asyncio.wait_for(stream.read(), 60)
     await until(statuses, {401}.__eq__)
     async with FarmClient(link["url"]) as revoked:
         with pytest.raises(FarmSaid, match="revoked"):
