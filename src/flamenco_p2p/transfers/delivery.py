@@ -276,7 +276,7 @@ class Delivery(TransferPart):
         self._not_downloaded.discard((results.task, results.epoch))  # more blobs may have arrived
 
     async def _is_downloaded(self, results: UndeliveredResults) -> bool:
-        """Return whether all results of a task are already on this machine.
+        """Return whether all that a task has made for the output folder is on this machine.
 
         An earlier run may have stopped before it could deliver them, or report the delivery to the
         farm.
@@ -284,9 +284,12 @@ class Delivery(TransferPart):
         key = (results.task, results.epoch)
         if key in self._not_downloaded:
             return False
-        if not (is_here := await self._has_results(results.task)):
-            self._not_downloaded.add(key)
-        return is_here
+        async for page in self._files.output_pages(results.task):
+            blobs = [file.blob for file in page if not is_range_file(file.path)]
+            if await asyncio.to_thread(self._blobs.missing, blobs):
+                self._not_downloaded.add(key)
+                return False
+        return True
 
     async def deliver_tasks(self, tasks: Sequence[TaskKey], checkout: Checkout) -> None:
         """Deliver all results of some tasks of a job. Raises `FarmError`, `OSError`."""
@@ -297,7 +300,12 @@ class Delivery(TransferPart):
             if missing:
                 size = sum(blob.size for blob in missing)
                 await self._disk_cache.make_room(size, may_exceed_share=True)
-                await self._downloader.fetch(missing, idle_timeout_s=IDLE_TIMEOUT_S)
+                needed = missing & {file.blob for file in page if not is_range_file(file.path)}
+                await self._downloader.fetch(needed, idle_timeout_s=IDLE_TIMEOUT_S)
+                # Of ranges, this is only a second copy; `result_recovery` tries again.
+                await self._downloader.fetch_available(
+                    missing - needed, idle_timeout_s=IDLE_TIMEOUT_S
+                )
             earlier = {path: await self._files.results_at(job, path) for path in unrecorded}
             await asyncio.to_thread(self._deliver_files, job, folder, disk, page, earlier)
 

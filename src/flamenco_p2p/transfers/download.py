@@ -12,6 +12,7 @@ import hashlib
 import logging
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from typing import Final
 
 from flamenco_p2p.client.blob_line import Take
@@ -23,7 +24,7 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.integrity_mark import ProgressCallback
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.transfers.batch_download import BatchDownloader
-from flamenco_p2p.transfers.file_locations import FileLocations, Peer
+from flamenco_p2p.transfers.file_locations import FileLocations, NoSource, Peer
 from flamenco_p2p.transfers.multi_source_download import DownloadContext, MultiSourceDownloads
 from flamenco_p2p.transfers.traffic import IncomingTraffic
 from flamenco_p2p.wire.files.peer_blobs import MAX_ASKED, SMALL_BYTES
@@ -82,6 +83,24 @@ class Downloader:
             async with asyncio.TaskGroup() as group:
                 for _ in range(min(AT_ONCE, len(missing))):
                     group.create_task(self._process_queue(queue, context))
+
+    async def fetch_available(
+        self,
+        wanted: Iterable[Blob],
+        on_progress: ProgressCallback = lambda _: None,
+        *,
+        idle_timeout_s: float,
+    ) -> None:
+        """Do what `fetch` does for a few blobs, but leave out those without a source."""
+
+        async def fetch(blob: Blob) -> None:
+            with suppress(NoSource):
+                await self.fetch([blob], on_progress, idle_timeout_s=idle_timeout_s)
+
+        with single_error():
+            async with asyncio.TaskGroup() as group:
+                for blob in wanted:
+                    group.create_task(fetch(blob))
 
     async def unavailable(self, blobs: Sequence[Blob]) -> set[Blob]:
         """Return the blobs of which all connected nodes say that they do not have them."""

@@ -25,11 +25,13 @@ from flamenco_p2p.files.image_check import ImageState, check_image
 from flamenco_p2p.files.storage_errors import StorageError
 from flamenco_p2p.rules.file_sizes import size_text
 from flamenco_p2p.rules.files.checkout_paths import validate_file_path
+from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.transfers.awaited_results import TaskInputs, add_awaited_results
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.shared_storage import SharedStorage
 
 FIRST_REPORT_S: Final = 2.0
+RANGE_TIMEOUT_S: Final = 5.0
 REPORT_EVERY_S: Final = 20.0
 SAVES_AT_ONCE: Final = 4
 SMALL_BYTES: Final = 32 * 1024 * 1024  # of all results; below, threads cost more than they save
@@ -136,8 +138,10 @@ class LocalTaskFiles(TransferPart):
         check_manifest(path)
         return not self._blobs.missing(file.blob for file in manifest_files(path))
 
-    async def _fetch(self, blobs: Iterable[Blob], report_progress: ReportProgress) -> None:
-        """Download blobs if there is space.
+    async def _fetch(
+        self, blobs: Iterable[Blob], report_progress: ReportProgress, *, are_ranges: bool = False
+    ) -> None:
+        """Download blobs if there is space. Lost ranges are left out: the task renders them.
 
         Raises `DiskShareFull` and the errors of `Downloader.fetch`.
         """
@@ -149,7 +153,12 @@ class LocalTaskFiles(TransferPart):
         progress = _Progress(size, report_progress)
         with single_error():
             async with background(progress.report()):
-                await self._downloader.fetch(missing, progress.add)
+                if are_ranges:
+                    await self._downloader.fetch_available(
+                        missing, progress.add, idle_timeout_s=RANGE_TIMEOUT_S
+                    )
+                else:
+                    await self._downloader.fetch(missing, progress.add)
 
     async def _fetch_earlier_results(
         self, task: TaskKey, report_progress: ReportProgress
@@ -157,9 +166,14 @@ class LocalTaskFiles(TransferPart):
         results: dict[str, Blob] = {}
         async for page in self._files.dependency_outputs(task):
             results |= {file.path: file.blob for _, file in page}
-        if results:
-            await self._fetch(results.values(), report_progress)
-        return results
+        if not results:
+            return results
+        ranges = {blob for path, blob in results.items() if is_range_file(path)}
+        needed = [blob for path, blob in results.items() if not is_range_file(path)]
+        await self._fetch(needed, report_progress)
+        await self._fetch(ranges, report_progress, are_ranges=True)
+        lost = set(await self._blobs.in_thread(self._blobs.missing, ranges))
+        return {path: blob for path, blob in results.items() if blob not in lost}
 
     async def save_outputs(
         self, request: TaskFilesRequest, only: Collection[str] | None = None

@@ -21,7 +21,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, Checkout, FileLocation, ReplicaState
-from flamenco_p2p.farm.ids import JobId, NodeId
+from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.rules.files.replica_placement import replica_rank
 from flamenco_p2p.store.reads.files import UndeliveredResults
@@ -142,6 +142,13 @@ class Replicator(TransferPart):
     async def _has_inputs(self, checkout: Checkout) -> bool:
         blobs = self._disk_cache.retention.manifest_blobs(checkout.manifest)
         return await asyncio.to_thread(all, map(self._blobs.has, blobs))
+
+    async def _has_results(self, task: TaskKey) -> bool:
+        """Return whether all results of a task are on this machine."""
+        async for page in self._files.output_pages(task):
+            if not await asyncio.to_thread(all, (self._blobs.has(file.blob) for file in page)):
+                return False
+        return True
 
     async def _prefetch_inputs(self) -> None:
         """Download the input files of the next job, if they fit without deleting anything."""
