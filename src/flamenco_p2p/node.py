@@ -65,7 +65,6 @@ if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
 
 FILE_THREADS = 4
-BLENDER_COMMAND = {"exe": "{blender}", "exeArgs": "{blenderArgs}"}  # as job types write it
 
 
 class RunningNode(Struct, frozen=True):
@@ -262,8 +261,9 @@ class _Node:
 
     async def _start_blender(self, version: tuple[int, int], need: DeviceNeed) -> None:
         if self.worker is not None:
-            command = self.settings.variables.expand_parameters(BLENDER_COMMAND, platform=os_name())
-            await self.worker.start_blender_early(version, need, command)
+            variables = self.settings.variables
+            await self.worker.start_blender_early(version, need, variables, is_own=True)
+        self.transfers.head_start.announce(self.manager.would_begin, version, need)
 
     async def serve_api(self) -> None:
         """Answer requests, and tell this machine's commands where."""

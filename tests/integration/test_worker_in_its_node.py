@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from contextlib import closing, suppress
+from contextlib import AsyncExitStack, closing, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,8 +15,10 @@ from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.library import announcement, job_builder, own_node
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.submit.job_settings import SceneAnswer
+from tests.bench.many_workers import farm_of
 from tests.integration.api.requests import Farm as Doors
 from tests.integration.api.requests import eventually
+from tests.integration.studio import patiently
 from tests.integration.terminal import LIMIT_S, Farm
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
@@ -95,29 +97,42 @@ def test_a_node_started_with_once_stops_after_one_task(stopped: Farm) -> None:
     at.close()
 
 
+def waiting_blenders(farm: Farm) -> set[int]:
+    found = set()
+    for child in psutil.Process(farm.node.pid).children(recursive=True):
+        with suppress(psutil.NoSuchProcess):  # it has just ended
+            if "serve_without_file" in " ".join(child.cmdline()):
+                found.add(child.pid)
+    return found
+
+
+def announce(at: Doors, data_dir: Path) -> None:
+    headers = {"Authorization": f"Bearer {(data_dir / 'token').read_text().strip()}"}
+    announced = {"blendfile": str(bundled_folder("examples") / "orrery.blend")}
+    at.ask("POST", "/api/p2p/v1/expected-submissions", announced, headers=headers).says(204)
+
+
 @pytest.mark.blender
 def test_blender_waits_for_an_announced_job_until_the_worker_sleeps(started: Farm) -> None:
-    at = doors(started)
-    worker = worker_of(at)
-    scene = bundled_folder("examples") / "orrery.blend"
-    token = (started.data_dir / "token").read_text().strip()
-    headers = {"Authorization": f"Bearer {token}"}
+    with closing(doors(started)) as at:
+        worker = worker_of(at)
+        announce(at, started.data_dir)
+        eventually(lambda: waiting_blenders(started), within_s=LIMIT_S)
+        ask_for(at, worker, "asleep")
+        eventually(lambda: not waiting_blenders(started), within_s=LIMIT_S)
 
-    def blenders() -> list[int]:
-        assert started.node is not None
-        found = []
-        for child in psutil.Process(started.node.pid).children(recursive=True):
-            with suppress(psutil.NoSuchProcess):  # it has just ended
-                if "serve_without_file" in " ".join(child.cmdline()):
-                    found.append(child.pid)
-        return found
 
-    announced = {"blendfile": str(scene)}
-    at.ask("POST", "/api/p2p/v1/expected-submissions", announced, headers=headers).says(204)
-    eventually(blenders, within_s=LIMIT_S)
-    ask_for(at, worker, "asleep")
-    eventually(lambda: not blenders(), within_s=LIMIT_S)
-    at.close()
+@pytest.mark.blender
+async def test_an_idle_machine_starts_blender_for_the_scene_of_another_one(tmp_path: Path) -> None:
+    def has_blender() -> bool:
+        with closing(Doors(laptop.url)) as at, suppress(psutil.NoSuchProcess):
+            announce(at, laptop.folder)  # again, as the worker may not be awake yet
+            return any("serve_without_file" in " ".join(c.cmdline()) for c in desktop.children())
+        return False
+
+    async with AsyncExitStack() as stack:
+        desktop, laptop = await farm_of(2, tmp_path, stack, worker=True)
+        await asyncio.to_thread(patiently, has_blender)
 
 
 @pytest.mark.blender

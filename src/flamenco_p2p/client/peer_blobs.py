@@ -18,8 +18,10 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.files.peer_blobs import (
     AVAILABILITY_PATH,
     BUNDLE_PATH,
+    EXPECTED_SCENES_PATH,
     OFFER_PATH,
     BlobAvailability,
+    ExpectedScene,
     encode_blob_query,
 )
 
@@ -48,6 +50,11 @@ class PeerBlobs(PeerSession):
                     raise StrangeAnswer(url, "it sent more bytes than requested")
                 left -= len(data)
                 yield data
+
+    async def announce(self, url: str, scene: ExpectedScene) -> None:
+        """Tell a member that a scene is being submitted."""
+        body, headers = msgspec.json.encode(scene), {"Content-Type": "application/json"}
+        await self.decoded(bytes, "POST", url + EXPECTED_SCENES_PATH, body=body, headers=headers)
 
     async def offer(
         self, url: str, blobs: Sequence[Blob], job_bytes: int

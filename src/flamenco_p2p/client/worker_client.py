@@ -128,12 +128,16 @@ class WorkerClient(BaseClient):
             case _:
                 return answer.read_as(AssignedTask)
 
-    async def next_task(self, task: str, batch: int = 1) -> AssignedTask | None:
+    async def next_task(
+        self, task: str, batch: int = 1, *, is_early: bool = False
+    ) -> AssignedTask | None:
         """Ask for the task that this worker will get after its present one.
 
-        `batch`: how many frames of the same job it wants to render in one go.
+        `batch`: how many frames of the same job it wants to render in one go. `is_early`: it still
+        renders the present task.
         """
-        answer = await self._node.call("POST", f"/api/p2p/v1/worker/task/{task}/next?batch={batch}")
+        route = f"/api/p2p/v1/worker/task/{task}/next?batch={batch}{'&early=true' * is_early}"
+        answer = await self._node.call("POST", route)
         if answer.status in (204, 404):  # older managers do not know the question
             return None
         return answer.must_be(200).read_as(AssignedTask)

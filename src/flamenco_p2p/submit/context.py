@@ -36,8 +36,8 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     `url`: of the node that takes the job. `shared_folders`: those that all machines see, as paths
     on this machine. `register_output_folder`: returns the job's fields `home` and `home_id` for a
     folder of this machine; it blocks. `folder`: for temporary files. `start_blender`: starts the
-    given version for the job's first frame, if this machine is free to render it; again with what
-    the scene needs, once that is known. `waiting_blender`: that one, if it has this command.
+    given version for the job's first frames, on machines that are free; again with what the scene
+    needs, once that is known. `waiting_blender`: this machine's, if it has this command.
     `head_start`: copies stored files to other machines while its context is open.
     `find_output_folder`: returns the folder of a `home_id`, if it is on this machine; it blocks.
     """

@@ -1,4 +1,4 @@
-"""Copy a job's files to idle machines while the submitting node still stores the later ones.
+"""Let idle machines start Blender and copy a job's files while it is still being submitted.
 
 The submitting node offers the stored blobs to each such machine, which downloads them as usual for
 as long as that request stays open. So a head start ends with the storing, a cancellation or a
@@ -11,25 +11,28 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import aclosing, asynccontextmanager
+from contextlib import aclosing, asynccontextmanager, suppress
 from itertools import islice
 from typing import Final
 
 from flamenco_p2p.background import background
 from flamenco_p2p.client.peer_blobs import PeerBlobs
+from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError, single_error
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.rules.files.head_start import MIN_BYTES, ExpectedJob
+from flamenco_p2p.rules.files.head_start import MIN_BYTES, MOST_EARLY_BLENDERS, ExpectedJob
 from flamenco_p2p.transfers.disk_cache import DiskCache, DiskShareFull
 from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.file_locations import Peer
-from flamenco_p2p.wire.files.peer_blobs import MAX_ASKED
+from flamenco_p2p.wire.files.peer_blobs import MAX_ASKED, ExpectedScene
 
 log = logging.getLogger(__name__)
 
 IDLE_TIMEOUT_S: Final = 5.0
+REPEAT_AFTER_S: Final = 2.0
 HEARTBEAT_S: Final = 0.5  # how soon a download ends that is no longer wanted
 
 WouldBegin = Callable[[NodeId, ExpectedJob], bool]
@@ -51,8 +54,33 @@ class HeadStart:
         self._disk_cache = disk_cache
         self._peers = peers
         self._members = members
+        self._announcements = asyncio.Queue[tuple[Peer, ExpectedScene]]()
 
     # --- on the submitting node
+
+    def announce(self, would_begin: WouldBegin, version: tuple[int, int], need: DeviceNeed) -> None:
+        """Let idle machines start Blender for a scene. `run` sends this, so nobody waits."""
+        blender = BlenderNeed(major=version[0], minor=version[1])
+        job = ExpectedJob(size_bytes=0, blender=blender, device=need)
+        idle = (member for member in self._members() if would_begin(member.id, job))
+        for member in islice(idle, MOST_EARLY_BLENDERS):
+            self._announcements.put_nowait((member, ExpectedScene(version, need)))
+
+    async def run(self) -> None:
+        """Send announcements until cancelled. A submission repeats its own; these are left out."""
+        recent: set[tuple[Peer, ExpectedScene]] = set()
+
+        async def send(member: Peer, scene: ExpectedScene) -> None:
+            with suppress(FarmError):  # also of an older node
+                await self._peers.announce(member.url, scene)
+            await asyncio.sleep(REPEAT_AFTER_S)
+            recent.remove((member, scene))
+
+        async with asyncio.TaskGroup() as group:
+            while True:
+                if (announcement := await self._announcements.get()) not in recent:
+                    recent.add(announcement)
+                    group.create_task(send(*announcement))
 
     @asynccontextmanager
     async def offering(

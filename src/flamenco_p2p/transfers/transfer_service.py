@@ -112,7 +112,7 @@ class TransferService:
         async with asyncio.TaskGroup() as group:
             for part in (
                 self.location_reporter, self.delivery, self.result_recovery, self.replicator,
-                self.disk_cache, self.deleted_jobs,
+                self.disk_cache, self.deleted_jobs, self.head_start,
             ):  # fmt: skip
                 group.create_task(part.run())
 

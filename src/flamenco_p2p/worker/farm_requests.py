@@ -118,7 +118,8 @@ class FarmRequests:
         return _as_event(answer)
 
     async def _ask_for_next_task(self, after: str) -> Event:
-        task = await self._farm.next_task(after, self._runner.frames_at_once.batch)
+        batch, is_early = self._runner.frames_at_once.batch, self._runner.is_rendering
+        task = await self._farm.next_task(after, batch, is_early=is_early)
         if task is None:
             return protocol.NothingReserved(after)
         return protocol.NextTaskReserved(after, task)

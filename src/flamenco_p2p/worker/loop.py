@@ -80,11 +80,13 @@ class WorkerLoop:
         self._registration.task_types = tuple(task_types)
         self.update_programs(programs)
 
-    async def start_blender_early(self, argv: Sequence[str]) -> None:
+    async def start_blender_early(self, argv: Sequence[str], *, is_own: bool) -> None:
         """Start a Blender without a file for the next task, unless the worker is busy."""
+        if not is_own and self.giving_way.has_to_wait(is_own=False):
+            return
         self.early_blender.want_spare(argv)
         if self._machine.waits_for_task:
-            await self.early_blender.start(argv)
+            await self.early_blender.start(argv, is_awaited=is_own)
 
     async def run(self) -> State:
         """Run tasks until the worker leaves; return `OFFLINE` (told to, or stopped) or `RESTART`.

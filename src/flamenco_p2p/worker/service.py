@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from flamenco_p2p import __version__
 from flamenco_p2p.background import background
-from flamenco_p2p.config import Config, save_settings
+from flamenco_p2p.config import Config, os_name, save_settings
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import NodeId
@@ -27,6 +27,7 @@ from flamenco_p2p.farm.workers import TEMPORARY_MARK, UseSetting
 from flamenco_p2p.presence.person import user_and_host
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.durations import parse_duration
+from flamenco_p2p.rules.settings.variables import VariableTable
 from flamenco_p2p.worker import oom_score
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.commands import CommandFailed
@@ -40,6 +41,7 @@ from flamenco_p2p.worker.protocol import State
 
 log = logging.getLogger(__name__)
 
+BLENDER_COMMAND: Final = {"exe": "{blender}", "exeArgs": "{blenderArgs}"}  # as job types write it
 INTERNAL_ERROR_STATUS: Final = 70
 """Exit status of a node with `once` whose task failed by an internal error (`EX_SOFTWARE`)."""
 
@@ -106,24 +108,25 @@ class WorkerService:
         return 0.0 if self._worker is None else self._worker.outbox.waiting_since_s
 
     async def start_blender_early(
-        self, version: tuple[int, int], need: DeviceNeed, command: Mapping[str, object]
+        self, version: tuple[int, int], need: DeviceNeed, variables: VariableTable, *, is_own: bool
     ) -> None:
         """Start Blender for a job that is still being submitted, unless the worker is busy.
 
         `version`: of the Blender that saved the scene. `need`: of the scene, as far as it is known.
-        `command`: the parameters `exe` and `exeArgs` of the job's tasks.
+        `variables`: the farm's. `is_own`: it is submitted on this machine.
         """
         if self._worker is None or self._stopping:
             return
         provider, score = self._file_provider, self.config.oom_score_adjust
         try:
+            command = variables.expand_parameters(BLENDER_COMMAND, platform=os_name())
             argv = early_command_line(command, self._worker.programs, version, need)
             begin = () if provider is None else await provider.programs_begin()
             argv = await with_task_rights(argv, begin, None if score < 0 else score)
         except (CommandFailed, FarmError, OSError) as error:  # the job's tasks report this, too
             log.info("Blender is not started early: %s", error)
         else:
-            await self._worker.start_blender_early(argv)
+            await self._worker.start_blender_early(argv, is_own=is_own)
 
     def waiting_blender(self, program: Sequence[str]) -> Callable[..., Awaitable[None]] | None:
         """Return `OpenBlender.call` of that Blender, if it is this program."""

@@ -7,6 +7,7 @@ from typing import Final
 from flamenco_p2p.api.operations.definition import ANY_JSON, BYTES, TEXT, Operation
 from flamenco_p2p.farm.access import Role
 from flamenco_p2p.wire.farm_info import Error
+from flamenco_p2p.wire.files.peer_blobs import ExpectedScene
 from flamenco_p2p.wire.files.shared_folders import SharedFolder
 
 # fmt: off
@@ -39,6 +40,9 @@ PEERS: Final[tuple[Operation, ...]] = (
               {200: SharedFolder, 403: Error, 404: Error},
               query={"name": "The name of its two-way variable; empty: the shared storage."},
               role=Role.NODE),
+    Operation("peers.expected_scenes.expect_scene", "POST", "/api/p2p/v1/peer/expected-scenes",
+              "Start Blender for a scene that is being submitted; only for connected nodes.",
+              {204: None, 403: Error}, body=ExpectedScene, role=Role.NODE),
     Operation("peers.blob_server.list_available_blobs", "POST", "/api/p2p/v1/peer/blobs/which",
               "List which of these job files are on this node; only for connected nodes.",
               {200: BYTES, 403: Error}, body=BYTES, released_as="whichBlobs", role=Role.NODE),

@@ -64,7 +64,7 @@ WORKERS: Final[tuple[Operation, ...]] = (
               "/api/p2p/v1/worker/task/{task_id}/next",
               "Get the task that will follow this one, to prepare it; 204 if unknown.",
               {200: AssignedTask, 204: None}, worker_auth=True, routing=RoutingPolicy.WORKER_POLL,
-              query=_BATCH),
+              query=_BATCH | {"early": "`true`: the worker still renders this task."}),
     Operation("workers.protocol.task_update", "POST", "/api/v3/worker/task/{task_id}",
               "Report progress on a task. 409: the task was assigned to another worker.",
               {204: None, 404: Error, 409: Error}, body=TaskUpdate, worker_auth=True,

@@ -186,7 +186,10 @@ async def schedule_task(request: web.Request, farm: Farm, worker: WorkerId) -> w
 async def reserve_next_task(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
     """POST /api/p2p/v1/worker/task/{task_id}/next"""
     assignment = await farm.manager.dispatch.reserve_next(
-        worker, task_in_path(request), _batch_size(request)
+        worker,
+        task_in_path(request),
+        _batch_size(request),
+        is_early=request.query.get("early") == "true",
     )
     return await _assignment_response(farm, worker, assignment)
 

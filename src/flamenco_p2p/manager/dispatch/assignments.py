@@ -271,14 +271,14 @@ class Dispatch(ManagerPart):
         return reserved.attempt
 
     async def reserve_next(
-        self, worker_id: WorkerId, present: TaskKey, batch: int = 1
+        self, worker_id: WorkerId, present: TaskKey, batch: int = 1, *, is_early: bool = False
     ) -> Assignment | None:
         """Return the task that a worker will get after its present one; None if that is unknown.
 
         The worker may prepare the task and begin to render. The task is its own only once
         `next_task` has returned the same assignment. Only tasks whose files are copied are
         reserved, as they change nothing before that. `batch`: how many frames of the same job the
-        worker wants to render in one go.
+        worker wants to render in one go. `is_early`: it still renders the present task.
         """
         worker = self._live_state.worker(worker_id)
         async with self._choice_lock:
@@ -289,11 +289,7 @@ class Dispatch(ManagerPart):
                 )
                 return reserved.assignment  # the worker may have begun it
             self._reservations.release_next(worker_id)
-            if self._settings.now.is_paused or self._trials.streak_of(worker_id).is_long:
-                return None
-            if await self._second_attempts.find(worker, is_idle=False) is not None:
-                return None  # that comes next
-            if self._comparisons.is_next(worker) or self._comparisons.is_wanted(worker_id, present):
+            if not await self._may_reserve(worker, present, is_early=is_early):
                 return None
             if (chosen := await self._take(worker)) is None:
                 return None
@@ -316,6 +312,17 @@ class Dispatch(ManagerPart):
             if assignment is not None:
                 self._reservations.reserve_next(worker_id, chosen, assignment, present)
         return assignment
+
+    async def _may_reserve(self, worker: Worker, present: TaskKey, *, is_early: bool) -> bool:
+        """Return whether an ordinary task will be a worker's next one."""
+        return not (
+            self._settings.now.is_paused
+            or self._trials.streak_of(worker.id).is_long
+            or (is_early and self._reservations.is_near_end(present.job, worker.id))
+            or await self._second_attempts.find(worker, is_idle=False) is not None
+            or self._comparisons.is_next(worker)
+            or self._comparisons.is_wanted(worker.id, present)
+        )
 
     def _has_waiting_tasks(self, job_id: JobId) -> bool:
         """Return whether a job has no ready tasks, but some that wait for the running ones."""

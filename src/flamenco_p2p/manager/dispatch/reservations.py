@@ -23,7 +23,7 @@ from flamenco_p2p.manager.dispatch.job_queue import Candidate
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
-from flamenco_p2p.rules.jobs.reservations import reserved_epoch
+from flamenco_p2p.rules.jobs.reservations import are_last_tasks, reserved_epoch
 
 RESERVED_S: Final = 12.0
 """Workers renew a reservation long before, while they need it."""
@@ -102,6 +102,15 @@ class Reservations(ManagerPart):
     def next_of(self, worker: WorkerId) -> NextTask | None:
         """Return the task that is reserved as a worker's next one; it may have begun it."""
         return self._next.get(worker)
+
+    def is_near_end(self, job_id: JobId, worker: WorkerId) -> bool:
+        """Return whether other workers may be free for a job's last tasks before this one."""
+        if (job := self._live_state.jobs.get(job_id)) is None:
+            return False
+        at_work = {one.worker for one in self._live_state.leases.values() if one.task.job == job_id}
+        following = sum(one.candidate.job == job_id for one in self._next.values())
+        left = job.tally.ready - following - self.count_in_batches(job_id)
+        return are_last_tasks(left=left, others=len(at_work - {worker}))
 
     def reserve_next(
         self, worker: WorkerId, chosen: Candidate, assignment: Assignment, present: TaskKey

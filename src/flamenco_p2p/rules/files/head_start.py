@@ -19,6 +19,7 @@ from flamenco_p2p.rules.jobs.blender_needs import any_fits, platform_fits
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 
 MIN_BYTES: Final = 16 * 1024 * 1024  # smaller projects are stored before a download could begin
+MOST_EARLY_BLENDERS: Final = 16  # the frames are not known yet; there may be only one
 
 
 class ExpectedJob(Struct, frozen=True, kw_only=True):

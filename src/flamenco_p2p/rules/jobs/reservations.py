@@ -1,4 +1,4 @@
-"""Recognize an attempt that was only reserved, without a record of it.
+"""Decide when a task is reserved, and recognize such an attempt without a record of it.
 
 Its id ends with a digest of what was reserved. So any manager can take the frames that a worker has
 rendered in advance, and none takes frames with outdated settings.
@@ -15,6 +15,15 @@ from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, Job
 
 _DIGEST_BYTES: Final = 6
+_LAST_FOR_EACH: Final = 2
+
+
+def are_last_tasks(*, left: int, others: int) -> bool:
+    """Return whether a job's `left` tasks should wait for the machines that are free first.
+
+    A busy worker that reserved one would keep it from the `others` that work on the job.
+    """
+    return others > 0 and left <= _LAST_FOR_EACH * others
 
 
 def reserved_attempt(

@@ -12,12 +12,14 @@ from typing import Annotated, Final
 import msgspec
 from msgspec import Meta, Struct
 
+from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import Blob, parse_blob
 
 BLOBS_PATH: Final = "/api/p2p/v1/peer/blobs"
 AVAILABILITY_PATH: Final = f"{BLOBS_PATH}/which"
 BUNDLE_PATH: Final = f"{BLOBS_PATH}/some"
 OFFER_PATH: Final = f"{BLOBS_PATH}/offer"
+EXPECTED_SCENES_PATH: Final = "/api/p2p/v1/peer/expected-scenes"
 MAX_ASKED: Final = 500
 SMALL_BYTES: Final = 256 * 1024
 """Files up to this size are sent together in one answer, in the order of the request."""
@@ -29,6 +31,13 @@ TARGET_PARTS: Final = 64
 
 AvailableParts = bool | bytes
 """Whether a node has a blob, or one bit for each part that it has."""
+
+
+class ExpectedScene(Struct, frozen=True):
+    """A scene that is being submitted. `saved_by`: the series of Blender."""
+
+    saved_by: tuple[int, int]
+    device: DeviceNeed
 
 
 class BlobAvailability(Struct, frozen=True, array_like=True):

@@ -1,7 +1,7 @@
 """A Blender that starts before its job exists, and then opens the job's file.
 
-It starts while a job is being submitted on this machine, and again after that job: people who look
-at their frames often send the next version soon.
+It starts while a job is being submitted, and again after that job: people who look at their frames
+often send the next version soon.
 """
 
 from __future__ import annotations
@@ -78,15 +78,15 @@ class EarlyBlender:
             self._closing = asyncio.create_task(self._close_unused())  # noqa: TID251
 
     def want_spare(self, argv: Sequence[str]) -> None:
-        """Let `start_spare` start such a Blender, once."""
+        """Let `start_spare` start such a Blender, until one has waited in vain; (): none."""
         self._spare = argv
 
     async def start_spare(self) -> None:
         """Start the wanted Blender after a while. Cancel this when a task comes."""
         if self._spare:
             await asyncio.sleep(SPARE_AFTER_S)
-            argv, self._spare = self._spare, ()
-            await self.start(argv, is_awaited=False)
+        if self._spare:  # still
+            await self.start(self._spare, is_awaited=False)
 
     def take(self, setup: Setup) -> OpenBlender | None:
         """Return the Blender for this setup, if there is one; it then belongs to the caller."""
@@ -112,5 +112,5 @@ class EarlyBlender:
 
     async def _close_unused(self) -> None:
         await asyncio.sleep(UNUSED_LIMIT_S)
-        self._closing = None
+        self._closing, self._spare = None, ()
         await self.close()

@@ -80,6 +80,11 @@ class TaskRunner:
                 await self.beside.close()
                 await self.slot.resident_blender.close()
 
+    @property
+    def is_rendering(self) -> bool:
+        """Whether the programs of the present task have not ended yet."""
+        return self._present is not None and not self._present.programs_have_ended
+
     def run(self, task: AssignedTask) -> None:
         """Start an assigned task, or continue it if it was prepared."""
         self._running = self._continue_prepared(task) or self._start(task)
@@ -203,5 +208,6 @@ class TaskRunner:
         """Free the memory that no running task needs."""
         self.prepared.drop()
         self.cancel_spare_blender()
+        self.slot.resident_blender.early.want_spare(())
         self._group.create_task(self.slot.resident_blender.close())
         self._group.create_task(self.beside.close_idle())

@@ -42,6 +42,32 @@ async def test_a_reserved_task_is_given_to_its_worker_only(farm: SmallFarm) -> N
     assert await dispatch.next_task(anna) == reserved
 
 
+@pytest.mark.parametrize(
+    ("machines", "left", "is_early", "is_reserved"),
+    [(2, 1, True, False), (3, 4, True, False), (3, 5, True, True), (2, 1, False, True),
+     (1, 1, True, True)],
+)  # fmt: skip
+async def test_the_last_frames_go_to_the_machines_that_are_free_first(
+    farm: SmallFarm, machines: int, left: int, is_early: bool, is_reserved: bool
+) -> None:
+    await farm.job(*[Task()] * (machines + left), checkout=CHECKOUT)
+    for number in range(machines):
+        worker = await farm.worker(f"machine-{number}", node=HOME)
+        present = await farm.gets(worker)
+    reserved = await farm.manager.dispatch.reserve_next(worker, present, is_early=is_early)
+    assert (reserved is not None) == is_reserved
+
+
+async def test_frames_that_others_have_reserved_are_not_left(farm: SmallFarm) -> None:
+    job = await farm.job(*[Task()] * 5, checkout=CHECKOUT)
+    anna, berta = await farm.worker("anna", node=HOME), await farm.worker("berta", node=HOME)
+    first, second = await farm.gets(anna), await farm.gets(berta)
+    assert await farm.manager.dispatch.reserve_next(anna, first, is_early=True)
+    assert not await farm.manager.dispatch.reserve_next(berta, second, is_early=True)
+    await farm.completes(berta, second)
+    assert await farm.gets(berta) == TaskKey(job, 4)
+
+
 async def test_repeated_requests_reserve_the_same_attempt(farm: SmallFarm) -> None:
     await farm.job(*[Task()] * 4, checkout=CHECKOUT)
     anna = await farm.worker("anna", node=HOME)
