@@ -29,7 +29,7 @@ _SMALLEST_SHARE: Final = 10
 
 def wanted_size(frame_s: float) -> int:
     """Return how many frames of this length a batch should have; 1: none."""
-    return max(1, min(MOST_FRAMES, int(BATCH_S / max(frame_s, 0.001))))
+    return max(1, min(MOST_FRAMES, round(BATCH_S / max(frame_s, 0.001))))
 
 
 def granted_size(wanted: int, *, waiting: int, others: int) -> int:

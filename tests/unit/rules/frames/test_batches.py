@@ -20,7 +20,9 @@ def commands(frame: object, file: str = "a.blend", count: int = 1) -> bytes:
     return json.dumps([{"name": "blender-render", "parameters": parameters}] * count).encode()
 
 
-@pytest.mark.parametrize(("frame_s", "size"), [(0, MOST_FRAMES), (0.1, 40), (2.1, 1), (3600, 1)])
+@pytest.mark.parametrize(
+    ("frame_s", "size"), [(0, MOST_FRAMES), (0.1, 40), (2.1, 2), (2.7, 1), (3600, 1)]
+)
 def test_a_batch_takes_about_four_seconds(frame_s: float, size: int) -> None:
     assert wanted_size(frame_s) == size
 
