@@ -332,9 +332,10 @@ def test_without_a_broker_ten_events_are_queued_and_the_rest_dropped_with_a_warn
     broker.start()
     with Subscriber(broker.port) as subscriber:
         change(node, clientID="another try")
-        eventually(lambda: not notes(farm))
+        messages = [subscriber.next()]  # until the node is connected, its queue is full
+        assert not notes(farm)
         last = farm.worker("the last")
-        messages = subscriber.until("flamenco/workers", id=last.id, status="awake")
+        messages += subscriber.until("flamenco/workers", id=last.id, status="awake")
     reported = [payload["id"] for topic, payload in messages if topic == "flamenco/workers"]
     assert reported[0] == workers[0].id
     assert workers[-1].id not in reported
