@@ -199,6 +199,7 @@ class Reservations(ManagerPart):
             case TaskLeaseChanged(task=key) if key in self._batches:
                 self._batches[key].began_s = min(self._batches[key].began_s, clock.steady_s())
             case WorkerChanged(worker=changed) if changed.status is not WorkerStatus.AWAKE:
+                asyncio.get_running_loop().call_soon(self.release_next, changed.id)
                 asyncio.get_running_loop().call_soon(self.expect_no_report, changed.id)
             case TaskChanged(key=key, status=TaskStatus.COMPLETED):
                 self._reserved.pop(key, None)

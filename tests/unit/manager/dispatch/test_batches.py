@@ -236,6 +236,17 @@ async def test_the_batch_of_a_worker_that_has_signed_off_goes_to_others_at_once(
     assert [task.no for task in await farm.does_all(berta)] == [*range(2, FRAMES + 1)]
 
 
+async def test_the_next_batch_of_a_worker_that_has_signed_off_goes_to_others_at_once(
+    farm: SmallFarm, workers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(reservations, "REPORT_S", 3600)
+    monkeypatch.setattr(reservations, "RESERVED_S", 3600)
+    anna, berta = workers
+    assert (await farm.manager.dispatch.reserve_next(anna, await farm.gets(anna), 4)).batch
+    await farm.manager.worker_sessions.sign_off(anna, clock.fresh_request_id())
+    assert sorted(task.no for task in await farm.does_all(berta)) == [*range(1, FRAMES + 1)]
+
+
 async def test_a_new_manager_takes_a_batch_that_was_only_reserved(farm: SmallFarm, workers) -> None:
     anna, berta = workers
     first = await farm.gets(anna)
