@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Final
 
 VARIABLE: Final = re.compile("[{%#<]")  # begins a place for a number, as in “f_{frame}.ply”
+_OF_A_NODE: Final = frozenset({"node.json", "raft.db"})
 
 
 def absolute(text: str, blendfile: str) -> str:
@@ -42,8 +43,14 @@ def split_built_path(text: str) -> tuple[str, str]:
 
 
 def files_below(folder: str, pattern: re.Pattern[str]) -> Iterator[str]:
-    """Yield the files below a folder whose relative paths match the pattern."""
-    for parent, _, names in os.walk(folder):
+    """Yield the files below a folder whose relative paths match the pattern.
+
+    The data folder of a node is left out: it has secrets, and changes all the time.
+    """
+    for parent, folders, names in os.walk(folder):
+        if _OF_A_NODE.issubset(names):
+            folders.clear()
+            continue
         parent = parent.replace(os.sep, "/")
         for name in sorted(names):
             path = f"{parent}/{name}"
