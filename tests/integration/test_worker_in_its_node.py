@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import signal
+import subprocess
 from contextlib import AsyncExitStack, closing, suppress
 from dataclasses import replace
 from pathlib import Path
@@ -14,12 +16,13 @@ import pytest
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.library import announcement, job_builder, own_node
 from flamenco_p2p.library.target import TargetNode
+from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.job_settings import SceneAnswer
 from tests.bench.many_workers import farm_of
 from tests.integration.api.requests import Farm as Doors
 from tests.integration.api.requests import eventually
 from tests.integration.studio import patiently
-from tests.integration.terminal import LIMIT_S, Farm
+from tests.integration.terminal import LIMIT_S, Farm, command, environment
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
@@ -95,6 +98,33 @@ def test_a_node_started_with_once_stops_after_one_task(stopped: Farm) -> None:
     (worker,) = at.get("/worker-mgt/workers")["workers"]
     assert worker["status"] == "offline"
     at.close()
+
+
+def test_a_node_whose_terminal_is_closed_stops_in_good_order(started: Farm) -> None:
+    node, started.node = started.node, None
+    with node:
+        node.stdout.close()
+        for _ in ("from the shell", "from the system"):
+            node.send_signal(signal.SIGHUP)
+        assert node.wait(LIMIT_S) == 0
+    started.start("--no-worker")
+    assert [one["status"] for one in started.answer("workers")["workers"]] == ["offline"]
+
+
+def test_a_node_started_with_nohup_outlives_its_terminal(stopped: Farm) -> None:
+    argv, variables = command(*ALONE, "--no-worker"), environment(stopped.data_dir)
+    stopped.node = subprocess.Popen(
+        ["nohup", *argv], env=variables, stdout=subprocess.PIPE, text=True
+    )
+    assert any(line.startswith("Submit a scene") for line in stopped.node.stdout)
+    stopped.node.send_signal(signal.SIGHUP)
+    stopped.run("jobs")
+    assert stopped.stop() == (0, "The node has stopped.\n")
+
+
+def test_the_data_of_a_node_is_no_file_of_a_project_around_it(started: Farm) -> None:
+    (started.folder / "slate.txt").touch()
+    assert [*files_below(str(started.folder), re.compile(".*"))] == [f"{started.folder}/slate.txt"]
 
 
 def waiting_blenders(farm: Farm) -> set[int]:

@@ -130,7 +130,8 @@ def program(
     variables, or in the file flamenco-p2p.toml in the data folder.
     """
     if context.invoked_subcommand is None:
-        from flamenco_p2p.cli.node.run import as_settings, end_with_input, run
+        from flamenco_p2p.cli.node.run import as_settings, run
+        from flamenco_p2p.cli.node.signals import end_with_input
 
         if until_input_ends:
             end_with_input()

@@ -5,29 +5,26 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-import signal
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
-from threading import Thread
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
-import psutil
 from msgspec.structs import replace
 
 from flamenco_p2p import __version__, clock, networks
 from flamenco_p2p.autostart.windows import continue_without_window
 from flamenco_p2p.background import background
-from flamenco_p2p.cli import EXIT_INTERRUPTED
 from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, find_farm_error
 from flamenco_p2p.cli.libraries import use_less_memory
 from flamenco_p2p.cli.node import supervisor
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
 from flamenco_p2p.cli.node.farm_line import farm_line
 from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
+from flamenco_p2p.cli.node.signals import stop_on_signals
 from flamenco_p2p.cli.node.temporary_start import check_temporary
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
@@ -239,7 +236,7 @@ async def _run_node(
     from flamenco_p2p.node import running_node  # slow to import, and only needed here
 
     stop = asyncio.Event()
-    _handle_signals(stop)
+    stop_on_signals(stop)
     await asyncio.to_thread(_complete_installation)  # before any hint names its command
     async with running_node(config, folder) as node:
         for line in _startup_lines(config, node, folder.path, log_file):
@@ -339,35 +336,3 @@ def _lan_addresses() -> list[str]:
         for each in networks.interfaces()
         if each.up and not each.loopback and not each.network.is_link_local
     ]
-
-
-def _handle_signals(stop: asyncio.Event) -> None:
-    """Stop the node on the first SIGINT or SIGTERM; kill it on the second."""
-    loop = asyncio.get_running_loop()
-
-    def on_signal(*_: object) -> None:
-        if stop.is_set():
-            _force_exit()
-        loop.call_soon_threadsafe(stop.set)
-
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, on_signal)
-
-
-def end_with_input() -> None:
-    """Exit at once when the input ends, as the program that started this node has ended."""
-
-    def wait() -> None:
-        while os.read(0, 1024):
-            pass
-        _force_exit()
-
-    Thread(target=wait, daemon=True).start()
-
-
-def _force_exit() -> None:
-    """Kill all child processes and exit. Acknowledged changes are on disk already."""
-    for child in psutil.Process().children(recursive=True):
-        with suppress(psutil.Error):
-            child.kill()
-    os._exit(EXIT_INTERRUPTED)

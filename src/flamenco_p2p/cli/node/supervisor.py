@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from flamenco_p2p import clock, disk, updates
 from flamenco_p2p.cli.hints import started_as
+from flamenco_p2p.cli.node.signals import on_closed_terminal
 from flamenco_p2p.cli.output import print_note
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
@@ -169,6 +170,7 @@ def supervise(data_dir: Path, arguments: Sequence[str]) -> int:
     supervisor = Supervisor(data_dir, arguments)
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, supervisor.pass_signal)
+    on_closed_terminal(supervisor.pass_signal)
     return supervisor.run()
 
 

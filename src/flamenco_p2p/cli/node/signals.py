@@ -1,0 +1,62 @@
+"""How a node's process is asked to end: by signals, a closed terminal, or the end of its input."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from threading import Thread
+
+import psutil
+
+from flamenco_p2p.cli import EXIT_INTERRUPTED
+
+
+def stop_on_signals(stop: asyncio.Event) -> None:
+    """Stop the node on the first SIGINT or SIGTERM, and kill it on the second; SIGHUP stops it."""
+    loop = asyncio.get_running_loop()
+
+    def on_signal(*_: object) -> None:
+        if stop.is_set():
+            _force_exit()
+        loop.call_soon_threadsafe(stop.set)
+
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, on_signal)
+    on_closed_terminal(lambda _: loop.is_closed() or loop.call_soon_threadsafe(stop.set))
+
+
+def on_closed_terminal(stop: Callable[[int], object]) -> None:
+    """Call `stop` once, with the signal's number, when the terminal is closed; not after nohup."""
+
+    def on_hangup(number: int, _frame: object) -> None:
+        signal.signal(number, signal.SIG_IGN)  # both the shell and the system send one
+        nothing = os.open(os.devnull, os.O_WRONLY)
+        for stream in (1, 2):  # writing would fail now
+            os.dup2(nothing, stream)
+        stop(number)
+
+    if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, on_hangup)
+
+
+def end_with_input() -> None:
+    """Exit at once when the input ends, as the program that started this node has ended."""
+
+    def wait() -> None:
+        while os.read(0, 1024):
+            pass
+        _force_exit()
+
+    Thread(target=wait, daemon=True).start()
+
+
+def _force_exit() -> None:
+    """Kill all child processes and exit. Acknowledged changes are on disk already."""
+    for child in psutil.Process().children(recursive=True):
+        with suppress(psutil.Error):
+            child.kill()
+    os._exit(EXIT_INTERRUPTED)
