@@ -15,7 +15,7 @@ BATCH_S: Final = 4.0
 """So long a batch should take: its frames appear together, and a crash loses them."""
 
 BATCH_LIMIT_S: Final = 6.0
-"""After this time a batch begins no more frames: they have become slower."""
+"""A batch begins no frame that would probably end later: frames have become slower."""
 
 LONG_FRAME_S: Final = 10.0
 """A frame that takes longer is broken off: it would keep the rest of its batch from others."""

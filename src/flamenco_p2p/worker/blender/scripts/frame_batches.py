@@ -28,6 +28,7 @@ class Batch:
     def __init__(self, request: dict[str, Any], flush_output: Callable[[], None]) -> None:
         self._folder = request["outputs"]
         self._request, self._began_s = request, time.perf_counter()  # its limit may change
+        self._used_s = 0.0
         self._flush_output = flush_output
         self._known: set[str] = set()
         self._is_pending = False  # a saved frame waits for its preview
@@ -60,7 +61,9 @@ class Batch:
 
     def end_frame(self, *, is_last: bool) -> None:
         """Note that a frame is saved. `is_last`: of this call to Blender."""
-        self.goes_on = time.perf_counter() - self._began_s < self._request["batch_limit_s"]
+        before_s, self._used_s = self._used_s, time.perf_counter() - self._began_s
+        frame_s = self._used_s - before_s  # the next one probably takes as long
+        self.goes_on = self._used_s + frame_s < self._request["batch_limit_s"]
         self._is_pending = is_last or not self.goes_on
         if not self._is_pending:
             self._name_files()
