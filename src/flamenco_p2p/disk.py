@@ -35,6 +35,9 @@ WRITTEN_AT_ONCE: Final = 256 * 1024
 BUSY_PAUSES_S: Final = (0.05, 0.1, 0.2, 0.4)
 """How long to wait for a program that has a file open, if the file cannot be renamed meanwhile."""
 
+O_BINARY: Final[int] = getattr(os, "O_BINARY", 0)
+"""Without it, Windows changes line ends, and cuts off a last byte 0x1A when it opens a file."""
+
 _FICLONE: Final = 0x40049409  # of Linux
 
 
@@ -110,7 +113,7 @@ def flush(path: str | Path) -> None:
     if sys.platform == "win32" and os.path.isdir(path):
         return  # names are always durable on Windows
     try:
-        descriptor = os.open(path, os.O_RDWR if sys.platform == "win32" else os.O_RDONLY)
+        descriptor = os.open(path, os.O_RDWR | O_BINARY if sys.platform == "win32" else os.O_RDONLY)
         try:
             flush_open(descriptor)
         finally:
@@ -240,7 +243,7 @@ def _copy_into_place(source: str | Path, target: str | Path, mode_flag: int) -> 
     flags = os.O_WRONLY | os.O_CREAT | mode_flag | getattr(os, "O_NOFOLLOW", 0)
     with open(source, "rb", buffering=0) as read:
         mode = os.fstat(read.fileno()).st_mode & 0o777
-        write = os.open(target, flags | getattr(os, "O_BINARY", 0), mode | 0o200)
+        write = os.open(target, flags | O_BINARY, mode | 0o200)
         try:
             _copy_bytes(read.fileno(), write)
             flush_open(write)
@@ -273,7 +276,7 @@ def write_atomically(
     path.parent.mkdir(parents=True, exist_ok=True)
     part = path.with_name(path.name + ".part")
     part.unlink(missing_ok=True)
-    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0)
+    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | O_BINARY
     descriptor = os.open(part, flags, 0o600 if private else 0o666)
     try:
         number = os.fstat(descriptor).st_ino
@@ -349,10 +352,18 @@ def _try_lock(take: Callable[[], object]) -> bool:
 # --- disks
 
 
+def is_mounted(point: Path) -> bool:
+    """Return whether a disk is mounted at a path now."""
+    try:  # on Windows, drives and shares count as mount points even while they are gone
+        return os.path.isdir(point) and os.path.ismount(point)
+    except OSError:
+        return False
+
+
 def mount_of(path: Path) -> Path:
     """Return the mount point of the disk for a path, which need not exist."""
     real = Path(os.path.realpath(path))
-    return next((each for each in (real, *real.parents) if each.is_mount()), Path(real.anchor))
+    return next((each for each in (real, *real.parents) if is_mounted(each)), Path(real.anchor))
 
 
 def mounts() -> list[Mount]:

@@ -20,7 +20,7 @@ from enum import Enum, auto
 from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple, Protocol
 
-from flamenco_p2p.disk import clone, flush, rename_if_free, replace
+from flamenco_p2p.disk import clone, flush, is_mounted, rename_if_free, replace
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
@@ -85,7 +85,7 @@ class DiskNotMounted(TemporarilyUnavailable):
 
 def require_mounted(folder: Path, disk: Path | None) -> None:
     """Raise `DiskNotMounted` if a folder's disk is gone. `disk`: its mount point, if known."""
-    if disk is not None and not disk.is_mount():
+    if disk is not None and not is_mounted(disk):
         raise DiskNotMounted(folder, disk)
 
 
@@ -227,7 +227,7 @@ def _on_disk(disk: Path | None, folder: Path, path: str) -> Iterator[None]:
     try:
         yield
     except (DiskNotMounted, OSError):
-        if disk is not None and not disk.is_mount():
+        if disk is not None and not is_mounted(disk):
             for one in missing:
                 with suppress(OSError):
                     one.rmdir()

@@ -98,11 +98,11 @@ def test_no_file_stays_under_the_mount_point_of_an_unplugged_disk(
     """The disk goes before the delivery, or during it."""
     disk = home.folder.parent
     looks = iter([True] * acts_before)
-    monkeypatch.setattr(Path, "is_mount", lambda path: path == disk and next(looks, False))
+    monkeypatch.setattr(os.path, "ismount", lambda path: path == disk and next(looks, False))
     with pytest.raises(DiskNotMounted, match="nothing is mounted"):
         home.put("shot/0001.png", "frame", disk=disk)
     assert not home.folder.exists()
-    monkeypatch.setattr(Path, "is_mount", lambda path: path == disk)
+    monkeypatch.setattr(os.path, "ismount", lambda path: path == disk)
     home.put("shot/0001.png", "frame", disk=disk)
     assert home.files() == {"shot/0001.png": "frame"}
 

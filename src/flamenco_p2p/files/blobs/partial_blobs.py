@@ -19,7 +19,7 @@ from pathlib import Path
 from threading import Lock
 from typing import BinaryIO, Final
 
-from flamenco_p2p.disk import PIECE_BYTES, flush, write_all
+from flamenco_p2p.disk import O_BINARY, PIECE_BYTES, flush, write_all
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.integrity_mark import delete_file
 from flamenco_p2p.files.blobs.staging import Reservation, StagingArea
@@ -50,7 +50,7 @@ class PartialBlob:
         self._space = Reservation(staging)
         self._space.add(self._parts.count(0) * part_bytes(blob.size))
         self._write_part_map()
-        os.close(os.open(self.path, os.O_RDWR | os.O_CREAT, 0o644))
+        os.close(os.open(self.path, os.O_RDWR | os.O_CREAT | O_BINARY, 0o644))
         self._lock = Lock()
         self._closed = False
         self._reset_hash()

@@ -18,7 +18,7 @@ from typing import Any, Final
 from uuid import uuid4
 
 from flamenco_p2p import clock
-from flamenco_p2p.disk import mount_of
+from flamenco_p2p.disk import is_mounted, mount_of
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.store.database import queries
@@ -128,7 +128,7 @@ class OutputFolders:
     def _forget_missing_in(self, folder: str, disk: Path | None) -> None:
         rows = self._database.rows(SQL["paths_in"], folder)
         missing = [(folder, path) for (path,) in rows if not Path(folder, path).exists()]
-        if missing and (disk is None or disk.is_mount()):
+        if missing and (disk is None or is_mounted(disk)):
             self._database.run(lambda db: db.executemany(SQL["forget_delivery"], missing))
 
     def release(self, folder: Path, files: Mapping[str, Blob]) -> None:
