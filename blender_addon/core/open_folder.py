@@ -41,9 +41,9 @@ def open_folder(path: str) -> None:
     try:
         if sys.platform == "win32":
             os.startfile(folder)  # noqa: S606 -- a folder
-            return
-        program = "open" if sys.platform == "darwin" else "xdg-open"
-        subprocess.run([program, str(folder)], check=True, capture_output=True)  # noqa: S603
+        else:
+            program = "open" if sys.platform == "darwin" else "xdg-open"
+            subprocess.run([program, str(folder)], check=True, capture_output=True)  # noqa: S603
     except (OSError, subprocess.CalledProcessError) as error:
         raise FarmError(
             f"The file manager could not be started. The folder is {folder}."

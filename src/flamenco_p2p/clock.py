@@ -64,13 +64,13 @@ def suspended_s() -> float:
 
         awake = ctypes.c_ulonglong()  # in units of 100 ns
         ctypes.windll.kernel32.QueryUnbiasedInterruptTime(ctypes.byref(awake))
-        return time.monotonic() - awake.value / 1e7
-    if (
-        sys.platform == "darwin"
-    ):  # here this clock continues during sleep, but time.monotonic does not
-        return time.clock_gettime(time.CLOCK_MONOTONIC) - time.monotonic()
-    boot = getattr(time, "CLOCK_BOOTTIME", None)
-    return 0.0 if boot is None else time.clock_gettime(boot) - time.monotonic()
+        asleep = time.monotonic() - awake.value / 1e7
+    elif sys.platform == "darwin":  # this clock continues during sleep, time.monotonic does not
+        asleep = time.clock_gettime(time.CLOCK_MONOTONIC) - time.monotonic()
+    else:
+        boot = getattr(time, "CLOCK_BOOTTIME", None)
+        asleep = 0.0 if boot is None else time.clock_gettime(boot) - time.monotonic()
+    return asleep
 
 
 def local_now() -> datetime:

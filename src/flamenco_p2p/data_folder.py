@@ -51,6 +51,7 @@ from flamenco_p2p.rules.files.network_filesystems import (
     has_stable_inodes,
     network_filesystem,
 )
+from flamenco_p2p.system_tools import runs_on, user_id
 
 PROGRAM_FILE = "program"
 OPTIONS_FILE = "start-options.json"  # exists while a node runs
@@ -110,7 +111,7 @@ def default_folder(mounts: Sequence[Mount] | None = None) -> Path:
         Path(platformdirs.user_cache_dir(OWN_FOLDER, appauthor=False)) / machine,
     ]
     if sys.platform != "win32":
-        places.append(Path(f"/var/tmp/{OWN_FOLDER}-{os.getuid()}-{machine}"))  # noqa: S108 -- see _refuse_foreign_owner
+        places.append(Path(f"/var/tmp/{OWN_FOLDER}-{user_id()}-{machine}"))  # noqa: S108 -- see _refuse_foreign_owner
     local = (place for place in places if network_filesystem(_real(place), mounts) is None)
     return next(local, places[0])
 
@@ -338,9 +339,9 @@ def _is_private(path: Path) -> bool:
 
 def _refuse_foreign_owner(path: Path) -> None:
     """Refuse a folder that another user has created where everyone may write."""
-    if sys.platform == "win32" or not path.resolve().parent.stat().st_mode & stat.S_IWOTH:
+    if runs_on("win32") or not path.resolve().parent.stat().st_mode & stat.S_IWOTH:
         return
-    if path.stat().st_uid != os.geteuid():
+    if path.stat().st_uid != user_id():
         raise Refused(
             f"The data folder {path} belongs to another user.",
             remedy="Name a folder of your own with --data-dir.",

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from flamenco_p2p.system_tools import text_of
+from flamenco_p2p.system_tools import runs_on, text_of
 
 _VENDORS: Final = frozenset({"10de", "1002", "8086"})  # NVIDIA, AMD, Intel
 _DISPLAY_CLASS: Final = "0x03"
@@ -53,11 +53,11 @@ class GraphicsDrivers(NamedTuple):
 def graphics_drivers(root: Path = Path("/")) -> GraphicsDrivers:
     """Return this machine's graphics cards and drivers. `root`: of the file system, on Linux."""
     hidden = [os.environ.get(name) for name in _HIDING_VARIABLES]
-    if sys.platform == "darwin":  # its drivers come with the system
+    if runs_on("darwin"):  # its drivers come with the system
         return GraphicsDrivers(
             may_render=True, identity=repr((platform.mac_ver()[0], platform.machine(), hidden))
         )
-    if sys.platform == "win32":
+    if runs_on("win32"):
         drivers = list(_windows_drivers())
         may_render = any(f"ven_{vendor}" in one[2] for one in drivers for vendor in _VENDORS)
         return GraphicsDrivers(may_render=may_render, identity=repr((drivers, hidden)))
@@ -73,7 +73,7 @@ def card_memory_mib(name: str, device_id: str, root: Path = Path("/")) -> int:
 
     `device_id`: as Cycles writes it, with the card's PCI address such as `0000:03:00`.
     """
-    if sys.platform == "win32":
+    if runs_on("win32"):
         return next((size >> 20 for card, _, _, size in _windows_drivers() if card == name), 0)
     if (address := re.search(r"[0-9a-f]{4}:[0-9a-f]{2}:[0-9a-f]{2}", device_id)) is None:
         return 0
@@ -115,32 +115,33 @@ def _linux_drivers(root: Path) -> Iterator[tuple[str, object]]:
 def _windows_drivers() -> Iterator[tuple[str, str, str, int]]:
     """Yield name, driver version, PCI id and memory in bytes of the display adapters."""
     if sys.platform != "win32":
-        return
-    import winreg  # type: ignore[unreachable]  # on other systems
+        yield from ()
+    else:
+        import winreg
 
-    def value(key: Any, name: str) -> object:
-        try:
-            return winreg.QueryValueEx(key, name)[0]
-        except OSError:
-            return ""
-
-    try:
-        drivers = winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, _DISPLAY_DRIVERS)
-    except OSError:
-        return  # no display adapter was ever installed
-    with drivers:
-        for number in range(winreg.QueryInfoKey(drivers)[0]):
+        def value(key: Any, name: str) -> object:
             try:
-                key = winreg.OpenKey(drivers, winreg.EnumKey(drivers, number))
+                return winreg.QueryValueEx(key, name)[0]
             except OSError:
-                continue  # such as “Properties”, which only the system may read
-            with key:
-                memory = value(key, _MEMORY_VALUE)
-                if isinstance(memory, bytes):  # some drivers write it this way
-                    memory = int.from_bytes(memory, "little")
-                yield (
-                    str(value(key, "DriverDesc")),
-                    str(value(key, "DriverVersion")),
-                    str(value(key, "MatchingDeviceId")).lower(),
-                    memory if isinstance(memory, int) else 0,
-                )
+                return ""
+
+        try:
+            drivers = winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, _DISPLAY_DRIVERS)
+        except OSError:
+            return  # no display adapter was ever installed
+        with drivers:
+            for number in range(winreg.QueryInfoKey(drivers)[0]):
+                try:
+                    key = winreg.OpenKey(drivers, winreg.EnumKey(drivers, number))
+                except OSError:
+                    continue  # such as “Properties”, which only the system may read
+                with key:
+                    memory = value(key, _MEMORY_VALUE)
+                    if isinstance(memory, bytes):  # some drivers write it this way
+                        memory = int.from_bytes(memory, "little")
+                    yield (
+                        str(value(key, "DriverDesc")),
+                        str(value(key, "DriverVersion")),
+                        str(value(key, "MatchingDeviceId")).lower(),
+                        memory if isinstance(memory, int) else 0,
+                    )

@@ -13,7 +13,7 @@ from typing import Final
 import psutil
 
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.system_tools import answer_of, text_of
+from flamenco_p2p.system_tools import answer_of, runs_on, text_of
 from flamenco_p2p.wire.workers.machines import Graphics, Hardware, Load
 
 _NVIDIA: Final = ("nvidia-smi", "--query-gpu=name,memory.total", "--format=csv,noheader,nounits")
@@ -85,7 +85,7 @@ def is_plugged_in(supplies: Path = _SUPPLIES) -> bool | None:
     `supplies`: Linux' list of power supplies, which also contains those of mice. A UPS only counts
     as a battery while the machine runs on it.
     """
-    if sys.platform != "linux":
+    if not runs_on("linux"):
         try:
             battery = psutil.sensors_battery()
         except (OSError, AttributeError, RuntimeError, ValueError):  # unsupported on some systems
@@ -120,7 +120,7 @@ def _processor() -> str:
         for line in text_of("/proc/cpuinfo").splitlines():
             if line.startswith("model name"):
                 return line.partition(":")[2].strip()
-    if sys.platform == "darwin":
+    if runs_on("darwin"):
         return answer_of("sysctl", "-n", "machdep.cpu.brand_string").strip()
     return platform.processor() or platform.machine()
 

@@ -19,6 +19,7 @@ from msgspec import Struct
 from flamenco_p2p.bundled_files import bundled_file, standalone_folder
 from flamenco_p2p.disk import mounts, replace
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
+from flamenco_p2p.system_tools import runs_on
 
 NAME: Final = "flamenco-p2p"
 _ENTRY: Final = """\
@@ -113,7 +114,7 @@ class Installation(Struct, frozen=True):
 def installation() -> Installation | None:
     """Return the running program's installation, if it is a download that unpacked itself."""
     folder = standalone_folder()
-    if sys.platform != "linux" or folder is None or folder.parent.name != "program":
+    if not runs_on("linux") or folder is None or folder.parent.name != "program":
         return None
     return Installation(folder, Path.home())
 

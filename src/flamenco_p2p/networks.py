@@ -30,7 +30,7 @@ from flamenco_p2p.rules.cluster.network_interfaces import (
     usable_addresses,
 )
 from flamenco_p2p.rules.cluster.node_urls import node_urls
-from flamenco_p2p.system_tools import text_of
+from flamenco_p2p.system_tools import runs_on, text_of
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
@@ -158,7 +158,7 @@ def find_nearby_networks(host: str = "") -> NearbyNetworks:
         interfaces_found = select_interfaces(interfaces(), host)
     except OSError:
         interfaces_found = ()
-    if sys.platform != "linux":
+    if not runs_on("linux"):
         return NearbyNetworks(tuple((each, f"? {each.network}") for each in interfaces_found))
     routes = parse_default_routes(text_of("/proc/net/route").splitlines())
     routes += parse_default_ipv6_routes(text_of("/proc/net/ipv6_route").splitlines())

@@ -11,6 +11,7 @@ import platform
 import sys
 import uuid
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 OWN_FOLDER = "flamenco-p2p"
@@ -71,18 +72,16 @@ def machine_id() -> str:
         import winreg
 
         where = r"SOFTWARE\Microsoft\Cryptography"
-        try:
-            with winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, where) as key:
-                return str(winreg.QueryValueEx(key, "MachineGuid")[0])
-        except OSError:
-            return ""
-    for path in ("/etc/machine-id", "/var/lib/dbus/machine-id"):
-        try:
-            text = Path(path).read_text(encoding="ascii").strip()
-        except (OSError, ValueError):
-            continue
-        if len(text) == 32:  # not “uninitialized”
-            return text
+        with suppress(OSError), winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, where) as key:
+            return str(winreg.QueryValueEx(key, "MachineGuid")[0])
+    else:
+        for path in ("/etc/machine-id", "/var/lib/dbus/machine-id"):
+            try:
+                text = Path(path).read_text(encoding="ascii").strip()
+            except (OSError, ValueError):
+                continue
+            if len(text) == 32:  # not “uninitialized”
+                return text
     return ""
 
 

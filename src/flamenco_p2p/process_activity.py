@@ -7,6 +7,7 @@ neither processor nor disk has stopped for good.
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import asynccontextmanager, suppress
 from typing import Final
@@ -99,8 +100,8 @@ def _descendants(pids: Iterable[int]) -> Iterator[psutil.Process]:
 
 
 def _io_bytes(process: psutil.Process) -> int:
-    try:
-        io = process.io_counters()
-    except (AttributeError, psutil.Error):  # not on macOS, nor for other users' programs
-        return 0
-    return int(getattr(io, "read_chars", io.read_bytes)) + io.read_bytes + io.write_bytes
+    if sys.platform != "darwin":
+        with suppress(AttributeError, psutil.Error):  # not in every kernel, nor for other users
+            io = process.io_counters()
+            return int(getattr(io, "read_chars", io.read_bytes)) + io.read_bytes + io.write_bytes
+    return 0

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -18,13 +19,11 @@ def is_disk_full(error: Exception) -> bool:
 
 def has_too_many_files(folder: Path) -> bool:
     """Return whether a disk has space, but no place in its list of files (inodes)."""
-    if sys.platform == "win32":
-        return False
-    try:
-        disk = os.statvfs(folder)
-    except OSError:
-        return False
-    return disk.f_files > 0 and disk.f_favail == 0 and disk.f_bavail > 0
+    if sys.platform != "win32":
+        with suppress(OSError):
+            disk = os.statvfs(folder)
+            return disk.f_files > 0 and disk.f_favail == 0 and disk.f_bavail > 0
+    return False
 
 
 def file_error_text(error: Exception) -> str:

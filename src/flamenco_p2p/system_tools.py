@@ -5,10 +5,24 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 NO_WINDOW: Final[int] = getattr(subprocess, "CREATE_NO_WINDOW", 0)  # only Windows has it
+
+
+def runs_on(system: Literal["linux", "darwin", "win32"]) -> bool:
+    """Return whether this is the system. Unlike `sys.platform`, this hides no branch from mypy."""
+    return sys.platform == system
+
+
+def user_id() -> int:
+    """Return the number of the user with whose rights this program runs; -1 on Windows."""
+    number = -1
+    if sys.platform != "win32":
+        number = os.geteuid()
+    return number
 
 
 def output_of(*command: str, limit_s: float = 30.0) -> str | None:

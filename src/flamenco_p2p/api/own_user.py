@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
-import os
 import sys
 from contextlib import suppress
 from itertools import islice
@@ -17,6 +16,8 @@ from typing import Final
 from weakref import WeakKeyDictionary
 
 from aiohttp import HttpVersion11, web
+
+from flamenco_p2p.system_tools import runs_on, user_id
 
 _PROXY_HEADERS: Final = (
     "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP",
@@ -36,7 +37,7 @@ async def is_own_user(request: web.Request) -> bool:
     """Return whether a request from this machine is from the node's user, as far as is known."""
     if (transport := request.transport) is None:
         return False
-    if sys.platform != "linux":
+    if not runs_on("linux"):
         return True
     if transport not in _ANSWERS:
         client, server = (transport.get_extra_info(end)[:2] for end in ("peername", "sockname"))
@@ -55,7 +56,7 @@ def _is_own_socket(client: End, server: End) -> bool:
                 lists_sockets = True
                 _, own, other, _, _, _, _, user, _, inode, *_ = line.split()
                 if (own, other) == wanted and inode != "0":  # closed ones seem to be root's
-                    return int(user) == os.geteuid()
+                    return int(user) == user_id()
     return not lists_sockets  # some sandboxes do not even list this node's port
 
 

@@ -15,7 +15,7 @@ from flamenco_p2p.autostart.desktops import Starter, choose_starter, desktop_nam
 from flamenco_p2p.autostart.entries import LINGERING_MARK, desktop_entry, systemd_unit
 from flamenco_p2p.autostart.system import NAME, OFF, remove_file, write_file
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.system_tools import output_of, text_of
+from flamenco_p2p.system_tools import output_of, text_of, user_id
 from flamenco_p2p.wire.farm_info import Autostart
 
 SYSTEM_UNITS: Final = Path("/etc/systemd/system")
@@ -130,7 +130,7 @@ def _lingers() -> bool:
 
 
 def _is_root() -> bool:
-    return hasattr(os, "geteuid") and os.geteuid() == 0
+    return user_id() == 0
 
 
 def _config() -> Path:

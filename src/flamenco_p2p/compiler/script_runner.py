@@ -206,12 +206,14 @@ def _set_cpu_limit(seconds: float) -> None:
         _lower_limit(resource.RLIMIT_CPU, int(time.process_time() + seconds) + 1)
 
 
-def _lower_limit(kind: int, amount: int) -> None:
-    import resource
+if sys.platform != "win32":
 
-    _, hard = resource.getrlimit(kind)
-    allowed = amount if hard == resource.RLIM_INFINITY else min(amount, hard)
-    resource.setrlimit(kind, (allowed, hard))
+    def _lower_limit(kind: int, amount: int) -> None:
+        import resource
+
+        _, hard = resource.getrlimit(kind)
+        allowed = amount if hard == resource.RLIM_INFINITY else min(amount, hard)
+        resource.setrlimit(kind, (allowed, hard))
 
 
 TaskHeader = tuple[int, str, str, int, int]  # no, name, type, priority, steps_total
@@ -303,7 +305,8 @@ def _set_time_zone(value: str | None) -> None:
         os.environ.pop("TZ", None)
     else:
         os.environ["TZ"] = value
-    time.tzset()
+    if sys.platform != "win32":
+        time.tzset()
 
 
 def _zone_file(name: str) -> Path | None:

@@ -20,9 +20,9 @@ def open_folder(folder: Path) -> None:
     try:
         if sys.platform == "win32":
             os.startfile(existing)  # noqa: S606 -- a folder
-            return
-        program = "open" if sys.platform == "darwin" else "xdg-open"
-        subprocess.run([program, str(existing)], check=True, capture_output=True)  # noqa: S603
+        else:
+            program = "open" if sys.platform == "darwin" else "xdg-open"
+            subprocess.run([program, str(existing)], check=True, capture_output=True)  # noqa: S603
     except (OSError, subprocess.CalledProcessError) as error:
         raise Refused(
             "The file manager could not be started.", remedy=f"Open {existing} yourself."

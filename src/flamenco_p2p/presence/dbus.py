@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from flamenco_p2p import clock
+from flamenco_p2p.system_tools import user_id
 
 if TYPE_CHECKING:
     from dbus_fast.aio import MessageBus
@@ -26,7 +27,7 @@ def system_bus() -> str:
 
 def session_bus() -> str:
     """Return the address of the bus for the desktop of this program's user."""
-    folder = os.environ.get("XDG_RUNTIME_DIR") or f"/run/user/{os.getuid()}"
+    folder = os.environ.get("XDG_RUNTIME_DIR") or f"/run/user/{user_id()}"
     return os.environ.get("DBUS_SESSION_BUS_ADDRESS") or f"unix:path={folder}/bus"
 
 

@@ -23,6 +23,7 @@ from flamenco_p2p.presence.wayland import WaylandIdle
 from flamenco_p2p.presence.x11 import DisplayError, XServer, display_number, find_cookie
 from flamenco_p2p.rules.workers.machine_use import Presence
 from flamenco_p2p.rules.workers.unknown_use import UnknownUse
+from flamenco_p2p.system_tools import user_id
 
 SCREEN_KEPT_ON: Final = "a program that keeps the screen on"
 
@@ -90,7 +91,7 @@ class LinuxPresence:
             self._logins = await self._logind.logins()
         if self._logins is None:
             return self._without_logind() if own is None else own
-        own_user, now_ms = os.getuid(), clock.now_ms()
+        own_user, now_ms = user_id(), clock.now_ms()
         people = [
             login.presence(now_ms, own_user)
             for login in self._logins.people
@@ -162,7 +163,7 @@ class LinuxPresence:
     async def _connect(self, environment: Mapping[str, str]) -> OwnDesktop | None:
         """Connect to the desktop that an environment names."""
         if wayland := environment.get("WAYLAND_DISPLAY"):  # DISPLAY is for old programs there
-            folder = Path(environment.get("XDG_RUNTIME_DIR") or f"/run/user/{os.getuid()}")
+            folder = Path(environment.get("XDG_RUNTIME_DIR") or f"/run/user/{user_id()}")
             desktop = await WaylandIdle.connect(folder / wayland)
             return desktop if desktop.is_open else None
         host = socket.gethostname()

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 import psutil
 
 from flamenco_p2p import clock, hardware
+from flamenco_p2p.system_tools import runs_on
 
 OTHER_LOAD: Final = "another program's load"
 
@@ -136,26 +137,30 @@ class OtherLoad:
 
 def sample() -> Sample:
     """Return all processes as they are now."""
-    programs = dict(_linux_programs() if sys.platform == "linux" else _programs())
+    programs = dict(_programs())
     return Sample(clock.steady_s(), programs)
 
 
-def _programs() -> Iterator[tuple[int, Program]]:
-    for process in psutil.process_iter():
-        with suppress(psutil.Error), process.oneshot():  # it has ended, or is another user's
-            times = process.cpu_times()
-            yield process.pid, Program(process.ppid(), times.user + times.system)
+if sys.platform != "linux":
+
+    def _programs() -> Iterator[tuple[int, Program]]:
+        for process in psutil.process_iter():
+            with suppress(psutil.Error), process.oneshot():  # it has ended, or is another user's
+                times = process.cpu_times()
+                yield process.pid, Program(process.ppid(), times.user + times.system)
 
 
-def _linux_programs() -> Iterator[tuple[int, Program]]:
-    """Read the processes, which takes `psutil` several times as long."""
-    ticks = os.sysconf("SC_CLK_TCK")
-    for folder in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):
-            # The name before the last bracket may hold anything.
-            fields = (folder / "stat").read_bytes().rpartition(b")")[2].split()
-            used_s = sum(map(int, fields[11:15])) / ticks
-            yield int(folder.name), Program(int(fields[1]), used_s)
+else:
+
+    def _programs() -> Iterator[tuple[int, Program]]:
+        """Read the processes, which takes `psutil` several times as long."""
+        ticks = os.sysconf("SC_CLK_TCK")
+        for folder in Path("/proc").glob("[0-9]*"):
+            with suppress(OSError):
+                # The name before the last bracket may hold anything.
+                fields = (folder / "stat").read_bytes().rpartition(b")")[2].split()
+                used_s = sum(map(int, fields[11:15])) / ticks
+                yield int(folder.name), Program(int(fields[1]), used_s)
 
 
 def waiting_cores(pids: Collection[int]) -> float:
@@ -163,7 +168,7 @@ def waiting_cores(pids: Collection[int]) -> float:
 
     Only Linux tells.
     """
-    if sys.platform != "linux":
+    if not runs_on("linux"):
         return 0.0
     began_s, before_s = clock.steady_s(), _waited_s(pids)
     time.sleep(_WAITING_PERIOD_S)
@@ -181,7 +186,7 @@ def _waited_s(pids: Collection[int]) -> float:
 
 
 def _is_graphics_card_busy() -> bool:
-    if sys.platform == "darwin":
+    if runs_on("darwin"):
         return False  # it does not tell
     if sys.platform == "linux":  # a sleeping card renders nothing, and asking would wake it
         states = [

@@ -5,9 +5,10 @@ from __future__ import annotations
 import getpass
 import os
 import socket
-import sys
 from contextlib import suppress
 from pathlib import Path
+
+from flamenco_p2p.system_tools import runs_on, user_id
 
 
 def user_name() -> str:
@@ -23,7 +24,7 @@ def give_home() -> None:
 
     Blender, and much of what this program uses, needs one.
     """
-    if sys.platform == "win32":
+    if runs_on("win32"):
         return  # every user has one
     try:
         Path.home()
@@ -36,9 +37,9 @@ def _temporary_home() -> str:
     import tempfile  # rarely needed, and every command would wait for it
 
     with suppress(OSError):
-        folder = Path(tempfile.gettempdir(), f"flamenco-p2p-{os.getuid()}")
+        folder = Path(tempfile.gettempdir(), f"flamenco-p2p-{user_id()}")
         folder.mkdir(mode=0o700, exist_ok=True)
-        if folder.lstat().st_uid == os.getuid() and not folder.is_symlink():
+        if folder.lstat().st_uid == user_id() and not folder.is_symlink():
             return str(folder)
     return tempfile.mkdtemp()
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-import sys
 from collections.abc import Collection
 from typing import Final, Protocol
 
@@ -15,6 +14,7 @@ from flamenco_p2p import clock, hardware
 from flamenco_p2p.presence.other_load import OTHER_LOAD, OtherLoad
 from flamenco_p2p.rules.workers.machine_use import Presence
 from flamenco_p2p.rules.workers.unknown_use import UnknownUse
+from flamenco_p2p.system_tools import runs_on
 
 _log = logging.getLogger(__name__)
 
@@ -78,11 +78,11 @@ class PresenceSensor:
 
 def _system_presence() -> SystemPresence:
     """Return what asks this system. Only its own module is imported."""
-    if sys.platform == "win32":
+    if runs_on("win32"):
         from flamenco_p2p.presence.windows import WindowsPresence
 
         return WindowsPresence()
-    if sys.platform == "darwin":
+    if runs_on("darwin"):
         from flamenco_p2p.presence.macos import MacPresence
 
         return MacPresence()

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import struct
+import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -83,7 +84,7 @@ class XServer:
 
         Raises `DisplayError`, `OSError` or `EOFError`.
         """
-        server = cls(*await asyncio.open_unix_connection(folder / f"X{number}"))
+        server = cls(*await _open_socket(folder / f"X{number}"))
         try:
             await server._begin(cookie)
         except BaseException:
@@ -174,3 +175,9 @@ class XServer:
 
 def _padded(content: bytes) -> bytes:
     return content + bytes(-len(content) % 4)
+
+
+async def _open_socket(path: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    if sys.platform != "win32":
+        return await asyncio.open_unix_connection(path)
+    raise OSError("Windows has no such sockets")

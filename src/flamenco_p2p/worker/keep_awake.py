@@ -167,8 +167,9 @@ async def _end(child: asyncio.subprocess.Process) -> None:
         async with asyncio.timeout(ENDS_WITHIN_S):
             await child.wait()
     except (TimeoutError, asyncio.CancelledError) as reason:
-        with suppress(ProcessLookupError):
-            os.killpg(child.pid, signal.SIGTERM)
+        if sys.platform != "win32":  # it needs no such program
+            with suppress(ProcessLookupError):
+                os.killpg(child.pid, signal.SIGTERM)
         await child.wait()
         if isinstance(reason, asyncio.CancelledError):
             raise

@@ -60,7 +60,9 @@ async def check_blender_exe_path(request: web.Request) -> BlenderPathCheckResult
     source = BlenderPathSource.INPUT_PATH if is_path else BlenderPathSource.PATH_ENVVAR
     if not is_local_user(request):
         return _result(path_to_check, "", source, NOT_ALLOWED_TO_RUN)
-    path = await asyncio.to_thread(_program_at if is_path else shutil.which, path_to_check)
+    path = await asyncio.to_thread(
+        lambda: _program_at(path_to_check) if is_path else shutil.which(path_to_check)
+    )
     if path is None:
         return _result(path_to_check, "", source, "There is no such program.")
     result = await probe_blender("configured", path)

@@ -24,9 +24,9 @@ from flamenco_p2p.system_errors import connection_error_text
 
 LISTEN_S: Final = 2.0
 _MDNS_GROUP: Final = "224.0.0.251"
-_AS_RESPONDERS: Final = (
-    [(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)] if sys.platform == "linux" else []
-)
+_AS_RESPONDERS: Final[list[tuple[int, int, int]]] = []
+if sys.platform == "linux":
+    _AS_RESPONDERS.append((socket.SOL_SOCKET, socket.SO_REUSEPORT, 1))
 _MAX_DATAGRAM_BYTES: Final = 9000
 _RESPONSE_FLAG: Final = 0x80  # in the third byte of an mDNS message
 

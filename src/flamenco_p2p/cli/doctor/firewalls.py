@@ -5,7 +5,6 @@ A firewall that does not answer in time, or only to root, counts as unknown.
 
 from __future__ import annotations
 
-import os
 import sys
 from contextlib import suppress
 from pathlib import Path
@@ -20,7 +19,7 @@ from flamenco_p2p.rules.doctor.firewalls import (
     read_macos_firewall,
     read_windows_firewall,
 )
-from flamenco_p2p.system_tools import answer_of, text_of
+from flamenco_p2p.system_tools import answer_of, text_of, user_id
 
 _ACTIVE_PROFILES_COMMAND: Final = (
     "powershell", "-NoProfile", "-Command",
@@ -52,7 +51,7 @@ def _linux_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
         active.append(Firewall(kind="ufw", allows=_ufw_allows(tcp_port)))
     if Path("/run/firewalld").exists() and "running" in answer_of("firewall-cmd", "--state"):
         active.append(Firewall(kind="firewalld", allows=_firewalld_allows(tcp_port)))
-    if not active and os.geteuid() != 0:
+    if not active and user_id() != 0:
         return None  # only root can read the rules
     if not active:  # ufw and firewalld consist of such rules
         rules = answer_of("nft", "list", "ruleset")

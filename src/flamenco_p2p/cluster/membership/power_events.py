@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import shutil
-import sys
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -22,6 +21,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.hardware import is_plugged_in
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.cluster.voter_weight import MachineTraits
+from flamenco_p2p.system_tools import runs_on
 
 log = logging.getLogger(__name__)
 
@@ -124,7 +124,7 @@ def parse_warning(line: str) -> str | None:
 def _warning_command() -> Sequence[str]:
     """Return the command that warns on this system; empty if there is none."""
     programs = ("systemd-inhibit", "gdbus")
-    if sys.platform != "linux" or not Path("/run/systemd/inhibit").is_dir():
+    if not runs_on("linux") or not Path("/run/systemd/inhibit").is_dir():
         return ()
     if any(shutil.which(program) is None for program in programs):
         return ()
