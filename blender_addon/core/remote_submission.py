@@ -50,6 +50,7 @@ def packed_job(
         manifest.write_text(
             "".join(json.dumps(line, ensure_ascii=False) + "\n" for line in (header, entry)),
             encoding="utf-8",
+            newline="\n",
         )
         for file in (packed, manifest):
             client.upload(str(file), **_content_of(file))
@@ -93,9 +94,9 @@ def _portable(settings: Mapping[str, Any], files: Mapping[str, str], output: str
     def portable(value: Any) -> Any:
         if not isinstance(value, str) or value in files:
             return files.get(value, value)
-        if output and (value == output or value.startswith(output.rstrip("/\\") + os.sep)):
-            below = value[len(output.rstrip("/\\")) :]
-            return "{outputs}" + below.replace("\\", "/")
+        start = output.rstrip("/\\")
+        if output and os.path.normcase(f"{value}/").startswith(os.path.normcase(f"{start}/")):
+            return "{outputs}" + value[len(start) :].replace("\\", "/")
         return value
 
     return {key: portable(value) for key, value in settings.items()}

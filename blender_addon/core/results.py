@@ -13,6 +13,7 @@ from .farm_client import FarmClient
 from .output_mark import set_output_mark
 from .remote_submission import RESULTS_FOLDER
 from .scene_output import VIDEO_FRAMES
+from .windows_names import escaped
 
 
 class Results:
@@ -48,7 +49,7 @@ def fetch_results(client: FarmClient, job_id: str, folder: Path) -> None:
             continue  # the farm may be wrong, but not write elsewhere
         if path.parent.name.endswith(VIDEO_FRAMES):
             continue  # Blender leaves only the video
-        target = folder / path
+        target = folder / (escaped(str(path)) if os.name == "nt" else path)
         if target.exists() and target.stat().st_mtime * 1000 >= output["at"]:
             continue
         target.parent.mkdir(parents=True, exist_ok=True)

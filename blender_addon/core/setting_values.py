@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import math
 import os
+import re
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from pathlib import Path
@@ -19,6 +20,7 @@ from typing import Any
 
 INT32 = (-(2**31), 2**31 - 1)
 UNSET: Mapping[str, Any] = {"string": "", "int32": 0, "float": 0.0, "bool": False}
+_NOT_ON_WINDOWS = r'(?i)[<>:"|?*]|[. ]$|^(?=(con|prn|aux|nul|com\d|lpt\d) *(\.|$))'
 
 
 class NoValue(Exception):
@@ -103,8 +105,11 @@ class Settings:
         )
         if not (expression and computed):
             return self._values[key]
+        names = dict(self._names)
+        if os.name == "nt" and setting.get("subtype") in ("file_path", "dir_path", "file_name"):
+            names["jobname"] = re.sub(_NOT_ON_WINDOWS, "_", names.get("jobname", ""))
         # As globals, so that comprehensions in the expression can use the names, too.
-        value = eval(_compiled(expression), dict(self._names))  # noqa: S307 - the job type's
+        value = eval(_compiled(expression), names)  # noqa: S307 - the job type's
         if key == "frames":
             value = _with_frame_step(value, self._names["C"].scene)
         return converted(setting, value)

@@ -30,6 +30,7 @@ _SHARED: Final = {
     "core/frame_grammar.py": "rules/frames/frame_grammar.py",
     "core/node_search.py": "node_search.py",
     "core/output_mark.py": "files/output_mark.py",
+    "core/windows_names.py": "rules/files/windows_names.py",
     "ui/range_merging.py": "worker/blender/scripts/range_merging.py",
 }
 """Files of the add-on that only import a module of the program, which replaces them."""

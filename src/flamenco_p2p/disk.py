@@ -189,7 +189,7 @@ def rename_if_free(source: str | Path, target: str | Path) -> bool:
     try:
         if link(source, target):
             with suppress(OSError):  # then the file keeps its old name, too
-                os.unlink(source)
+                delete_file(source)
             return True
     except FileExistsError:
         return False
@@ -231,8 +231,9 @@ def _was_renamed(before: os.stat_result, source: str | Path, target: str | Path)
 
 
 def _replace_by_copy(source: str | Path, target: str | Path) -> None:
+    open(source, "rb").close()  # if another program keeps the source to itself, the target stays
     with suppress(OSError):
-        os.unlink(target)  # some disks cannot replace a file
+        delete_file(target)  # some disks cannot replace a file
         os.replace(source, target)
         return
     _copy_into_place(source, target, os.O_TRUNC)
@@ -254,7 +255,22 @@ def _copy_into_place(source: str | Path, target: str | Path, mode_flag: int) -> 
             raise
         os.close(write)
     with suppress(OSError):
-        os.unlink(source)
+        delete_file(source)
+
+
+def delete_file(path: str | Path) -> None:
+    """Delete a file. Windows refuses while it is read-only, or open, as in a virus scanner."""
+    for pause_s in (0, *BUSY_PAUSES_S) if os.name == "nt" else (0,):
+        try:
+            os.unlink(path)
+        except PermissionError:
+            with suppress(OSError):
+                if stat.S_ISREG(mode := os.lstat(path).st_mode):
+                    os.chmod(path, stat.S_IMODE(mode) | stat.S_IWUSR)
+            time.sleep(pause_s)
+        else:
+            return
+    os.unlink(path)
 
 
 def rename_durably(source: Path, target: Path) -> None:

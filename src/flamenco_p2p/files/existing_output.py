@@ -11,11 +11,13 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Protocol
 
+from flamenco_p2p.config import os_name
 from flamenco_p2p.disk import replace
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.integrity_mark import sha256_of
 from flamenco_p2p.files.output_mark import has_output_mark
 from flamenco_p2p.rules.files.checkout_paths import validate_file_path
+from flamenco_p2p.rules.files.platform_file_names import delivered_path
 from flamenco_p2p.rules.frames.output_paths import backup_path
 from flamenco_p2p.wire.files.existing_output import ExistingOutput, ExistingOutputWanted
 
@@ -40,7 +42,8 @@ def existing_output(
     """
     folder = Path(wanted.folder)
     written = (*wanted.names, *(() if writes_there else wanted.passes))
-    names = [name for name in written if os.path.lexists(folder / validate_file_path(name))]
+    local = (delivered_path(validate_file_path(name), os_name()) for name in written)
+    names = [name for name in local if os.path.lexists(folder / name)]
     if writes_there and not wanted.overwrites:
         for name in names if wanted.replace else ():
             move_aside(str(folder / name), unfinished=False)

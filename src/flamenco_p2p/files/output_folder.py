@@ -20,7 +20,7 @@ from enum import Enum, auto
 from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple, Protocol
 
-from flamenco_p2p.disk import clone, flush, is_mounted, rename_if_free, replace
+from flamenco_p2p.disk import clone, delete_file, flush, is_mounted, rename_if_free, replace
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
@@ -28,10 +28,12 @@ from flamenco_p2p.files.blobs.consistent_copy import Unreadable, copy_and_hash
 from flamenco_p2p.files.blobs.integrity_mark import clear_integrity_mark, sha256_of
 from flamenco_p2p.files.equal_pictures import are_equal_pictures
 from flamenco_p2p.rules.files.checkout_paths import validate_file_path
-from flamenco_p2p.rules.files.platform_file_names import PlatformFileNames
+from flamenco_p2p.rules.files.platform_file_names import delivered_path, short_result_path
+from flamenco_p2p.rules.files.windows_names import MAX_PATH
 from flamenco_p2p.system_errors import has_too_many_files, is_disk_full
 
 MAX_ALTERNATIVE_NAMES: Final = 100
+_PART_LENGTH: Final = 22  # of `_part_name`
 _ALTERNATIVE_MARK: Final = lazy_pattern(r" \(farm( [0-9]+)?\)(?=(\.[^./]*)?$)")
 _NO_SUCH_NAME: Final = frozenset({errno.EINVAL, errno.ENOENT, errno.EILSEQ, errno.ENAMETOOLONG})
 _NO_FOLDER: Final = frozenset({errno.EEXIST, errno.ENOTDIR})
@@ -60,6 +62,9 @@ class Unwritable(TemporarilyUnavailable):
                 "Mount it with write access; systems take that away after errors, so check the "
                 "disk first."
             )
+        elif error.errno in _NO_RIGHT and os.name == "nt" and os.path.isfile(path):
+            problem = f"“{path}” is open in another program, or protected."
+            remedy = "Close it there, or allow changes to it."
         elif error.errno in _NO_RIGHT:
             place = next(filter(os.path.isdir, places), folder)
             problem = f"flamenco-p2p may not write to “{place}”: {error.strerror}."
@@ -146,7 +151,7 @@ def deliver_file(
     `Unwritable` and `DiskNotMounted`. The call can be repeated after these errors and after a
     crash. The file's name is durable after `flush_folders`.
     """
-    names = _name_candidates(path, platform)
+    names = _name_candidates(folder, path, platform)
     for name in names:
         try:
             with _on_disk(disk, folder, name):
@@ -166,13 +171,12 @@ def flush_folders(folder: Path, files: Iterable[DeliveredFile]) -> None:
         raise Unwritable(folder, error) from error
 
 
-def _name_candidates(path: str, platform: str) -> list[str]:
-    """Return the file's name for this platform and for disks with the rules of Windows."""
-    return list(
-        dict.fromkeys(
-            PlatformFileNames(each)(validate_file_path(path)) for each in (platform, "windows")
-        )
-    )
+def _name_candidates(folder: Path, path: str, platform: str) -> list[str]:
+    """Return the file's name for this platform, for disks with Windows' rules, and a short one."""
+    names = [delivered_path(validate_file_path(path), each) for each in (platform, "windows")]
+    if len(f"{folder}/{names[-1]}") + _PART_LENGTH > MAX_PATH:
+        names.append(short_result_path(path))
+    return list(dict.fromkeys(names))
 
 
 def _deliver_as(
@@ -242,7 +246,7 @@ def find_lost_folder(
 
     That is the output folder, or one below it. Raises `InvalidPath`.
     """
-    for name in _name_candidates(path, platform):
+    for name in _name_candidates(folder, path, platform):
         for parent in reversed(PurePosixPath(name).parents):
             if _is_missing(folder / parent):
                 start = "" if parent == PurePosixPath() else f"{parent}/"
@@ -261,14 +265,9 @@ def _is_missing(folder: Path) -> bool:
     return False
 
 
-def is_delivered(folder: Path, path: str, blob: Blob, platform: str) -> bool:
-    """Return whether `deliver_file` has delivered a blob, under its own or an alternative name."""
-    return find_delivered(folder, path, blob, platform) is not None
-
-
 def find_delivered(folder: Path, path: str, blob: Blob, platform: str) -> Path | None:
     """Return where `deliver_file` has delivered a blob, if it is still there and unchanged."""
-    for name in _name_candidates(path, platform):
+    for name in _name_candidates(folder, path, platform):
         for number in range(MAX_ALTERNATIVE_NAMES):
             target = folder / name
             target = target.with_name(_alternative_name(target.name, number))
@@ -357,7 +356,7 @@ def _write(source: str, blob: Blob, target: Path, part: str, *, is_ours: bool) -
             return False
     finally:
         with suppress(OSError):
-            temporary.unlink()
+            delete_file(temporary)
     return True
 
 

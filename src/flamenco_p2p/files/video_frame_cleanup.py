@@ -9,6 +9,7 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
+from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.integrity_mark import sha256_of
 from flamenco_p2p.files.output_folder import DeliveryRecords
@@ -22,6 +23,7 @@ def delete_video_frames(folder: Path, beside: Path, records: DeliveryRecords) ->
             for path in frames.iterdir():
                 own = records.delivered(folder, path.relative_to(folder).as_posix())
                 if own and Blob(sha256_of(str(path)), path.stat().st_size) in own:
-                    path.unlink()
+                    with suppress(OSError):  # a viewer shows this one
+                        delete_file(path)
             with suppress(OSError):  # it has other files
                 frames.rmdir()

@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Iterable
 from contextlib import suppress
+from pathlib import PureWindowsPath
 from types import UnionType
 from typing import Final
 from urllib.parse import urlsplit
@@ -32,6 +33,8 @@ def require(name: str, value: object, kind: type | UnionType, wanted: str) -> No
 def path_text(name: str, path: AnyPath) -> str:
     """Return a path with `~` expanded, as a shell does for the commands. Raises `TypeError`."""
     require(name, path, str | os.PathLike, "a path")
+    if name == "output" and isinstance(path, PureWindowsPath) and path.root and not path.drive:
+        raise TypeError(f'output has no drive: {path}. Give "//folder" as a text, not as a Path.')
     return os.path.expanduser(path)  # noqa: PTH111 -- it keeps an unknown ~name
 
 

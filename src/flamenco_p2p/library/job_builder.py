@@ -247,7 +247,7 @@ def _typed_settings(
     for key in ("render_output_root", "render_output_path"):
         # Variables and the paths of other systems are for the farm to translate.
         if (path := given.get(key)) and (scene or not _is_for_the_farm(path)):
-            given[key] = os.path.abspath(path)  # noqa: PTH100 - as for the file
+            given[key] = _absolute(path, request.file)
     if not given.get("render_output_root") and scene is not None and "render_output_root" in keys:
         given["render_output_root"] = default_output_root(scene.path)
     return given
@@ -262,17 +262,24 @@ def _default_settings(job_type: Mapping[str, Any]) -> dict[str, Any]:
     return {one["key"]: one["default"] for one in settings if one.get("default") is not None}
 
 
-def absolute_output_folder(folder: Path, file: Path | None) -> str:
-    """Return the absolute path of a folder; `//` stands for the folder of the file."""
-    text = str(folder)
+def absolute_output_folder(text: str, file: Path | None) -> str:
+    """Return the absolute path of a folder; `//` stands for the folder of the file.
+
+    `text`: as it was typed, since a `Path` of Windows makes a share or a root of the two slashes.
+    """
     if is_path_of_other_system(text):
         raise Refused(
             f"“{text}” is a path of Windows.", remedy="Give the folder as this machine sees it."
         )
+    folder = _absolute(text, file)
+    require_utf8_path(Path(folder))
+    return folder
+
+
+def _absolute(text: str, file: Path | None) -> str:
     if file is not None and text.startswith("//"):
-        folder = file.parent / text[2:]
-    require_utf8_path(folder)
-    return os.path.abspath(folder)  # noqa: PTH100 -- symlinks stay as the artist knows them
+        text = str(file.parent / text.lstrip("/\\"))
+    return os.path.abspath(text)  # noqa: PTH100 -- symlinks stay as the artist knows them
 
 
 async def own_blenders(target: TargetNode) -> Programs:

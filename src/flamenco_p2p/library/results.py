@@ -19,14 +19,15 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
+from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, parse_id
 from flamenco_p2p.files.output_folder import (
     DeliveryRecords,
     deliver_file,
+    find_delivered,
     flush_folders,
-    is_delivered,
 )
 from flamenco_p2p.library.events import FINAL_STATUSES, NO_NODE_NOTICE
 from flamenco_p2p.library.target import Connectable
@@ -167,8 +168,8 @@ async def _fetch_file(
 ) -> tuple[Path, bool]:
     """Download a file to a folder unless it is there; return its path, and whether it is new."""
     path, blob, platform = output["path"], Blob(output["sha"], output["size"]), os_name()
-    if await asyncio.to_thread(is_delivered, folder, path, blob, platform):
-        return folder / path, False
+    if found := await asyncio.to_thread(find_delivered, folder, path, blob, platform):
+        return found, False
     await asyncio.to_thread(folder.mkdir, parents=True, exist_ok=True)
     file = await asyncio.to_thread(
         lambda: tempfile.NamedTemporaryFile(  # noqa: SIM115
@@ -185,7 +186,7 @@ async def _fetch_file(
         await asyncio.to_thread(flush_folders, folder, [saved])
     finally:
         await asyncio.to_thread(file.close)
-        await asyncio.to_thread(Path(file.name).unlink)
+        await asyncio.to_thread(delete_file, file.name)
     if saved.is_renamed:
         say(f"Another file “{path}” exists, so the result is saved as {saved.path.name}")
     return saved.path, True

@@ -161,7 +161,7 @@ def _request(file: AnyPath | None, options: SubmitOptions) -> job_builder.JobReq
     to_scene = options.get("output") == scene_output.SCENE
     if "output" in options and not to_scene:
         settings["render_output_root"] = job_builder.absolute_output_folder(
-            Path(path_text("output", options["output"])), path
+            path_text("output", options["output"]), path
         )
     if not 0 <= (priority := options.get("priority", 50)) <= 100:
         raise Refused(f"{priority} is not a priority.", remedy="Give a number from 0 to 100.")

@@ -27,6 +27,7 @@ from flamenco_p2p.files.output_folder import (
     require_mounted,
 )
 from flamenco_p2p.files.video_frame_cleanup import delete_video_frames
+from flamenco_p2p.rules.files.platform_file_names import delivered_path
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.frames.output_paths import VIDEO_FRAMES, is_video
 from flamenco_p2p.store.local.output_folders import OutputFolders
@@ -331,6 +332,7 @@ class Delivery(TransferPart):
 
     def _is_unrecorded(self, job: JobId, folder: Path, path: str) -> bool:
         """Return whether a file is there that this node has probably not delivered for a job."""
+        path = delivered_path(path, self._platform)
         try:
             size = (folder / path).lstat().st_size
         except OSError:
@@ -367,9 +369,10 @@ class Delivery(TransferPart):
             unfinished = {one.job for one in self._jobs.values() if not one.ended}
             self._output_folders.lose_folder(lost, unfinished | {job})
             self._lost_folders = self._output_folders.lost_folders()
-        with self._path_locks[hash(file.path) % len(self._path_locks)]:
+        with self._path_locks[hash(file.path.lower()) % len(self._path_locks)]:
             if (own := self._jobs.get(job)) is not None and own.overwrites:
-                records.take_over(folder, file.path, lambda other: self._is_before(other, own))
+                path = delivered_path(file.path, self._platform)
+                records.take_over(folder, path, lambda other: self._is_before(other, own))
             delivered = deliver_file(
                 folder, file.path, file.blob, self._blobs.path(file.blob), records, self._platform,
                 disk=disk, earlier=earlier,

@@ -20,6 +20,7 @@ from flamenco_p2p.api.request_context import FARM, Farm, job_in_path
 from flamenco_p2p.api.streaming import disconnect
 from flamenco_p2p.farm.errors import FarmError, Unknown
 from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.rules.files.platform_file_names import delivered_path
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.store.reads.files import ResultDetails
 
@@ -66,15 +67,16 @@ async def fetch_output_archive(request: web.Request) -> web.StreamResponse:
     await response.prepare(request)
     if request.method == hdrs.METH_HEAD:
         return response
+    platform = "windows" if "Windows" in request.headers.get(hdrs.USER_AGENT, "") else ""
     try:
-        async for part in _archive(farm, job_id):
+        async for part in _archive(farm, job_id, platform):
             await response.write(part)
     except FileNotFoundError:  # a file was deleted while it was sent
         disconnect(request)
     return response
 
 
-async def _archive(farm: Farm, job: JobId) -> AsyncIterator[bytes]:
+async def _archive(farm: Farm, job: JobId, platform: str) -> AsyncIterator[bytes]:
     pipe, names, missing = _Pipe(), set[str](), list[str]()
     archive = zipfile.ZipFile(pipe, "w")  # type: ignore[call-overload]  # it needs no more methods
     async for details in _results(farm, job):
@@ -86,7 +88,7 @@ async def _archive(farm: Farm, job: JobId) -> AsyncIterator[bytes]:
         except FarmError as error:
             missing.append(f"{name}: {error}")
             continue
-        entry = zipfile.ZipInfo(name, _date(details.at_ms))
+        entry = zipfile.ZipInfo(delivered_path(name, platform), _date(details.at_ms))
         entry.external_attr = 0o644 << 16
         with archive.open(entry, "w", force_zip64=True) as target:
             for start in range(0, file.size, CHUNK_BYTES):

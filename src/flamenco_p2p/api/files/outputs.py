@@ -16,11 +16,13 @@ from aiohttp import hdrs, web
 from flamenco_p2p.api.operations.query_parameters import parse_number, read_limit
 from flamenco_p2p.api.request_context import FARM, Farm, job_in_path, task_in_path_or_404
 from flamenco_p2p.api.streaming import blob_response, disconnect, requested_range
+from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, format_id, format_task_id
 from flamenco_p2p.files.output_folder import intended_path
 from flamenco_p2p.rules.files.file_sequences import split_number
+from flamenco_p2p.rules.files.platform_file_names import delivered_path
 from flamenco_p2p.rules.frames.blender_arguments import frame_in_name
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.frames.output_paths import is_frame_of_video
@@ -72,7 +74,8 @@ def _add_places(farm: Farm, job: JobId, folder_id: str, outputs: Sequence[MadeFi
     renamed = farm.output_folders.deliveries_of(job).with_other_names(folder)
     paths = {(intended_path(path), blob.sha): path for path, blob in renamed}
     for output in (one for one in outputs if one.home):
-        if (path := paths.get((output.path, output.sha), output.path)) != output.path:
+        usual = delivered_path(output.path, os_name())
+        if (path := paths.get((usual, output.sha), usual)) != output.path:
             output.saved_as = path
         if is_frame_of_video(path) and not (folder / path).exists():
             output.in_video = True

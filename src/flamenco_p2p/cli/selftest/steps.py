@@ -36,7 +36,7 @@ from flamenco_p2p.config import DEFAULT_PORT, PREFIX, load_config, os_name
 from flamenco_p2p.farm.errors import FarmError, InternalError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blend_file import check_blend_file
-from flamenco_p2p.files.output_folder import is_delivered
+from flamenco_p2p.files.output_folder import find_delivered
 from flamenco_p2p.hardware import hardware
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.node_submission import submit_scene
@@ -258,7 +258,7 @@ def find_result_errors(folder: Path, outputs: Sequence[AnyJson]) -> list[str]:
     problems = [
         f"{path} is missing, or differs from the farm's record."
         for path, one in newest.items()
-        if not is_delivered(folder, path, Blob(one["sha"], one["size"]), os_name())
+        if not find_delivered(folder, path, Blob(one["sha"], one["size"]), os_name())
     ]
     frames = [folder / path for path in newest if path.endswith(".png")]
     problems += [

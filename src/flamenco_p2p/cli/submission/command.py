@@ -39,6 +39,13 @@ def _complete_job_type(
     return complete_job_type(context, parameter, incomplete)
 
 
+class _OutputFolder(click.Path):
+    """A folder as it was typed. For `//render`, Windows would look for a server of that name."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return value if str(value).startswith("//") else super().convert(value, param, ctx)
+
+
 @click.command()
 @click.argument("file", required=False, type=click.Path(path_type=Path))
 @click.option(
@@ -56,7 +63,7 @@ def _complete_job_type(
 )
 @click.option(
     "--output",
-    type=click.Path(file_okay=False, path_type=Path),
+    type=_OutputFolder(file_okay=False),
     help='Output folder for the frames. Default: "render" beside FILE. "scene": the names in the '
     "folder that Blender's Render Animation would write.",
 )
@@ -158,7 +165,7 @@ def submit(
     job_type: str,
     name: str,
     frames: str | None,
-    output: Path | None,
+    output: str | None,
     priority: int,
     assignments: tuple[str, ...],
     overrides: tuple[str, ...],
@@ -190,7 +197,7 @@ def submit(
         settings["frames"] = frames
     if test:
         settings["test_first"] = "true"
-    to_scene = str(output) == scene_output.SCENE
+    to_scene = output == scene_output.SCENE
     folder = "" if output is None or to_scene else job_builder.absolute_output_folder(output, file)
     if folder:
         settings["render_output_root"] = folder

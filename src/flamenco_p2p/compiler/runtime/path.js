@@ -19,6 +19,9 @@
     return (rooted ? "/" : "") + kept.join("/") || ".";
   }
 
+  /** Change a path, but not the backslashes before a server: for Blender, "//" begins a relative path. */
+  const keepingShare = (text, change) => (text.startsWith("\\\\") ? `\\\\${change(text.slice(2))}` : change(text));
+
   const path = {
     basename(text) {
       const given = slashes(toText(text));
@@ -27,13 +30,13 @@
       return bare === "" ? "/" : bare.slice(bare.lastIndexOf("/") + 1);
     },
     dirname(text) {
-      const given = slashes(toText(text));
+      const given = keepingShare(toText(text), slashes);
       const last = given.lastIndexOf("/");
       return last < 0 ? "." : given.slice(0, last) || "/";
     },
     join(...elements) {
       const kept = elements.map(toText).filter((element) => element !== "");
-      return kept.length === 0 ? "" : slashes(clean(kept.join("/")));
+      return kept.length === 0 ? "" : keepingShare(kept.join("/"), (text) => slashes(clean(text)));
     },
     stem(text) {
       if (toText(text) === "") return "";

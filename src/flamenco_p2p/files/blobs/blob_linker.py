@@ -20,11 +20,10 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import Any, Final
 
-from flamenco_p2p.disk import clone, copy, link
+from flamenco_p2p.disk import clone, copy, delete_file, link
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.blobs.integrity_mark import (
-    delete_file,
     has_integrity_mark,
     set_integrity_mark,
     sha256_of,
@@ -134,9 +133,12 @@ def delete_folder(path: str) -> None:
         if isinstance(error[1], FileNotFoundError):
             return
         with suppress(OSError):
-            os.chmod(target, stat.S_IRWXU)  # our files are read-only; tasks may do the same
-            os.chmod(os.path.dirname(target), stat.S_IRWXU)
-            action(target)
+            if not os.path.islink(target):
+                os.chmod(target, stat.S_IRWXU)  # our files are read-only; tasks may do the same
+            if target != path:
+                os.chmod(os.path.dirname(target), stat.S_IRWXU)
+            if action in (os.unlink, os.rmdir):
+                action(target)
 
     shutil.rmtree(path, onerror=retry)
 

@@ -16,7 +16,6 @@ import hashlib
 import math
 import os
 import re
-import shutil
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -25,12 +24,12 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.disk import copy, link, replace
+from flamenco_p2p.disk import copy, delete_file, link, replace
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.files.blobs.blob_linker import needs_write_access
+from flamenco_p2p.files.blobs.blob_linker import delete_folder, needs_write_access
 from flamenco_p2p.files.blobs.integrity_mark import sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.checkout_paths import (
@@ -101,7 +100,7 @@ class Checkouts:
         try:
             plain = self._create_links(place, files)
         except BaseException:
-            shutil.rmtree(f"{self._folder}/{place}", ignore_errors=True)
+            delete_folder(f"{self._folder}/{place}")
             self._delete_record(place)
             self._remove_empty_parents(place)
             raise
@@ -156,11 +155,13 @@ class Checkouts:
         """Create all links; return the paths of files that are not symbolic links."""
         root = f"{self._folder}/{place}"
         # Relative links start from the real folder, even if a parent is a link.
-        stored_folder = os.path.relpath(
-            os.path.realpath(self._blobs.stored_folder), os.path.realpath(root)
-        ).replace(os.sep, "/")
+        stored_folder = ""
+        with suppress(ValueError):  # no relative path leads to another drive
+            stored_folder = os.path.relpath(
+                os.path.realpath(self._blobs.stored_folder), os.path.realpath(root)
+            )
         plain: list[str] = []
-        can_link = True
+        can_link = bool(stored_folder)
         folders = {""}
         for blob, path in files:
             parent = path.rpartition("/")[0]
@@ -222,7 +223,7 @@ class Checkouts:
             return False
         for path in record.plain:
             with suppress(FileNotFoundError, NotADirectoryError):
-                os.unlink(f"{root}/{path}")
+                delete_file(f"{root}/{path}")
         _remove_links(root)
         self._delete_record(place)
         self._remove_empty_parents(place)
@@ -282,6 +283,7 @@ def _make_folders(root: str, path: str) -> None:
 
 def _link(target: str, path: str) -> bool:
     """Create a symbolic link; return False where the storage has none."""
+    target = target.replace("/", os.sep)  # Windows creates links with slashes, but follows none
     try:
         os.symlink(target, path)
     except FileExistsError:
@@ -289,7 +291,7 @@ def _link(target: str, path: str) -> bool:
             raise _path_conflict(path) from None
     except OSError:
         return False
-    return True
+    return os.path.islink(path)  # Wine reports a success, and does nothing
 
 
 def _link_or_copy(blob: str, path: str, *, force_copy: bool) -> bool:

@@ -11,7 +11,7 @@ import stat
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from flamenco_p2p.disk import PIECE_BYTES, write_all
+from flamenco_p2p.disk import O_BINARY, PIECE_BYTES, write_all
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.integrity_mark import ProgressCallback, ignore_progress
@@ -33,7 +33,7 @@ def open_file(path: str) -> int:
     with _as_unreadable(path):
         if not stat.S_ISREG(os.stat(path).st_mode):  # opening a pipe would block
             raise Unreadable(f"“{path}” is not a file.", remedy="Choose a file.")
-        return os.open(path, os.O_RDONLY | getattr(os, "O_BINARY", 0))
+        return os.open(path, os.O_RDONLY | O_BINARY)
 
 
 @contextmanager

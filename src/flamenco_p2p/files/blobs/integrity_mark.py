@@ -49,22 +49,15 @@ def clear_integrity_mark(path: str) -> None:
 
 def mark_used(path: str, status: os.stat_result) -> None:
     """Mark a file as used just now, and keep the state of its integrity mark."""
+    if os.name == "nt" and status.st_mode & _WRITABLE:
+        with suppress(OSError):  # deleting a hard link has made all of them writable
+            os.chmod(path, stat.S_IREAD)
     try:
         _set_time(path, INTEGRITY_MARK_NS if has_integrity_mark(status) else 0)
     except OSError:  # the file of another user, or a disk without times
         if not has_integrity_mark(status):
             with suppress(OSError):
                 os.utime(path)
-
-
-def delete_file(path: str) -> None:
-    """Delete a file, even if it is read-only."""
-    try:
-        os.unlink(path)
-    except PermissionError:  # Windows does not delete read-only files
-        with suppress(OSError):
-            os.chmod(path, stat.S_IRUSR | stat.S_IWUSR)
-        os.unlink(path)
 
 
 def ignore_progress(_: int) -> None:

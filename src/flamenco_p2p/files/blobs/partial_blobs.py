@@ -19,9 +19,8 @@ from pathlib import Path
 from threading import Lock
 from typing import BinaryIO, Final
 
-from flamenco_p2p.disk import O_BINARY, PIECE_BYTES, flush, write_all
+from flamenco_p2p.disk import O_BINARY, PIECE_BYTES, delete_file, flush, write_all
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs.integrity_mark import delete_file
 from flamenco_p2p.files.blobs.staging import Reservation, StagingArea
 from flamenco_p2p.wire.files.peer_blobs import count_parts, part_bytes, part_range
 

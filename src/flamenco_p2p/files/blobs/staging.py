@@ -17,8 +17,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from flamenco_p2p.disk import flush, replace, write_all
-from flamenco_p2p.files.blobs.integrity_mark import delete_file, set_integrity_mark
+from flamenco_p2p.disk import delete_file, flush, replace, write_all
+from flamenco_p2p.files.blobs.integrity_mark import set_integrity_mark
 from flamenco_p2p.files.storage_errors import storage_full
 
 MIN_FREE_BYTES: Final = 512 * 1024 * 1024

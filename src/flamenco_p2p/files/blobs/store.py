@@ -25,13 +25,12 @@ from pathlib import Path
 from threading import Lock
 from typing import BinaryIO, Final, ParamSpec, TypeVar
 
-from flamenco_p2p.disk import PIECE_BYTES, begin_flush, clone
+from flamenco_p2p.disk import PIECE_BYTES, begin_flush, clone, delete_file
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.consistent_copy import copy_and_hash, open_file
 from flamenco_p2p.files.blobs.integrity_mark import (
     ProgressCallback,
-    delete_file,
     has_integrity_mark,
     ignore_progress,
     mark_used,
@@ -273,7 +272,12 @@ class BlobStore:
         with self.staging.lock:  # prevents use meanwhile
             if not self.is_old(blob, before_s):
                 return False
-            delete_file(path)
+            try:
+                delete_file(path)
+            except PermissionError:
+                if os.name != "nt":
+                    raise
+                return False  # a program has it open; the next cleanup tries again
         self.staging.remove_empty_folders(os.path.dirname(path))
         return True
 

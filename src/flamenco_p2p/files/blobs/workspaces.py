@@ -26,6 +26,7 @@ from flamenco_p2p.files.blobs.blob_linker import BlobLinker, delete_folder
 from flamenco_p2p.files.blobs.manifests import manifest_files, read_manifest_head
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.platform_file_names import PlatformFileNames
+from flamenco_p2p.rules.files.windows_names import without_stand_ins
 from flamenco_p2p.rules.frames.output_paths import is_backup
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
 
@@ -60,6 +61,7 @@ class Workspaces:
         self._outputs = str(root / "outputs")
         self._blobs = blobs
         self._platform = platform
+        self._is_windows = platform == "windows"
         self._linker = BlobLinker(blobs.staging, str(root))
         self._lock = Lock()
         self._used: dict[str, str] = {}  # the input folder of each attempt
@@ -86,9 +88,11 @@ class Workspaces:
                 if self._is_pristine(name, manifest):
                     break
                 if name not in self._used.values():
-                    self._create_inputs(name, manifest)
-                    break
-                number += 1  # changed, and in use by another attempt
+                    delete_folder(f"{self._inputs}/{name}")
+                    if not os.path.lexists(f"{self._inputs}/{name}"):
+                        self._create_inputs(name, manifest)
+                        break
+                number += 1  # changed, and in use by another attempt or program
             self._used[attempt] = name
             if not keep:
                 self._unkept.add(name)
@@ -124,7 +128,6 @@ class Workspaces:
 
     def _create_inputs(self, name: str, manifest: Blob) -> None:
         folder = f"{self._inputs}/{name}"
-        delete_folder(folder)
         os.makedirs(f"{folder}/files")
         files = self._places(self._blobs.path(manifest))
         try:
@@ -176,11 +179,11 @@ class Workspaces:
         for path, full_path in _files_below(f"{self._outputs}/{attempt}"):
             blob = known.get(path)
             if blob is None or not self._linker.is_unchanged(full_path, blob):
-                outputs.append((path, full_path))
+                outputs.append((without_stand_ins(path) if self._is_windows else path, full_path))
         return sorted(outputs)
 
     def _local_names(self, results: Mapping[str, Blob]) -> dict[str, Blob]:
-        local_name = PlatformFileNames(self._platform)
+        local_name = PlatformFileNames(self._platform, for_results=True)
         return {local_name(path): results[path] for path in sorted(results, key=sort_key)}
 
     def move_outputs(self, old: str, new: str) -> None:

@@ -14,6 +14,7 @@ from flamenco_p2p.farm.hooks import Happening, Hook, HookEvent
 from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, format_task_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.integrations.hooks.service import HookContext
+from flamenco_p2p.rules.files.platform_file_names import delivered_path
 from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
@@ -106,7 +107,8 @@ class Messages:
         is_here = bool(output) and not attempt.is_undelivered
         copied = (
             EventFile(
-                name=path.rpartition("/")[2], path=str(Path(output, path)) if is_here else None,
+                name=path.rpartition("/")[2],
+                path=str(Path(output, delivered_path(path, os_name()))) if is_here else None,
                 url=f"{message.farm}/api/p2p/v1/tasks/{task}/outputs/{quote(path, safe='')}",
             )
             for path in attempt.results

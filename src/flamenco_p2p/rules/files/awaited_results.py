@@ -50,12 +50,16 @@ class AwaitedJob(Struct, frozen=True, kw_only=True):
 
     def saves_into(self, folder: str) -> bool:
         """Return whether it may save files into a folder of this machine."""
-        if not self.folders:
-            return is_inside(folder, self.path)
-        return any(
-            is_inside(folder, f"{self.path}/{one}") if one else folder == self.path
-            for one in self.folders
-        )
+        return self.among_results(folder) is not None
+
+    def among_results(self, folder: str) -> str | None:
+        """Return a folder of this machine as its results spell it; None if it saves none there."""
+        for one in self.folders or ("",):
+            start = f"{self.path}/{one}".rstrip("/")
+            below = folder[len(start) :]
+            if is_inside(folder, start) and (one or not below or not self.folders):
+                return (one + below).strip("/")
+        return None
 
 
 class AwaitedFiles(Struct, frozen=True, kw_only=True):

@@ -18,7 +18,6 @@ from typing import Final, NamedTuple
 from flamenco_p2p.rules.files.file_sequences import split_number
 from flamenco_p2p.rules.files.platform_file_names import (
     LONG_PATHS_FOLDER,
-    MAX_PATH_LENGTH,
     RESERVED_NAMES,
     collision_key,
 )
@@ -27,7 +26,10 @@ DEEP_FOLDER: Final = "_deep"
 CACHES: Final = "blendcache_"
 """Blender finds the caches of `shot.blend` in the folder `blendcache_shot` beside it."""
 
-MAX_NAME_LENGTH: Final = 120  # characters, without ending
+MAX_PATH_LENGTH: Final = 140
+"""Of Windows' 259 characters, the checkout's own path takes 87, and the name of the user."""
+
+MAX_NAME_LENGTH: Final = 100  # characters, without ending
 
 # Braces would be read as a variable.
 _INVALID_CHARACTERS: Final = re.compile(r'[<>:"|?*\\\x00-\x1f\x7f{}\ud800-\udfff]')

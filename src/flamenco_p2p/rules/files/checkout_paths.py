@@ -10,6 +10,7 @@ from typing import Final
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import truncate
+from flamenco_p2p.rules.files.windows_names import DEVICE
 
 MAX_PATH_LENGTH: Final = 1024  # characters
 MAX_NAME_BYTES: Final = 255
@@ -17,7 +18,7 @@ MAX_FOLDER_NAME_BYTES: Final = 200  # of a checkout, with room for a unique endi
 
 _DRIVE: Final = lazy_pattern("[A-Za-z]:")
 _INVALID_CHARACTERS: Final = lazy_pattern(r'[?*:;{}\\"<>|\x00-\x1f\x7f]')
-_RESERVED: Final = lazy_pattern(r"(?i)(con|prn|aux|nul|com[0-9]|lpt[0-9])(\..*)?")
+_RESERVED: Final = lazy_pattern(DEVICE)
 
 
 class InvalidPath(Refused):
@@ -71,7 +72,8 @@ def _safe_folder_name(name: str) -> str:
     name = _INVALID_CHARACTERS.sub("_", name).strip()
     name = name.encode("utf-8", "replace")[:MAX_FOLDER_NAME_BYTES].decode("utf-8", "ignore")
     name = name.rstrip(". ")
-    return f"{name}_" if not name or _RESERVED.fullmatch(name) else name
+    stem, dot, ending = name.partition(".")
+    return f"{stem}_{dot}{ending}" if not name or _RESERVED.fullmatch(name) else name
 
 
 def _invalid_path(path: str, why: str) -> InvalidPath:

@@ -16,13 +16,14 @@ import unicodedata
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.rules.files.windows_names import DEVICE, escaped, with_stand_ins
 
-MAX_PATH_LENGTH: Final = 160  # characters below the checkout; Windows allows 259 for a whole path
+MAX_PATH_LENGTH: Final = 160  # characters below the checkout; version 0.2.0 submits such paths
 LONG_PATHS_FOLDER: Final = "~long"
 
 _CASE_SENSITIVE_PLATFORMS: Final = frozenset({"linux"})
-_INVALID_CHARACTERS: Final = lazy_pattern(r'[<>:"|?*\\\x00-\x1f]|[. ]$')
-RESERVED_NAMES: Final = lazy_pattern(r"(?i)(con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³])(\..*)?")
+RESERVED_NAMES: Final = lazy_pattern(DEVICE)
+_KEPT_END: Final = 40  # characters of a name, with its frame number
 
 
 class _Folder(NamedTuple):
@@ -34,7 +35,9 @@ class _Folder(NamedTuple):
 class PlatformFileNames:
     """Names for the files of one job, which must be requested in the manifest's order."""
 
-    def __init__(self, platform: str) -> None:
+    def __init__(self, platform: str, *, for_results: bool = False) -> None:
+        """`for_results`: choose the names by which the commands of a task know its results."""
+        self._for_results = for_results
         self._as_they_are = platform in _CASE_SENSITIVE_PLATFORMS
         self._is_windows = platform == "windows"
         self._open_folders = [_Folder("", "", {collision_key(LONG_PATHS_FOLDER)})]
@@ -46,7 +49,7 @@ class PlatformFileNames:
         *folders, name = path.split("/")
         self._enter_folder(folders)
         local = self._open_folders[-1].local + self._unique_name(name)
-        if self._is_windows and len(local) > MAX_PATH_LENGTH:
+        if self._is_windows and len(local) > MAX_PATH_LENGTH and not self._for_results:
             return _shortened(path, name)
         return local
 
@@ -63,9 +66,7 @@ class PlatformFileNames:
     def _unique_name(self, name: str) -> str:
         """Return a valid name that differs from all others in the open folder."""
         if self._is_windows:
-            name = _INVALID_CHARACTERS.sub(lambda match: f"%{ord(match[0]):02X}", name)
-            if RESERVED_NAMES.fullmatch(name):
-                name = f"%{ord(name[0]):02X}{name[1:]}"
+            name = with_stand_ins(name) if self._for_results else escaped(name)
         taken, unique, number = self._open_folders[-1].taken, name, 1
         while collision_key(unique) in taken:
             number += 1
@@ -73,6 +74,18 @@ class PlatformFileNames:
             unique = f"{stem}~{number}.{ending}" if dot and stem else f"{name}~{number}"
         taken.add(collision_key(unique))
         return unique
+
+
+def delivered_path(path: str, platform: str) -> str:
+    """Return the usual path of a result below an artist's output folder."""
+    return escaped(path) if platform == "windows" else path
+
+
+def short_result_path(path: str) -> str:
+    """Return a path for a result whose own is too long. Frames stay together, and in order."""
+    end = path.rpartition("/")[2][-_KEPT_END:]
+    digest = hashlib.sha256(path.removesuffix(end).encode()).hexdigest()[:8]
+    return f"{LONG_PATHS_FOLDER}/{digest}/{escaped(end)}"
 
 
 def collision_key(name: str) -> str:

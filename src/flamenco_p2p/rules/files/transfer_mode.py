@@ -14,6 +14,7 @@ from typing import Any, Final, Literal, NamedTuple
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.files.checkout_paths import InvalidPath, validate_file_path
+from flamenco_p2p.rules.files.windows_names import escaped
 
 TransferMode = Literal["shared", "peer"]
 
@@ -68,9 +69,12 @@ def with_forward_slashes(path: str) -> str:
 
 
 def is_inside(path: str, folder: str) -> bool:
-    """Return whether a path is a folder or is in it."""
+    """Return whether a path is a folder or is in it. Drives and shares of Windows ignore case."""
     path, start = with_forward_slashes(path), with_forward_slashes(folder).rstrip("/")
-    return bool(folder) and (path == start or path.startswith(f"{start}/"))
+    head, rest = path[: len(start)], path[len(start) :]
+    if is_windows_path(f"{start}/") or start.startswith("//"):
+        head, start = head.lower(), start.lower()
+    return bool(folder) and head == start and rest[:1] in ("", "/")
 
 
 def output_folder(settings: Mapping[str, Any], chosen: str = "") -> str:
@@ -131,11 +135,12 @@ def _check_output_path(path: str) -> None:
 
 def local_path(path: str, output: str) -> str:
     """Return a job's path as it is on the machine with the output folder `output`."""
-    return (
-        output + path.removeprefix(OUTPUTS_REFERENCE)
-        if output and path.startswith(OUTPUTS_REFERENCE)
-        else path
-    )
+    if not (output and path.startswith(OUTPUTS_REFERENCE)):
+        return path
+    below = path.removeprefix(OUTPUTS_REFERENCE)
+    if is_windows_path(output):
+        return output + escaped(below.replace("\\", "/")).replace("/", "\\")
+    return output + below
 
 
 def _text_setting(settings: Mapping[str, Any], key: str) -> str:

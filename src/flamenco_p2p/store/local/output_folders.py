@@ -34,10 +34,20 @@ class OutputFolders:
 
     def __init__(self, path: Path) -> None:
         self._database = LocalDatabase(path, "homes", durable=True, prepare=_prepare)
+        self._spellings: dict[str, str] = {}
+
+    def _text(self, folder: Path) -> str:
+        """Return a folder as the records spell it; Windows ignores case."""
+        text = os.path.abspath(folder)  # noqa: PTH100 -- symlinks stay as the artist knows them
+        if os.name != "nt":
+            return text
+        if not self._spellings:
+            self._spellings |= {one.lower(): one for (one,) in self._database.rows(SQL["folders"])}
+        return self._spellings.setdefault(text.lower(), text)
 
     def add(self, folder: Path) -> str:
         """Return a new id for a folder, which need not exist yet."""
-        place = (_text(folder), str(mount_of(folder)))
+        place = (self._text(folder), str(mount_of(folder)))
 
         def add(db: sqlite3.Connection) -> str:
             key = db.execute(SQL["keys"]).fetchone()[0]
@@ -76,11 +86,11 @@ class OutputFolders:
 
     def deliveries_of(self, job: JobId) -> JobDeliveries:
         """Return the records of what this node delivers for a job."""
-        return JobDeliveries(self._database, job)
+        return JobDeliveries(self._database, job, self._text)
 
     def deliveries_in(self, folder: Path) -> Mapping[str, frozenset[Blob]]:
         """Return the files that this node has delivered into a folder, by their paths there."""
-        rows = self._database.rows(SQL["deliveries_in"], _text(folder))
+        rows = self._database.rows(SQL["deliveries_in"], self._text(folder))
         found: dict[str, set[Blob]] = {}
         for path, sha, size in rows:
             found.setdefault(path, set()).add(Blob(sha, size))
@@ -88,7 +98,7 @@ class OutputFolders:
 
     def lose_folder(self, folder: Path, jobs: Set[JobId]) -> None:
         """Record that a folder is gone for those of these jobs whose results were in it."""
-        place, now_ms = _text(folder), clock.now_ms()
+        place, now_ms = self._text(folder), clock.now_ms()
         owners = {job.hex() for job in jobs}
 
         def lose(db: sqlite3.Connection) -> None:
@@ -110,7 +120,7 @@ class OutputFolders:
 
     def unrecorded(self, folder: Path, paths: Sequence[str]) -> set[str]:
         """Return those of these paths in a folder to which this node has delivered nothing."""
-        place, query = _text(folder), SQL["is_recorded"]
+        place, query = self._text(folder), SQL["is_recorded"]
         return self._database.run(
             lambda db: {path for path in paths if not db.execute(query, (place, path)).fetchone()}
         )
@@ -136,7 +146,7 @@ class OutputFolders:
 
         Each is replaced only while it is unchanged.
         """
-        place = _text(folder)
+        place = self._text(folder)
 
         def release(db: sqlite3.Connection) -> None:
             db.execute(SQL["release"], (ANY_JOB, place))
@@ -159,38 +169,43 @@ class JobDeliveries:
     does; the farm still knows these files by their content.
     """
 
-    def __init__(self, database: LocalDatabase, job: JobId) -> None:
+    def __init__(self, database: LocalDatabase, job: JobId, text: Callable[[Path], str]) -> None:
         self._database = database
+        self._text = text
         self.owner = job.hex()
 
     def is_used(self, folder: Path, start: str = "") -> bool:
         """Return whether this node has delivered a file whose path in a folder starts like this."""
-        return bool(self._database.rows(SQL["is_used"], _text(folder), start, self.owner)[0][0])
+        return bool(
+            self._database.rows(SQL["is_used"], self._text(folder), start, self.owner)[0][0]
+        )
 
     def is_of_others(self, folder: Path, path: str) -> bool:
         """Return whether this node has delivered something to a path for other jobs."""
-        return bool(self._database.rows(SQL["is_of_others"], _text(folder), path, self.owner)[0][0])
+        return bool(
+            self._database.rows(SQL["is_of_others"], self._text(folder), path, self.owner)[0][0]
+        )
 
     def with_other_names(self, folder: Path) -> list[tuple[str, Blob]]:
         """Return the files in a folder that may have got another name than their own."""
-        rows = self._database.rows(SQL["other_names"], _text(folder), self.owner)
+        rows = self._database.rows(SQL["other_names"], self._text(folder), self.owner)
         return [(path, Blob(sha, size)) for path, sha, size in rows]
 
     def take_over(self, folder: Path, path: str, is_earlier: Callable[[JobId], bool]) -> None:
         """Let this job replace what earlier ones have delivered to a path, if it is unchanged."""
-        own = (_text(folder), path, self.owner)
+        own = (self._text(folder), path, self.owner)
         for (other,) in self._database.rows(SQL["other_jobs_at"], *own):
             if is_earlier(JobId(bytes.fromhex(other))):
                 self._database.rows(SQL["take_over"], *own, other)
 
     def begin_delivery(self, folder: Path, path: str, blob: Blob) -> None:
         """Record that a file is about to be written to a path in a folder."""
-        row = (_text(folder), path, self.owner, *blob)
+        row = (self._text(folder), path, self.owner, *blob)
         self._database.run_without_flush(lambda db: db.execute(SQL["begin_delivery"], row))
 
     def end_delivery(self, folder: Path, path: str, blob: Blob) -> None:
         """Record that the file is there, and replaced earlier ones of the job."""
-        row = (_text(folder), path, self.owner, *blob)
+        row = (self._text(folder), path, self.owner, *blob)
 
         def end(db: sqlite3.Connection) -> None:
             db.execute(SQL["share"], row)
@@ -200,7 +215,7 @@ class JobDeliveries:
 
     def delivered(self, folder: Path, path: str) -> frozenset[Blob]:
         """Return the files that this node may have left at a path only for this job."""
-        rows = self._database.rows(SQL["delivered"], _text(folder), path, self.owner)
+        rows = self._database.rows(SQL["delivered"], self._text(folder), path, self.owner)
         return frozenset(Blob(sha, size) for sha, size in rows)
 
 
@@ -229,7 +244,3 @@ def _prepare(db: sqlite3.Connection) -> None:
     if db.execute(SQL["keys"]).fetchone() is None:
         db.execute(SQL["add_key"], (secrets.token_bytes(32),))
     db.execute("PRAGMA wal_autocheckpoint = 100")
-
-
-def _text(folder: Path) -> str:
-    return os.path.abspath(folder)  # noqa: PTH100 -- symlinks stay as the artist knows them

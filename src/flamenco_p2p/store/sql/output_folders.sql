@@ -68,3 +68,5 @@ SELECT EXISTS (SELECT 1 FROM delivered
 -- name: other_names
 SELECT path, sha, size FROM delivered
  WHERE folder = ?1 AND path LIKE '% (farm%' AND (job = ?2 OR (length(job) = 12 AND ?2 < job))
+-- name: folders
+SELECT folder FROM homes UNION SELECT folder FROM delivered

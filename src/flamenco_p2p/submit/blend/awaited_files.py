@@ -79,7 +79,7 @@ class AwaitedPaths:
         for one, needed in self._found.items():
             yield AwaitedFiles(
                 job_id=one.job.id, job_name=one.job.name, names=one.names,
-                folder=one.folder[len(one.job.path) :].strip("/"),
+                folder=one.job.among_results(one.folder) or "",
                 place=layout.folder_path(one.folder),
                 needed=f"“{one.folder}/{one.first}”" if needed else "",
                 only_newer=one.job.is_delivered,

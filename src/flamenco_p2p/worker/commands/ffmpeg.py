@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -223,7 +223,8 @@ def _needs_blender(frames: Sequence[Frame]) -> bool:
 def _delete_partial_video(path: str, before: tuple[int, ...]) -> None:
     """Delete the unfinished video of a failed FFmpeg, which nobody can play."""
     if file_identity(path) != before and Path(path).is_file():
-        Path(path).unlink(missing_ok=True)
+        with suppress(OSError):  # people need FFmpeg's error, not this one
+            disk.delete_file(path)
 
 
 def _write_list(path: Path, frames: Sequence[Frame], folder: Path) -> None:

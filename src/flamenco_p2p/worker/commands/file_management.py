@@ -20,7 +20,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.disk import PIECE_BYTES, rename_if_free, replace
+from flamenco_p2p.disk import PIECE_BYTES, delete_file, rename_if_free, replace
+from flamenco_p2p.files.blobs.blob_linker import delete_folder
 from flamenco_p2p.system_errors import file_error_text
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
 from flamenco_p2p.worker.commands.parameters import Parameters, quote
@@ -205,7 +206,7 @@ def _copy_new(source: Path, target: Path, stop: threading.Event) -> None:
         if not rename_if_free(temporary, target):
             raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST))
     finally:
-        temporary.unlink(missing_ok=True)
+        _remove(temporary)
 
 
 def _copy_content(source: Path, target: Path, stop: threading.Event) -> None:
@@ -228,9 +229,9 @@ def _copy_with_times(source: str, target: str, stop: threading.Event) -> str:
 
 def _remove(path: Path) -> None:
     if path.is_dir() and not path.is_symlink():
-        shutil.rmtree(path)
-    else:
-        path.unlink(missing_ok=True)
+        delete_folder(str(path))
+    elif os.path.lexists(path):
+        delete_file(path)
 
 
 def _temporary_name(target: Path) -> Path:

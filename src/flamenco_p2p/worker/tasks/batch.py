@@ -27,7 +27,7 @@ from flamenco_p2p.worker.commands.context import CommandContext, TaskSetup
 from flamenco_p2p.worker.scratch_folders import keep_file
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture
-from flamenco_p2p.worker.tasks.task_files import TaskFiles, with_artists_paths
+from flamenco_p2p.worker.tasks.task_files import TaskFiles, real_names, with_artists_paths
 from flamenco_p2p.worker.tasks.task_reports import TaskReports, completion_fields
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
@@ -117,7 +117,7 @@ class Batch(CommandContext):
             raise CommandFailed(f"It has made {len(paths)} files.")
         if sum(len(text) for one in self._finished for text in one.remarks) > _MOST_REMARKS:
             raise CommandFailed("The frames before have many remarks.")
-        self._present.paths = paths
+        self._present.paths = [real_names(path) for path in paths]
         self._finished.append(self._present)
         following = self._task.batch[len(self._finished) - 1 :]
         self._begin_frame(following[0] if following else None)
@@ -162,7 +162,7 @@ class Batch(CommandContext):
     async def log(self, line: str) -> None:
         """Add a line to the log of the present frame."""
         if len(self._finished) <= len(self._task.batch):  # else there is none
-            await self._reports.log(line)
+            await self._reports.log(real_names(line))
 
     async def remark(self, sentence: str) -> None:
         """Tell people what is missing in the present frame."""

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from flamenco_p2p.client.answers import Command
+from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.task_file_provider import TaskFolders
 from flamenco_p2p.rules.frames.overrides import apply_overrides
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
@@ -91,4 +92,4 @@ class Comparison(CommandContext):
 
 def _delete_files(folder: str) -> None:
     for path in [path for path in Path(folder).rglob("*") if path.is_file()]:
-        path.unlink()
+        delete_file(path)

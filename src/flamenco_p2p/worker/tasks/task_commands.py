@@ -21,7 +21,7 @@ from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.scratch_folders import keep_file
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture, PreviewUploader
-from flamenco_p2p.worker.tasks.task_files import with_artists_paths
+from flamenco_p2p.worker.tasks.task_files import real_names, with_artists_paths, with_path_trouble
 from flamenco_p2p.worker.tasks.task_reports import TaskReports
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
@@ -76,7 +76,7 @@ class TaskCommands(CommandContext):
             try:
                 await self._run_command(command)
             except CommandFailed as error:
-                return str(error)
+                return with_path_trouble(str(error), command)
             except Exception as error:  # an internal error in a command must not end the worker
                 log.exception("command %s of task %s", command.name, self._task.uuid)
                 return (
@@ -105,7 +105,7 @@ class TaskCommands(CommandContext):
     # --- for the commands
 
     async def log(self, line: str) -> None:
-        await self._reports.log(line)
+        await self._reports.log(real_names(line))
 
     async def remark(self, sentence: str) -> None:
         sentence = with_artists_paths(sentence, self.folders)

@@ -26,6 +26,8 @@ from flamenco_p2p.farm.task_file_provider import (
     TaskFilesRequest,
     TaskFolders,
 )
+from flamenco_p2p.rules.files.windows_commands import for_windows, path_trouble
+from flamenco_p2p.rules.files.windows_names import without_stand_ins
 from flamenco_p2p.rules.settings.variable_format import CHECKOUT_VARIABLE, OUTPUTS_VARIABLE
 from flamenco_p2p.rules.settings.variables import Variable, VariableTable, VariableValue
 from flamenco_p2p.worker.programs import Programs
@@ -147,7 +149,18 @@ def with_artists_paths(sentence: str, folders: TaskFolders | None) -> str:
     """Return a sentence that names the artist's files instead of their copies here."""
     if folders is None:
         return sentence
-    return sentence.replace(folders.checkout + os.sep, "/")
+    return real_names(sentence.replace(folders.checkout + os.sep, "/"))
+
+
+def real_names(text: str) -> str:
+    """Return a text with the names that the farm has for files in a task's output folder."""
+    return without_stand_ins(text) if PLATFORM == "windows" else text
+
+
+def with_path_trouble(why: str, command: Command) -> str:
+    """Return why a command has failed, and what is wrong with its paths on this system."""
+    trouble = path_trouble(_texts_in([command])) if PLATFORM == "windows" else ""
+    return f"{trouble} {why}" if trouble else why
 
 
 def _with_real_paths(command: Command, folders: TaskFolders) -> Command:
@@ -156,5 +169,8 @@ def _with_real_paths(command: Command, folders: TaskFolders) -> Command:
         [Variable(name, True, (VariableValue(folder),)) for name, folder in names.items()],
         manager_platform=PLATFORM,
     )
-    parameters = table.expand_parameters(command.parameters, platform=PLATFORM)
+    parameters = command.parameters
+    if PLATFORM == "windows":
+        parameters = {key: for_windows(value) for key, value in parameters.items()}
+    parameters = table.expand_parameters(parameters, platform=PLATFORM)
     return msgspec.structs.replace(command, parameters=parameters)

@@ -90,7 +90,7 @@ def test_invalid_checkout_paths_are_rejected(name: str) -> None:
         ("shot 12 / take 3", "shot 12/take 3"),
         ("why? {because}; a*b: c\\d", "why_ _because__ a_b_ c_d"),
         ("con", "con_"),
-        ("NUL.blend", "NUL.blend_"),
+        ("NUL.blend", "NUL_.blend"),
         ("dots...", "dots"),
         ("...", "_"),
         ("x" * 300, "x" * 200),

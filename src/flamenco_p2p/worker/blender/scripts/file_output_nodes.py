@@ -20,6 +20,12 @@ from urllib.parse import parse_qsl
 import bpy
 
 escape_braces = runpy.run_path(str(Path(__file__).with_name("scene_settings.py")))["escape_braces"]
+_names = (
+    runpy.run_path(str(Path(__file__).parents[3] / "rules/files/windows_names.py"))
+    if os.name == "nt"
+    else {}
+)
+valid_path = _names.get("template_with_stand_ins", str)
 
 
 def redirect_file_outputs(outputs: str, node_folders: str = "") -> None:
@@ -42,6 +48,10 @@ def redirect_file_outputs(outputs: str, node_folders: str = "") -> None:
             folders.append((node, name, getattr(node, name)))
             try:
                 _redirect_node(node, root, frame_folder, taken, places.get(getattr(node, name), ""))
+                for owner, key in _parts_of_names(node):
+                    if (valid := valid_path(text := _forward_slashes(getattr(owner, key)))) != text:
+                        folders.append((owner, key, getattr(owner, key)))
+                        setattr(owner, key, valid)
             except (
                 AttributeError,
                 TypeError,
@@ -79,6 +89,15 @@ def _file_output_nodes(first: Any) -> Iterator[Any]:
                 yield node
 
 
+def _parts_of_names(node: Any) -> list[tuple[Any, str]]:
+    """Return the properties of which a node makes the names of its files, with their owners."""
+    is_one_file = node.format.file_format == "OPEN_EXR_MULTILAYER"
+    if hasattr(node, "directory"):
+        items = () if is_one_file else node.file_output_items
+        return [(node, "file_name"), *((item, "name") for item in items)]
+    return [] if is_one_file else [(slot, "path") for slot in node.file_slots]
+
+
 def _redirect_node(node: Any, root: str, frame_folder: str, taken: set[str], place: str) -> None:
     is_new = hasattr(node, "directory")  # since 5.0
     folder, name = _forward_slashes(node.directory if is_new else node.base_path), ""
@@ -104,10 +123,11 @@ def _redirect_node(node: Any, root: str, frame_folder: str, taken: set[str], pla
         number += 1
         target = f"{preferred} {number}"
     taken |= files
+    target = root + valid_path(target[len(root) :])
     if is_new:
         node.directory = f"{target}/"
     else:
-        node.base_path = f"{target}/{name}"
+        node.base_path = f"{target}/{valid_path(name)}"
 
 
 def _forward_slashes(path: str) -> str:

@@ -294,6 +294,9 @@ def video_path(scene: Any, video: Any, request: dict[str, Any]) -> str:
     if video.ffmpeg.format:
         named.render.ffmpeg.format = video.ffmpeg.format
     name = scene.render.filepath.replace("\\", "/").rpartition("/")[2]
+    if sys.platform == "win32":
+        names = runpy.run_path(str(Path(__file__).parents[3] / "rules/files/windows_names.py"))
+        name = names["template_with_stand_ins"](name)
     named.frame_start, named.frame_end = request["named_for"]
     named.render.filepath = f"{escape_braces(request['folder'])}/{name}"
     path = str(named.render.frame_path())
