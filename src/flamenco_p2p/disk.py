@@ -292,8 +292,8 @@ def write_atomically(
     path.parent.mkdir(parents=True, exist_ok=True)
     part = path.with_name(path.name + ".part")
     part.unlink(missing_ok=True)
-    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | O_BINARY
-    descriptor = os.open(part, flags, 0o600 if private else 0o666)
+    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL
+    descriptor = os.open(part, flags | O_BINARY, 0o600 if private else 0o666)
     try:
         number = os.fstat(descriptor).st_ino
         write_all(descriptor, content if isinstance(content, bytes) else content(number))

@@ -51,7 +51,7 @@ def _is_own_socket(client: End, server: End) -> bool:
     lists_sockets = False
     for table in ("tcp", "tcp6") * _READINGS:
         wanted = _as_listed(client, table), _as_listed(server, table)
-        with suppress(OSError), Path("/proc/net", table).open() as lines:
+        with suppress(OSError), Path("/proc/net", table).open(encoding="ascii") as lines:
             for line in islice(lines, 1, None):
                 lists_sockets = True
                 _, own, other, _, _, _, _, user, _, inode, *_ = line.split()

@@ -128,7 +128,8 @@ def _install_or_remove(blender: BlenderProgram, archive: str) -> bool:
     try:
         result = subprocess.run(  # noqa: S603 -- a Blender of this user
             (*blender.argv, "-b", *script),
-            env=environ, capture_output=True, text=True, timeout=INSTALL_TIMEOUT_S, check=False,
+            env=environ, capture_output=True, timeout=INSTALL_TIMEOUT_S, check=False,
+            encoding="utf-8", errors="replace",
         )  # fmt: skip
     except subprocess.TimeoutExpired:
         print_note(f"{name} did not answer in time.")

@@ -17,7 +17,7 @@ from itertools import islice
 from pathlib import Path
 from typing import TypeVar
 
-from flamenco_p2p.disk import write_all
+from flamenco_p2p.disk import O_BINARY, write_all
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.files.artifacts.folder import ArtifactFolder
@@ -195,8 +195,7 @@ def append(path: Path, data: bytes, *, had_space: bool = False) -> None:
     """
     if not had_space:
         require_space(path.parent)
-    flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | getattr(os, "O_BINARY", 0)
-    descriptor = os.open(path, flags, 0o644)
+    descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | O_BINARY, 0o644)
     try:
         write_all(descriptor, data)
     finally:

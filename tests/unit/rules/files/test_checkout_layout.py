@@ -84,7 +84,7 @@ def test_names_that_are_written_in_other_files_do_not_change() -> None:
 
 
 def test_names_above_a_project_are_left_out_only_where_paths_would_be_too_long() -> None:
-    deep = "/".join(["a folder with a long name"] * 6)
+    deep = "/".join(["a folder with a long name"] * 5)
     assert places(f"/home/me/{deep}/shot.blend", f"/home/me/{deep}/tex/a.png") == [
         f"{deep.partition('/')[2]}/shot.blend", f"{deep.partition('/')[2]}/tex/a.png"
     ]  # fmt: skip

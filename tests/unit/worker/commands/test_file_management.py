@@ -140,8 +140,8 @@ async def test_a_source_that_cannot_be_deleted_is_still_moved(
     target.parent.mkdir()
     (source / "frame.png").write_text("image")
 
-    def refuse(path: Path) -> None:
-        (path / "frame.png").unlink()
+    def refuse(path: str, **_: object) -> None:
+        Path(path, "frame.png").unlink()
         raise PermissionError(errno.EACCES, "Permission denied")
 
     monkeypatch.setattr("shutil.rmtree", refuse)
