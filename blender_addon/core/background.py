@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
-from .errors import FarmError, Stopped
+from .errors import FarmError, Stopped, unexpected
 
 START_DELAY_S = 0.001
 
@@ -94,9 +94,6 @@ class Background(Generic[Progress, Result]):
         except FarmError as error:
             self.error = error
         except Exception as error:  # show bugs of the add-on instead of hiding them
-            self.error = FarmError(
-                f"The add-on has failed: {type(error).__name__}: {error}.",
-                "Please report this, and describe what you did.",
-            )
+            self.error = unexpected(error)
         finally:
             self._ended.set()

@@ -29,3 +29,11 @@ class Stopped(FarmError):
 
     def __init__(self) -> None:
         super().__init__("Canceled.")
+
+
+def unexpected(error: Exception) -> FarmError:
+    """Return the message for a bug of the add-on: its name, and how to report it."""
+    return FarmError(
+        f"The add-on has failed: {type(error).__name__}: {error}.",
+        "Please report this, with what you did and the file that `flamenco-p2p selftest` writes.",
+    )

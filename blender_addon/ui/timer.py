@@ -6,10 +6,11 @@ at most.
 
 import time
 import traceback
+from contextlib import suppress
 
 import bpy
 
-from ..core.errors import Stopped
+from ..core.errors import Stopped, unexpected
 from ..core.existing_frames import FramesExist
 from ..core.formatting import current_job, current_job_text, ended_text, submission_text
 from ..core.submission import FilesMoved
@@ -30,6 +31,7 @@ _is_drawn = False
 _drawn_s = float("-inf")
 _evaluated_s = float("-inf")
 _evaluation_s = 0.0
+_shown_errors = set()
 
 
 def panel_drawn():
@@ -54,8 +56,12 @@ def _tick():
     """Called by Blender; return the time until the next call."""
     try:
         return _update()
-    except Exception:  # otherwise Blender would remove the timer
+    except Exception as error:  # otherwise Blender would remove the timer
         traceback.print_exc()
+        if type(error) not in _shown_errors:  # it may return with every call
+            _shown_errors.add(type(error))
+            with suppress(Exception):
+                show_message(str(unexpected(error)), "WARNING")
         return AFTER_ERROR_S
 
 

@@ -15,7 +15,7 @@ import click
 from flamenco_p2p.cli import EXIT_INTERRUPTED
 from flamenco_p2p.cli.output import escape_controls, print_note
 from flamenco_p2p.cli.target import target_node_in
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.errors import FarmError, unexpected
 
 EXIT_WRONG_INPUT: Final = 2
 EXIT_INTERNAL_ERROR: Final = 70  # `EX_SOFTWARE`
@@ -101,11 +101,12 @@ def find_farm_error(error: BaseException) -> FarmError | None:
 
 
 def _save_traceback(context: click.Context, error: Exception) -> str:
-    problem = f"flamenco-p2p has an internal error ({type(error).__name__}: {error})."
     try:
         folder = target_node_in(context).data_dir / "logs"
         folder.mkdir(parents=True, exist_ok=True)
-        (folder / TRACEBACK_FILE).write_text("".join(traceback.format_exception(error)), "utf-8")
+        text = "".join(traceback.format_exception(error))
+        (folder / TRACEBACK_FILE).write_text(text, "utf-8", "replace")
+        details = str(folder / TRACEBACK_FILE)
     except OSError:
-        return f"{problem} To see where, repeat the command as `flamenco-p2p --debug …`."
-    return f"{problem} Please report it, with the file {folder / TRACEBACK_FILE}."
+        details = "the output of the same command as `flamenco-p2p --debug …`"
+    return str(unexpected("flamenco-p2p has an internal error", error, details))

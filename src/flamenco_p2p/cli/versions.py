@@ -14,7 +14,11 @@ from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.cli.output import print_json, print_line, print_note
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
+from flamenco_p2p.farm.errors import (
+    NODE_LOG,
+    FarmError,
+    TemporarilyUnavailable,
+)
 
 LOOK_EVERY_S: Final = 1.0
 AWAY_LIMIT_S: Final = 300.0  # the node that is asked restarts, too
@@ -75,7 +79,9 @@ async def _follow(farm: FarmClient, report: AnyJson) -> AnyJson:
             calm = 0 if report["is_running"] else calm + (0.1 if is_away else 1)
         if clock.steady_s() - answered_s > AWAY_LIMIT_S:
             raise TemporarilyUnavailable(
-                "The node does not answer any more.", remedy="Look at its terminal or its log."
+                "The node does not answer any more.",
+                remedy="Start it again with `flamenco-p2p`. If it has crashed, the reason is at "
+                f"the end of {NODE_LOG}.",
             )
     return report
 

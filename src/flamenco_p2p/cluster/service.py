@@ -41,7 +41,13 @@ from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.config import ALL_INTERFACES, Config, parse_host
 from flamenco_p2p.data_folder import DataFolder, Identity
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.errors import FarmError, InternalError, NodeRestarting, ProgramTooOld
+from flamenco_p2p.farm.errors import (
+    FarmError,
+    InternalError,
+    NodeRestarting,
+    ProgramTooOld,
+    how_to_report,
+)
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.initial_state import InitialState
@@ -348,7 +354,7 @@ class ClusterService:
             return InternalError(
                 f"A row in this machine's database is invalid ({error}), and neither its snapshots "
                 "nor its log can repair it.",
-                remedy="Please report this with the node's log file. If other machines have the "
+                remedy=f"{how_to_report()} If other machines have the "
                 "farm's data, start this one with another data folder (--data-dir).",
             )
         restart = NodeRestarting(

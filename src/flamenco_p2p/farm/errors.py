@@ -1,14 +1,17 @@
 """Errors that may reach people, each with a remedy.
 
 There are three branches: `Refused` (the caller must change the request), `TemporarilyUnavailable`
-(the same request may succeed later) and `InternalError` (our fault; the log has the details).
+(the same request may succeed later) and `InternalError` (our fault; see `unexpected`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import ClassVar
+from typing import ClassVar, Final
+
+NODE_LOG: Final = "logs/node.log in the node's data folder"
+_MAX_ERROR_TEXT: Final = 500
 
 
 class FarmError(Exception):
@@ -115,6 +118,30 @@ class ProgramTooOld(InternalError):
 
     def __init__(self, problem: str) -> None:
         super().__init__(problem, remedy="Update flamenco-p2p on this machine.")
+
+
+def unexpected(what: str, error: BaseException, details: str = NODE_LOG) -> InternalError:
+    """Return the message for an error that no code expects: its name, and how to report it.
+
+    `what`: a sentence without its full stop. `details`: the file with the traceback.
+    """
+    return InternalError(f"{what} ({name_error(error)}).", remedy=how_to_report(details))
+
+
+def how_to_report(details: str = NODE_LOG) -> str:
+    """Return the sentence that asks for a report."""
+    return f"Please report this, with {details} and the file that `flamenco-p2p selftest` writes."
+
+
+def name_error(error: BaseException) -> str:
+    """Return the type and text of an error, or of all in a group, in one line of valid Unicode."""
+    if isinstance(error, BaseExceptionGroup):
+        names = (name for one in error.exceptions for name in name_error(one).split("; "))
+        text = "; ".join(dict.fromkeys(names))
+    else:
+        text = " ".join(f"{type(error).__name__}: {error}".split()).removesuffix(":")
+    text = text.encode(errors="replace").decode()
+    return text if len(text) <= _MAX_ERROR_TEXT else f"{text[:_MAX_ERROR_TEXT]}…"
 
 
 @contextmanager

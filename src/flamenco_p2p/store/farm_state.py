@@ -18,7 +18,11 @@ from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import errors
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import AnyDecision, Envelope
-from flamenco_p2p.farm.errors import InternalError, Refused
+from flamenco_p2p.farm.errors import (
+    InternalError,
+    Refused,
+    how_to_report,
+)
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.job_decisions import AssignTask
@@ -271,7 +275,7 @@ def _decisions_in(entry: Entry) -> tuple[NodeId, list[Envelope]]:
 def _invalid_log(what: str) -> InternalError:
     return InternalError(
         f"The farm's log is invalid: {what}.",
-        remedy="Restart the node. If this happens again, report it with the node's log file.",
+        remedy=f"Restart the node. {how_to_report()}",
     )
 
 

@@ -21,7 +21,11 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.blender_features import IMAGE_FORMATS
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
-from flamenco_p2p.farm.errors import FarmError, InternalError, Refused
+from flamenco_p2p.farm.errors import (
+    FarmError,
+    Refused,
+    unexpected,
+)
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.temporary_folder import temporary_folder
 from flamenco_p2p.rules.files.transfer_mode import (
@@ -111,9 +115,9 @@ class SubmissionRun:
         except asyncio.CancelledError:
             self._set_state("aborted")
             raise
-        except Exception:  # an unexpected file must not stop the node
+        except Exception as error:  # an unexpected file must not stop the node
             log.exception("submitting “%s” failed", self._request.blendfile)
-            self._error = InternalError("The submission failed.", remedy="See the node's log.")
+            self._error = unexpected("The submission failed", error)
             self._set_state("failed")
 
     async def _run(self) -> None:

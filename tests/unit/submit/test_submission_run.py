@@ -263,3 +263,13 @@ async def test_stored_files_are_offered_before_the_job_exists(
     context = msgspec.structs.replace(context, head_start=head_start)
     await SubmissionRun(request, str(uuid4()), context).run()
     assert offered == [(3, [ORRERY.stat().st_size], 0)]
+
+
+async def test_an_unexpected_error_names_itself(
+    submission_run: SubmissionRun, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(module, "check_blend_file", lambda _: 1 / 0)
+    await submission_run.run()
+    assert "The submission failed (ZeroDivisionError: division by zero)." in str(
+        submission_run.view()
+    )

@@ -20,7 +20,12 @@ from flamenco_p2p.api.request_context import (
     empty_response,
     json_response,
 )
-from flamenco_p2p.farm.errors import FarmError, NotAllowed, TemporarilyUnavailable
+from flamenco_p2p.farm.errors import (
+    FarmError,
+    NotAllowed,
+    TemporarilyUnavailable,
+    unexpected,
+)
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING
 
@@ -56,7 +61,7 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         if isinstance(error, ConnectionError) and client_disconnected(request):
             return empty_response()  # nobody receives it
         log.exception("%s %s failed", request.method, request.path)
-        return error_response(500, "Something went wrong on this node. See its log file.")
+        return error_response(500, str(unexpected("The node has an internal error", error)))
 
 
 def _opens_page(request: web.Request) -> bool:

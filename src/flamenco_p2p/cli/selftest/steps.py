@@ -33,7 +33,11 @@ from flamenco_p2p.cli.lookup import AnyJson, connected_node
 from flamenco_p2p.cli.output import print_note
 from flamenco_p2p.cli.selftest.report import STEPS, Report, Step, StepName
 from flamenco_p2p.config import DEFAULT_PORT, PREFIX, load_config, os_name
-from flamenco_p2p.farm.errors import FarmError, InternalError
+from flamenco_p2p.farm.errors import (
+    FarmError,
+    InternalError,
+    name_error,
+)
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.output_folder import find_delivered
@@ -112,7 +116,7 @@ class SelfTest:
             if (farm_error := find_farm_error(error)) is not None:
                 message, remedy = farm_error.problem, farm_error.remedy
             else:
-                message = f"flamenco-p2p has an internal error ({type(error).__name__}: {error})."
+                message = f"flamenco-p2p has an internal error ({name_error(error)})."
                 lines = "".join(traceback.format_exception(error)).splitlines()
                 self.report.logs["Traceback"] = lines
         step = Step(name, passed, clock.steady_s() - began_s, message, remedy)

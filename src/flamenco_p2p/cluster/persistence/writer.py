@@ -42,6 +42,8 @@ from flamenco_p2p.farm.errors import (
     InternalError,
     NodeRestarting,
     TemporarilyUnavailable,
+    how_to_report,
+    name_error,
 )
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.raft.effects import (
@@ -171,7 +173,7 @@ class DatabaseWriter:
             except Exception as error:  # whatever it is, those who wait need an answer
                 log.critical("a request failed; the writer has stopped", exc_info=error)
                 self._mark_untrusted(error)
-                self._report(WriteResult(error=_write_failed()))
+                self._report(WriteResult(error=_write_failed(error)))
                 return
         if self._queue.halted:
             self._mark_untrusted()
@@ -370,8 +372,8 @@ class DatabaseWriter:
         return WriteResult(answers, installed=state.base, last_hlc=state.last_hlc)
 
 
-def _write_failed() -> NodeRestarting:
+def _write_failed(error: Exception) -> NodeRestarting:
     return NodeRestarting(
-        "This node can no longer write its data, so it restarts.",
-        remedy="Try again in a moment; nothing accepted is lost. The cause is in its log file.",
+        f"This node can no longer write its data ({name_error(error)}), so it restarts.",
+        remedy=f"Try again in a moment; nothing accepted is lost. {how_to_report()}",
     )

@@ -17,10 +17,10 @@ from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import (
     FarmError,
-    InternalError,
     NotManager,
     TemporarilyUnavailable,
     TooLarge,
+    unexpected,
 )
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
@@ -239,10 +239,7 @@ def _fail(batch: Iterable[_PendingProposal], error: Callable[[], FarmError]) -> 
 
 
 def _encoding_failed(error: Exception) -> FarmError:
-    problem = InternalError(
-        f"This change could not be saved: {error}.",
-        remedy="Please report this with the node's log file; nothing else is lost.",
-    )
+    problem = unexpected("This change could not be saved; nothing else is lost", error)
     problem.__cause__ = error
     return problem
 

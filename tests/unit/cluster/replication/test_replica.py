@@ -358,7 +358,7 @@ async def test_after_an_error_all_proposals_fail_and_nothing_is_written(
                 return_exceptions=True,
             )
             assert [type(answer) for answer in answers] == [NodeRestarting, NodeRestarting]
-        with pytest.raises(NodeRestarting, match="can no longer write"):
+        with pytest.raises(NodeRestarting, match=r"can no longer write.*ZeroDivisionError"):
             await member.replica.propose(begin_job(4))
         assert isinstance(member.error, NodeRestarting)
         assert (tmp_path / WRITE_FAILED_MARK).exists()
