@@ -10,7 +10,6 @@ on a copied disk in another machine, the node gets a new identity and takes over
 
 from __future__ import annotations
 
-import hashlib
 import os
 import secrets
 import stat
@@ -42,10 +41,12 @@ from flamenco_p2p.node_search import (
     OWN_FOLDER,
     TOKEN_BYTES,
     TOKEN_FILE,
-    folder_name,
+    folders_in,
+    machine_hash,
     machine_id,
     read_token,
 )
+from flamenco_p2p.node_search import NODE_FILE as NODE_FILE
 from flamenco_p2p.rules.files.network_filesystems import (
     Mount,
     has_stable_inodes,
@@ -56,7 +57,6 @@ from flamenco_p2p.system_tools import runs_on, user_id
 PROGRAM_FILE = "program"
 OPTIONS_FILE = "start-options.json"  # exists while a node runs
 WORKER_FILE = "worker/credentials.json"
-NODE_FILE = "node.json"
 FORMAT_FILE = "format"
 LOCK_FILE = "lock"
 WRITE_FAILED_MARK = "write-failed"  # makes the next start check the databases
@@ -104,14 +104,10 @@ def default_folder(mounts: Sequence[Mount] | None = None) -> Path:
     disks; None: those of this machine.
     """
     mounts = disk.mounts() if mounts is None else mounts
-    machine = folder_name(machine_id())
+    kinds = platformdirs.user_data_dir, platformdirs.user_state_dir, platformdirs.user_cache_dir
     places = [
-        Path(platformdirs.user_data_dir(OWN_FOLDER, appauthor=False)) / machine,
-        Path(platformdirs.user_state_dir(OWN_FOLDER, appauthor=False)) / machine,
-        Path(platformdirs.user_cache_dir(OWN_FOLDER, appauthor=False)) / machine,
+        *folders_in((Path(kind(OWN_FOLDER, appauthor=False)) for kind in kinds), machine_id())
     ]
-    if sys.platform != "win32":
-        places.append(Path(f"/var/tmp/{OWN_FOLDER}-{user_id()}-{machine}"))  # noqa: S108 -- see _refuse_foreign_owner
     local = (place for place in places if network_filesystem(_real(place), mounts) is None)
     return next(local, places[0])
 
@@ -179,7 +175,7 @@ class DataFolder:
         Raises `InternalError` if the file exists but cannot be read.
         """
         path = self.path / NODE_FILE
-        machine = hashlib.sha256(name.encode()).hexdigest()[:32] if (name := machine_id()) else ""
+        machine = machine_hash(machine_id())
         known = _read_node_file(path)
         if known is None:
             known = self._write_node_file(_new_node_file(), machine)

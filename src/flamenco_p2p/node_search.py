@@ -10,7 +10,7 @@ import os
 import platform
 import sys
 import uuid
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
@@ -18,6 +18,8 @@ OWN_FOLDER = "flamenco-p2p"
 ADDRESS_FILE = "address"
 TOKEN_FILE = "token"  # noqa: S105 -- the file's name, not the token
 TOKEN_BYTES = 32
+NODE_FILE = "node.json"
+_NAME_DIGITS = 12
 
 
 def read_address(folder: Path) -> str | None:
@@ -39,11 +41,35 @@ def read_token(folder: Path) -> str | None:
 
 def usual_folders(environ: Mapping[str, str]) -> Iterator[Path]:
     """Yield the data folders that a node may choose by itself, the likeliest first."""
-    machine = folder_name(machine_id())
-    for place in _base_folders(environ):
-        yield place / machine
+    return folders_in(_base_folders(environ), machine_id())
+
+
+def folders_in(places: Iterable[Path], system_id: str) -> Iterator[Path]:
+    """Yield a machine's data folder in each of these places, then one outside the home folder."""
+    for place in places:
+        yield _folder_in(place, "", system_id)
     if sys.platform != "win32":
-        yield Path(f"/var/tmp/{OWN_FOLDER}-{os.getuid()}-{machine}")  # noqa: S108 -- see `data_folder`
+        yield _folder_in(Path("/var/tmp"), f"{OWN_FOLDER}-{os.getuid()}-", system_id)  # noqa: S108 -- `data_folder` checks its owner
+
+
+def _folder_in(place: Path, prefix: str, system_id: str) -> Path:
+    """Return a machine's data folder in one place.
+
+    Up to version 0.2.0, a Mac named it by a hardware address, and noted no machine in it. Such a
+    folder keeps its name: the installed version looks there for the update that it starts. Of
+    several, that with the running update counts, then one with this machine, then the last used.
+    """
+    found: list[tuple[bool, bool, float, Path]] = []
+    if sys.platform == "darwin":
+        import json
+
+        for folder in place.glob(prefix + "[0-9a-f]" * _NAME_DIGITS):
+            with suppress(OSError, ValueError, AttributeError):
+                machine = json.loads((folder / NODE_FILE).read_bytes()).get("machine", "")
+                if machine in ("", machine_hash(system_id)):
+                    runs_here = folder.resolve() in Path(__file__).resolve().parents
+                    found.append((runs_here, machine != "", folder.stat().st_mtime, folder))
+    return max(found)[-1] if found else place / (prefix + folder_name(system_id))
 
 
 def _base_folders(environ: Mapping[str, str]) -> Iterator[Path]:
@@ -74,6 +100,12 @@ def machine_id() -> str:
         where = r"SOFTWARE\Microsoft\Cryptography"
         with suppress(OSError), winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, where) as key:
             return str(winreg.QueryValueEx(key, "MachineGuid")[0])
+    elif sys.platform == "darwin":
+        import ctypes
+
+        host, five_seconds = ctypes.create_string_buffer(16), (ctypes.c_long * 2)(5, 0)
+        if ctypes.CDLL(None).gethostuuid(host, five_seconds) == 0:
+            return host.raw.hex()
     else:
         for path in ("/etc/machine-id", "/var/lib/dbus/machine-id"):
             try:
@@ -85,9 +117,14 @@ def machine_id() -> str:
     return ""
 
 
+def machine_hash(system_id: str) -> str:
+    """Return how the node's identity names its machine; "" for a machine without an id."""
+    return hashlib.sha256(system_id.encode()).hexdigest()[:32] if system_id else ""
+
+
 def folder_name(system_id: str) -> str:
     """Return the name of a machine's data folder: home folders may be shared between machines."""
-    return hashlib.sha256((system_id or _mac_or_host_name()).encode()).hexdigest()[:12]
+    return hashlib.sha256((system_id or _mac_or_host_name()).encode()).hexdigest()[:_NAME_DIGITS]
 
 
 def _mac_or_host_name() -> str:

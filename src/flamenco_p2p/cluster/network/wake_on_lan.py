@@ -18,7 +18,8 @@ from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
 
 PORT: Final = 9
-_ETHERNET: Final = lazy_pattern(r"(?!(?:00:){5}00)(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
+# Since version 27, macOS shows 02:00:00:00:00:00 in place of each address.
+_ETHERNET: Final = lazy_pattern(r"(?!0[02](?::00){5})(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
 
 
 def own_cards(host: str) -> tuple[NetworkCard, ...]:

@@ -30,5 +30,5 @@ def check_local_network(facts: DoctorFacts) -> Iterator[Finding]:
             "local network", "warning",
             "macOS lets the node find other machines only if it may use the local network.",
             "In System Settings > Privacy & Security > Local Network, switch on “Render Farm” or "
-            "“Python”. Then start the node again.",
+            "“Python”, or “Blender” if the add-on starts the node. Then start the node again.",
         )  # fmt: skip

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import os
+import shutil
+import uuid
 from pathlib import Path
+from types import SimpleNamespace
 
 import platformdirs
 import pytest
 
-from flamenco_p2p import data_folder
+from flamenco_p2p import data_folder, node_search
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
 from flamenco_p2p.data_folder import DataFolder, Identity, default_folder
 
@@ -53,3 +57,52 @@ def test_a_running_node_keeps_its_folder(monkeypatch: pytest.MonkeyPatch) -> Non
     host = DataFolder(default_folder([]), [])
     assert identity_under("container", monkeypatch).node != first.node
     host.release()
+
+
+@pytest.fixture
+def mac(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Identity:
+    """Return the identity that version 0.2.0 gave a Mac, whose system now hides its addresses."""
+    monkeypatch.setattr(uuid, "getnode", lambda: 0xD8BBC1000001)
+    first = identity_under("", monkeypatch)
+    monkeypatch.setattr(uuid, "getnode", lambda: 0x020000000000)
+    monkeypatch.setattr(data_folder, "unique_addresses", lambda: ())
+    monkeypatch.setattr(node_search, "sys", SimpleNamespace(platform="darwin"))
+    monkeypatch.setattr(node_search, "machine_id", lambda: data_folder.machine_id())
+    monkeypatch.setattr(node_search, "_base_folders", lambda _: [tmp_path / "flamenco-p2p"])
+    return first
+
+
+@pytest.mark.posix
+def test_a_mac_keeps_the_folder_that_was_named_by_its_hardware_address(
+    mac: Identity, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (folder,) = tmp_path.glob("flamenco-p2p/*")
+    for _ in range(2):
+        assert identity_under("mac", monkeypatch) == mac
+        assert default_folder([]) == next(node_search.usual_folders({})) == folder
+    assert identity_under("another mac", monkeypatch).node != mac.node
+
+
+@pytest.mark.usefixtures("mac")
+@pytest.mark.posix
+def test_of_several_folders_a_mac_keeps_the_last_used_or_that_of_the_running_update(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (last,) = tmp_path.glob("flamenco-p2p/*")
+    other = shutil.copytree(last, last.with_name("f" * 12))
+    os.utime(other, (2, 2))
+    identity_under("mac", monkeypatch)
+    os.utime(last, (1, 1))
+    assert default_folder([]) == last
+    monkeypatch.setattr(node_search, "__file__", str(other / "updates" / "node_search.py"))
+    assert default_folder([]) == other
+
+
+@pytest.mark.posix
+def test_a_copy_of_such_a_folder_on_another_mac_is_another_node(
+    mac: Identity, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (folder,) = tmp_path.glob("flamenco-p2p/*")
+    shutil.copytree(folder.rename(tmp_path / "first mac"), folder)
+    copy = identity_under("another mac", monkeypatch)
+    assert copy.node != copy.copied_from == mac.node

@@ -35,3 +35,12 @@ def test_cards_are_named_by_hardware_address_and_network(monkeypatch: pytest.Mon
 
 def test_a_magic_packet_repeats_the_hardware_address() -> None:
     assert magic_packet(MAC) == b"\xff" * 6 + b"\x02\xf2\x00\x00\x00\x01" * 16
+
+
+def test_the_address_behind_which_macos_hides_cards_is_no_card(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    link = SimpleNamespace(family=psutil.AF_LINK, address="02:00:00:00:00:00")
+    monkeypatch.setattr(psutil, "net_if_addrs", lambda: {"en0": [link]})
+    monkeypatch.setattr(networks, "interfaces", lambda: (Interface("en0", "10.77.0.1", 24),))
+    assert own_cards("") == ()

@@ -24,6 +24,7 @@ def test_a_machine_that_may_not_stay_awake_gets_a_command() -> None:
 def test_a_new_mac_that_is_alone_is_told_about_the_local_network() -> None:
     (remedy,) = remedies("local network", replace(MACHINE, macos=15))
     assert "Privacy & Security > Local Network" in remedy
+    assert "“Blender” if the add-on" in remedy
     bert = OtherNode(name="bert", host="10.1.0.2", port=8080, online=True, seen_s=0.0)
     assert remedies("local network", replace(MACHINE, macos=15, other_nodes=(bert,))) == []
     assert remedies("local network", replace(MACHINE, macos=14)) == []
