@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable
 
 from flamenco_p2p import clock
+from flamenco_p2p.servers import keep_listening
 
 Address = tuple[str, int]
 
@@ -45,6 +46,7 @@ async def listen(
         def error_received(self, exc: Exception) -> None:
             on_error(exc)
 
+    keep_listening()
     transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Receiver, sock=bound)
     return transport
 

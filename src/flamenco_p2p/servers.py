@@ -1,10 +1,99 @@
-"""Close servers without losing a connection that has just arrived."""
+"""Keep servers listening, and close them without losing a connection that has just arrived."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+import socket
+import sys
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from typing import Any, Final
+
+_OPEN_FILES: Final = 10_240  # the most that every macOS allows
+_PEER_IS_GONE: Final = (64, 1234)  # Windows' errors for a reset connection and a refused datagram
+_RETRY_S: Final = 0.1
+
+
+def allow_many_connections() -> None:
+    """Raise this process's limit of open files; launchd sets it to 256."""
+    if sys.platform != "win32":
+        import resource
+
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        wanted = _OPEN_FILES if hard == resource.RLIM_INFINITY else min(_OPEN_FILES, hard)
+        if 0 <= soft < wanted:
+            with suppress(OSError, ValueError):
+                resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+
+
+def keep_listening() -> None:
+    """Let all ports of the running loop survive errors, also the ports of libraries.
+
+    On Windows, asyncio closes a TCP port if a caller aborts before it is accepted, and stops
+    reading a UDP port after any error. It has no public way to change this.
+    """
+    loop = asyncio.get_running_loop()
+    proactor = getattr(loop, "_proactor", None)
+    if proactor is not None and not isinstance(proactor.accept, partial):
+        proactor.accept = partial(_Retried, proactor.accept)
+        proactor.recvfrom = partial(_Retried, proactor.recvfrom)
+        if loop.get_exception_handler() is None:
+            loop.set_exception_handler(_log_unless_retried)
+
+
+def _log_unless_retried(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    """Leave out the error of an `accept`, which a task of asyncio reports once more."""
+    if "accept_coro" not in repr(context.get("future")):
+        loop.default_exception_handler(context)
+
+
+class _Retried(asyncio.Future[Any]):
+    """An operation on a socket, repeated until it succeeds or the socket is closed.
+
+    A task would lose the connection that arrives just before it is cancelled.
+    """
+
+    def __init__(
+        self, operation: Callable[..., asyncio.Future[Any]], port: socket.socket, *more: int
+    ) -> None:
+        super().__init__()
+        self._port = port
+        self._operation = partial(operation, port, *more)
+        self._pending: asyncio.Future[Any] | asyncio.Handle | None = None
+        self._try()
+
+    def cancel(self, msg: object = None) -> bool:
+        if self._pending is not None:
+            self._pending.cancel()  # at once, as the socket is closed next
+        return super().cancel(msg)
+
+    def _try(self) -> None:
+        try:
+            self._pending = self._operation()
+        except OSError as error:
+            self._on_error(error)
+        else:
+            self._pending.add_done_callback(self._on_done)
+
+    def _on_done(self, attempt: asyncio.Future[Any]) -> None:
+        if attempt.cancelled():
+            self.cancel()
+        elif (error := attempt.exception()) is not None:
+            if not self.cancelled():
+                self._on_error(error)
+        elif not self.cancelled():
+            self.set_result(attempt.result())
+        elif isinstance(accepted := attempt.result()[0], socket.socket):
+            accepted.close()
+
+    def _on_error(self, error: BaseException) -> None:
+        if self._port.fileno() == -1:
+            self.set_exception(error)
+        elif isinstance(error, ConnectionError) or getattr(error, "winerror", 0) in _PEER_IS_GONE:
+            self._pending = self.get_loop().call_soon(self._try)
+        else:  # such as a lack of memory, which may last
+            self._pending = self.get_loop().call_later(_RETRY_S, self._try)
 
 
 @asynccontextmanager

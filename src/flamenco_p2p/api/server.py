@@ -15,6 +15,7 @@ from aiohttp import web
 from flamenco_p2p.api.one_port import OnePortRunner
 from flamenco_p2p.config import ALL_INTERFACES
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.servers import allow_many_connections, keep_listening
 
 log = logging.getLogger(__name__)
 
@@ -41,6 +42,8 @@ class HttpServer:
         self, app: web.Application, make_context: Callable[[], ssl.SSLContext]
     ) -> AsyncIterator[None]:
         """Serve an application inside this context. Raises `Refused` if no port is free."""
+        allow_many_connections()
+        keep_listening()
         runner = OnePortRunner(app, make_context)
         await runner.setup()
         try:

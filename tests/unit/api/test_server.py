@@ -53,3 +53,18 @@ async def test_a_connection_that_arrives_while_it_stops_is_closed(rounds: int) -
         caller.settimeout(10)
         with suppress(ConnectionResetError):
             assert await asyncio.to_thread(caller.recv, 1) == b""
+
+
+@pytest.mark.posix
+async def test_a_server_may_have_more_connections_than_launchd_allows() -> None:
+    import resource
+
+    before = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (256, before[1]))
+    try:
+        async with HttpServer("127.0.0.1", 0).running(
+            web.Application(), ssl.create_default_context
+        ):
+            assert resource.getrlimit(resource.RLIMIT_NOFILE)[0] >= 1024
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, before)
