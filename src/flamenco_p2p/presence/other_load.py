@@ -41,6 +41,8 @@ GRAPHICS_PERIOD_S: Final = 30.0
 LEFT_S: Final = 900.0
 """Nobody has begun to render on the card later than this after the last input."""
 
+_IDLE_PROCESS: Final = 0  # Windows counts unused time as this process's
+_METAL_COMPILER: Final = "MTLCompiler"  # works for the farm's Blender, but as a child of launchd
 _DRIVERS: Final = Path("/sys/bus/pci/drivers")
 
 
@@ -137,22 +139,25 @@ class OtherLoad:
 
 def sample() -> Sample:
     """Return all processes as they are now."""
-    programs = dict(_programs())
+    read = _programs
+    if sys.platform == "linux":
+        read = _linux_programs
+    programs = dict(read())
     return Sample(clock.steady_s(), programs)
 
 
-if sys.platform != "linux":
-
-    def _programs() -> Iterator[tuple[int, Program]]:
-        for process in psutil.process_iter():
-            with suppress(psutil.Error), process.oneshot():  # it has ended, or is another user's
+def _programs() -> Iterator[tuple[int, Program]]:
+    for process in psutil.process_iter():
+        with suppress(psutil.Error), process.oneshot():  # it has ended, or is another user's
+            is_metal = runs_on("darwin") and process.name().startswith(_METAL_COMPILER)
+            if process.pid != _IDLE_PROCESS and not is_metal:
                 times = process.cpu_times()
                 yield process.pid, Program(process.ppid(), times.user + times.system)
 
 
-else:
+if sys.platform == "linux":
 
-    def _programs() -> Iterator[tuple[int, Program]]:
+    def _linux_programs() -> Iterator[tuple[int, Program]]:
         """Read the processes, which takes `psutil` several times as long."""
         ticks = os.sysconf("SC_CLK_TCK")
         for folder in Path("/proc").glob("[0-9]*"):

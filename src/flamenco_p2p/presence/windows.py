@@ -9,7 +9,13 @@ from typing import Any, Final, NamedTuple
 from flamenco_p2p.rules.workers.machine_use import Presence
 from flamenco_p2p.rules.workers.unknown_use import UnknownUse
 
-_FULL_SCREEN: Final = (2, 3, 4)  # a program, a game, a presentation
+_FULL_SCREEN: Final = (3, 4)  # a game, a presentation
+_BUSY: Final = (
+    2  # any window of the screen's size, also NVIDIA's overlay, which never has the focus
+)
+_DESKTOP_WINDOWS: Final = ("Progman", "WorkerW")
+_STYLE: Final = -16
+_TITLE_BAR: Final = 0xC00000
 _REMOTE_SESSION: Final = 0x1000
 _TICKS: Final = 1 << 32  # milliseconds, after which Windows counts from 0 again: 49.7 days
 
@@ -17,7 +23,8 @@ _TICKS: Final = 1 << 32  # milliseconds, after which Windows counts from 0 again
 class WindowsState(NamedTuple):
     """What Windows answers. `notifications`: whether it would show some now.
 
-    `session`, `console`: of this program, and the one that the screen shows.
+    `session`, `console`: of this program, and the one that the screen shows. `fills_screen`: the
+    window with the focus does.
     """
 
     tick: int
@@ -26,6 +33,7 @@ class WindowsState(NamedTuple):
     session: int
     console: int
     is_remote: bool
+    fills_screen: bool = False
 
 
 def presence(state: WindowsState) -> Presence:
@@ -35,7 +43,9 @@ def presence(state: WindowsState) -> Presence:
     if state.session != state.console and not state.is_remote:
         return Presence(idle_s=None, unknown=UnknownUse.OTHER_USER)
     idle_s = (state.tick - state.last_input_tick) % _TICKS / 1000
-    is_full = state.notifications in _FULL_SCREEN
+    is_full = state.notifications in _FULL_SCREEN or (
+        state.notifications == _BUSY and state.fills_screen
+    )
     return Presence(idle_s=idle_s, occupied_by="a full-screen program" if is_full else "")
 
 
@@ -58,6 +68,7 @@ def ask_windows() -> WindowsState:
     """Call the system. Raises `OSError` if it does not answer."""
     windows: Any = getattr(ctypes, "windll")  # noqa: B009 -- the type checker runs on Linux
     kernel, user = windows.kernel32, windows.user32
+    user.GetForegroundWindow.restype = ctypes.c_void_p
     last = _LastInput(size=ctypes.sizeof(_LastInput))
     if not user.GetLastInputInfo(ctypes.byref(last)):
         raise OSError("Windows does not tell the time of the last input")
@@ -71,4 +82,24 @@ def ask_windows() -> WindowsState:
         session=session.value,
         console=kernel.WTSGetActiveConsoleSessionId(),
         is_remote=bool(user.GetSystemMetrics(_REMOTE_SESSION)),
+        fills_screen=_fills_screen(user, ctypes.c_void_p(user.GetForegroundWindow())),
     )
+
+
+def _fills_screen(user: Any, window: ctypes.c_void_p) -> bool:
+    """Return whether a program's window covers its screen, and is not just maximised."""
+    kind = ctypes.create_unicode_buffer(32)
+    user.GetClassNameW(window, kind, len(kind))
+    has_title = user.GetWindowLongW(window, _STYLE) & _TITLE_BAR == _TITLE_BAR
+    if has_title or kind.value in _DESKTOP_WINDOWS:
+        return False
+    user.MonitorFromWindow.restype = ctypes.c_void_p
+    screen = ctypes.c_void_p(user.MonitorFromWindow(window, 0))
+    edges, info = (
+        (ctypes.c_int32 * 4)(),
+        (ctypes.c_int32 * 10)(40),
+    )  # RECT; MONITORINFO with its size
+    if not (user.GetWindowRect(window, edges) and user.GetMonitorInfoW(screen, info)):
+        return False
+    left, top, right, bottom = info[1:5]
+    return bool(edges[0] <= left and edges[1] <= top and edges[2] >= right and edges[3] >= bottom)

@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Collection
+from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -142,7 +143,7 @@ async def test_an_idle_graphics_card_is_left_alone_when_nobody_has_been_here(
     assert machine.graphics_questions == 0
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells whether a card sleeps")
+@pytest.mark.linux
 def test_a_sleeping_graphics_card_is_not_woken(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -156,7 +157,7 @@ def test_a_sleeping_graphics_card_is_not_woken(
         assert other_load._is_graphics_card_busy() is is_busy
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells how long programs wait")
+@pytest.mark.linux
 def test_programs_that_share_a_core_wait_for_the_rest() -> None:
     """Two programs on one core want two; each has half of it."""
     busy = "import os\nos.sched_setaffinity(0, {0})\nwhile True: pass"
@@ -183,3 +184,18 @@ def test_a_render_that_gets_half_of_two_cores_needs_the_machine(
     load = OtherLoad()
     load._cores = 2
     assert [load._is_processor_busy({NODE}) for _ in range(3)] == [False, False, True]
+
+
+def test_idle_time_and_metals_compiler_are_no_other_load(monkeypatch: pytest.MonkeyPatch) -> None:
+    names = {0: "System Idle Process", 7: "MTLCompilerService", COMPILER: "clang"}
+    times = SimpleNamespace(user=1.0, system=2.0)
+    processes = [
+        SimpleNamespace(
+            pid=pid, name=name.__str__, ppid=lambda: 1, cpu_times=lambda: times, oneshot=nullcontext
+        )
+        for pid, name in names.items()
+    ]
+    with monkeypatch.context() as patch:
+        patch.setattr(psutil, "process_iter", lambda: processes)
+        patch.setattr(sys, "platform", "darwin")
+        assert other_load.sample().programs == {COMPILER: Program(1, 3.0)}

@@ -21,6 +21,11 @@ AT_WORK = WindowsState(
         ({}, Presence(idle_s=2.5)),
         ({"tick": 400, "last_input_tick": 2**32 - 600}, Presence(idle_s=1.0)),  # after 49.7 days
         ({"notifications": 3}, Presence(idle_s=2.5, occupied_by="a full-screen program")),
+        ({"notifications": 2}, Presence(idle_s=2.5)),  # NVIDIA's overlay
+        (
+            {"notifications": 2, "fills_screen": True},
+            Presence(idle_s=2.5, occupied_by="a full-screen program"),
+        ),
         ({"notifications": 1}, Presence(idle_s=2.5)),  # locked
         ({"session": 0}, Presence(idle_s=None, unknown=UnknownUse.SERVICE)),
         ({"console": 2}, Presence(idle_s=None, unknown=UnknownUse.OTHER_USER)),
