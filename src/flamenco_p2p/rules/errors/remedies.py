@@ -69,6 +69,11 @@ _REMEDIES: Final = tuple(
             r"\bnewer blender\b|not a blend file",
             "On that machine, install the Blender version that saved the file.",
         ),
+        (r"windows forbids a name", "Give the job or its output another name, and submit again."),
+        (
+            r"too long for windows",
+            "Shorten the job's name or its output path, or enable long paths on that machine.",
+        ),
         (
             r"permission denied|access is denied|read-only file system|operation not permitted",
             "Allow that machine's user to read the job's files and to write to the output folder.",
@@ -117,7 +122,7 @@ _REPAIRS: Final = tuple(
         (_MEMORY_MESSAGES, RepairKind.MEMORY),
         (r"longer than the limit", RepairKind.SAMPLES),
         (
-            r"\A(?!.*cannot start)(?s:.*)"
+            r"\A(?!.*(?:cannot start|windows forbids a name))(?s:.*)"
             r"(?:no such file|file is missing|cannot find the (?:file|path)|not there)",
             RepairKind.AGAIN,
         ),
