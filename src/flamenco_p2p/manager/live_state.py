@@ -57,7 +57,7 @@ class Lease(Struct):
     """A task that a worker has, and what the worker reported about it.
 
     `started_ms`: when the task was assigned, as far as this node knows. `last_progress_ms`: when
-    the worker last finished a step or sent a part of the log. `held_since_ms`: when the worker
+    the worker last reported a step, samples or log lines. `held_since_ms`: when the worker
     suspended the task, since a person needs its machine; None: it runs. `frame`: how far its
     present frame is, if that is known.
     """

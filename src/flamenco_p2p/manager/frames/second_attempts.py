@@ -68,7 +68,7 @@ class SecondAttempt(Struct):
 
     `frames`: the doubtful ones; none: the first attempt is slow. `pictures`: thumbnails that belong
     to no result yet. `ended_ms`, `report`: when it had rendered everything, and what it said then.
-    `last_progress_ms`: when it last finished a step or sent a part of the log.
+    `last_progress_ms`: see `TaskUpdate.shows_progress`.
     """
 
     task: TaskKey
@@ -208,7 +208,7 @@ class SecondAttempts(ManagerPart):
             return False
         now_ms = clock.now_ms()
         self._live_state.mark_seen(worker, now_ms)
-        if update.log or update.steps_done not in (None, second.steps_done):
+        if update.shows_progress(second.steps_done):
             second.last_progress_ms = now_ms
             second.steps_done = update.steps_done or second.steps_done
         if update.log:

@@ -72,6 +72,11 @@ class TaskUpdate(Struct, frozen=True, kw_only=True):
     preparation: Preparation | None = None
     gain: float | None = None
 
+    def shows_progress(self, steps_before: int) -> bool:
+        """Return whether the task's program has done something; its worker also reports if not."""
+        has_output = bool(self.log) or self.frame is not None
+        return has_output or self.steps_done not in (None, steps_before)
+
     @property
     def message(self) -> str:
         """The activity, with how the time was used."""
@@ -130,7 +135,7 @@ class TaskUpdates(ManagerPart):
             await self._append_log(worker_id, key, update)
             return
         lease.last_report_ms = now_ms
-        if update.log or update.steps_done not in (None, lease.steps_done):
+        if update.shows_progress(lease.steps_done):
             lease.last_progress_ms = now_ms
         # Before anything is awaited: the lease may end meanwhile.
         self._update_lease(lease, update)

@@ -1,9 +1,8 @@
 """Decide when a task has timed out or stalled, and when people should look at it before.
 
-Steps and log lines are signs of life: a slow frame prints one sample after another, while a program
-that hangs prints nothing. The run time limit ignores them. The usual time per step is measured in
-the same job. Until enough tasks are finished there, and in the first ten minutes, no task counts as
-stalled.
+Steps, log lines and the samples of a slow frame are signs of life; a program that hangs gives none.
+The run time limit ignores them. The usual time per step is measured in the same job. Until enough
+tasks are finished there, and in the first ten minutes, no task counts as stalled.
 """
 
 from __future__ import annotations

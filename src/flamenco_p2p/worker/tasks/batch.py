@@ -17,6 +17,7 @@ from msgspec import Struct, field, structs
 from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import format_task_id, parse_task_id
+from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.task_file_provider import ReportProgress
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
@@ -53,7 +54,7 @@ class _Frame(Struct):
 
 
 class Batch(CommandContext):
-    """One attempt at a batch. Its frames are short, so it reports no progress."""
+    """One attempt at a batch."""
 
     def __init__(
         self, setup: TaskSetup, task: AssignedTask, reports: TaskReports, files: TaskFiles
@@ -169,6 +170,11 @@ class Batch(CommandContext):
         sentence = with_artists_paths(sentence, self.folders)
         self._present.remarks.append(sentence)
         await self.log(f"note: {sentence}")
+
+    def frame_progress(self, progress: FrameProgress) -> None:
+        """Report how far the first frame is. Only that one may take long."""
+        if not self._finished:
+            self._reports.frame_progress(progress)
 
     async def saved(self, path: str) -> None:
         """Remember a file of the present frame."""

@@ -14,7 +14,7 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import Blob, Checkout, OutputFile
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import WorkerCode
-from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.jobs import Assignment, FrameProgress
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.files.artifacts.frame_looks import format_look
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
@@ -280,3 +280,22 @@ async def test_a_canceled_job_ends_its_second_attempts(
         job, JobStatus.CANCELED, "", clock.fresh_request_id()
     )
     assert not (await farm.manager.permissions.may_run(good.worker, again.task)).may_keep_running
+
+
+async def test_a_second_attempt_that_samples_goes_on(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    await farm.job(*[Task()] * 6, checkout=CHECKOUT)
+    slow, quick = (Machine(farm, worker) for worker in machines)
+    assert await slow.begins() is not None
+    while await quick.renders():
+        pass
+    second_attempts = farm.manager.second_attempts
+    await second_attempts.check(clock.now_ms() + 5000)
+    again = await quick.begins()
+    assert again is not None
+    second_attempts._running[quick.worker].last_progress_ms -= 130_000
+    update = TaskUpdate(frame=FrameProgress(0.5, None))
+    assert await second_attempts.report(quick.worker, again.task, update)
+    await second_attempts.check(clock.now_ms())
+    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running

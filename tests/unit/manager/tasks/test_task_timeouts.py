@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id
+from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.live_state import Lease
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
@@ -167,3 +168,13 @@ async def test_a_moved_task_returns_to_its_worker_if_no_other_can_run_it(farm: S
     await farm.manager.failures.move_to_other_worker(lease.task, "it hangs", request)
     assert not farm.manager.live_state.leases_of(anna)
     assert await farm.gets(anna) == lease.task
+
+
+async def test_a_first_frame_that_samples_is_not_listed_as_stuck(farm: SmallFarm) -> None:
+    anna, lease = await busy_worker(farm, finished=0)
+    lease.started_ms = lease.last_progress_ms = clock.now_ms() - 11 * MINUTE_MS
+    running_tasks = farm.manager.task_timeouts.running_tasks
+    assert (await running_tasks(clock.now_ms()))[0].stuck
+    update = TaskUpdate(frame=FrameProgress(0.5, None))
+    await farm.manager.task_updates.handle(anna, lease.task, update)
+    assert not (await running_tasks(clock.now_ms()))[0].stuck

@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
+import asyncio
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED
+from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.rules.frames.batches import MOST_FRAMES
 from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed
 from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.programs import Programs
+from flamenco_p2p.worker.tasks import task_reports
 from flamenco_p2p.worker.tasks.batch import Batch
 from flamenco_p2p.worker.tasks.task_reports import TaskReports
 
 
-async def test_a_batch_with_many_remarks_ends_while_its_report_fits_into_a_request() -> None:
+def batch_with(reports: TaskReports) -> Batch:
     setup = TaskSetup(
         programs=Programs(), slot=Mock(), card=None, required_blender=None,
         device_need=NO_DEVICE_NEED, oom_score_adjust=None, measured=Mock(),
@@ -25,8 +28,13 @@ async def test_a_batch_with_many_remarks_ends_while_its_report_fits_into_a_reque
     others = [
         BatchTask(task=no, attempt="a", epoch=1, frame=no) for no in range(2, MOST_FRAMES + 1)
     ]
-    task, send = AssignedTask("task-1", "job-1", "render", [], batch=others), AsyncMock()
-    batch = Batch(setup, task, TaskReports("task-1", None, send, send), Mock())
+    task = AssignedTask("task-1", "job-1", "render", [], batch=others)
+    return Batch(setup, task, reports, Mock())
+
+
+async def test_a_batch_with_many_remarks_ends_while_its_report_fits_into_a_request() -> None:
+    send = AsyncMock()
+    batch = batch_with(TaskReports("task-1", None, send, send))
 
     async def render() -> None:
         assert batch.frame_finished is not None
@@ -39,3 +47,12 @@ async def test_a_batch_with_many_remarks_ends_while_its_report_fits_into_a_reque
     assert len(batch) > 1
     await batch.report(0)
     assert len(send.call_args.args[0].body) < 256 * 1024
+
+
+async def test_a_slow_first_frame_reports_its_progress(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(task_reports, "_FRAME_DELAY_S", 0)
+    send = AsyncMock(side_effect=lambda _: reports.close())
+    reports = TaskReports("task-1", None, send, send)
+    batch_with(reports).frame_progress(FrameProgress(0.5, None))
+    await asyncio.wait_for(reports.send_pending(), 5)
+    assert b"50% of a frame" in send.call_args.args[0].body
