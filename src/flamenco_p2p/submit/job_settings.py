@@ -27,6 +27,7 @@ from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.temporary_folder import temporary_folder
 from flamenco_p2p.process_activity import idle_timeout
 from flamenco_p2p.rules.durations import describe_duration
+from flamenco_p2p.rules.errors.blender_errors import quote_error
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 
 _SCRIPT: Final = Path(__file__).with_name("read_scene.py")
@@ -212,7 +213,7 @@ class OpenScene:
         with suppress(FileNotFoundError, msgspec.DecodeError):
             answer = await asyncio.to_thread((self.folder / _ANSWER).read_bytes)
             return msgspec.json.decode(answer, type=SceneAnswer)
-        log = await asyncio.to_thread(_last_error_line, self.folder / _LOG)
+        log = await asyncio.to_thread((self.folder / _LOG).read_text, "utf-8", "replace")
         raise _no_answer(self.blendfile, self.saved_by, status, log)
 
 
@@ -220,13 +221,6 @@ def _chosen_scene(settings: Sequence[Mapping[str, Any]], given: Mapping[str, Any
     """Return the scene that a person chose; "": the one that the file opens with."""
     names = [given.get(one["key"]) for one in settings if one.get("eval") == "C.scene.name"]
     return next((name for name in names if isinstance(name, str)), "")
-
-
-def _last_error_line(log: Path) -> str:
-    """Return the last line of Blender's output with an error, or else the last line."""
-    lines = log.read_text(encoding="utf-8", errors="replace").split("\n")
-    lines = [line.strip() for line in lines if line.strip()]
-    return next((line for line in reversed(lines) if "Error" in line), "".join(lines[-1:]))
 
 
 @asynccontextmanager
@@ -319,10 +313,9 @@ def _no_answer(blendfile: Path, saved_by: tuple[int, int], status: int, log: str
     outcome = (
         f"crashed (signal {-status})" if status < 0 else f"gave no answer (exit code {status})"
     )
-    last_output = f" Its last output: {log.removesuffix('.')}." if log else ""
     saved = f"Blender {saved_by[0]}.{saved_by[1]}"
     return Refused(
-        f'Blender {outcome} while reading "{blendfile}".{last_output}',
+        f'Blender {outcome} while reading "{blendfile}". {quote_error(log.splitlines())}',
         remedy=f"Open it in {saved}, which saved it, or a newer one. If that fails, it is damaged.",
     )
 

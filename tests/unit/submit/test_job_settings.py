@@ -386,6 +386,12 @@ class TestABlenderThatMisbehaves:
         with pytest.raises(Refused, match=r"crashed \(signal 6\).*Error: out of memory"):
             await ask(ORRERY, blender=(sys.executable, "-c", crash))
 
+    @pytest.mark.parametrize("prefix", ["Error:", "00:00.851  reports          | ERROR"])
+    async def test_its_error_is_quoted_and_not_its_last_line(self, prefix: str) -> None:
+        output = f"{prefix} Missing DNA block\\nError: Not freed memory blocks: 3\\nBlender quit"
+        with pytest.raises(Refused, match="Missing DNA block"):
+            await ask(ORRERY, blender=(sys.executable, "-c", f"print('{output}')"))
+
     async def test_a_blender_that_hangs_is_stopped(self) -> None:
         hang = "import threading; threading.Event().wait()"
         with pytest.raises(Refused, match="Blender hangs while reading") as refusal:

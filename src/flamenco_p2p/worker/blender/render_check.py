@@ -10,13 +10,13 @@ from typing import Final, NamedTuple
 from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.farm.errors import InternalError
+from flamenco_p2p.rules.errors.blender_errors import quote_error
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.programs import NoBlender, Programs, format_version
 from flamenco_p2p.worker.tasks.preview_uploads import make_thumbnail_and_preview
 
 RENDER_LIMIT_S: Final = 120.0
 FRAME: Final = 5
-_LINES_KEPT: Final = 5
 
 
 class TestFrame(NamedTuple):
@@ -28,7 +28,7 @@ class TestFrame(NamedTuple):
 
 
 async def render_test_frame(programs: Programs) -> TestFrame:
-    """Render the test frame. Raises `InternalError` with Blender's last lines."""
+    """Render the test frame. Raises `InternalError` with Blender's error."""
     blender = programs.choose_blender(None)
     if isinstance(blender, NoBlender):
         raise InternalError(blender.reason)
@@ -37,9 +37,7 @@ async def render_test_frame(programs: Programs) -> TestFrame:
     lines: list[str] = []
 
     async def on_line(line: str) -> None:
-        if line.strip():
-            lines.append(line.strip())
-            del lines[:-_LINES_KEPT]
+        lines.append(line)
 
     with await asyncio.to_thread(tempfile.TemporaryDirectory, prefix="flamenco-test-") as folder:
         argv = (
@@ -59,9 +57,7 @@ async def render_test_frame(programs: Programs) -> TestFrame:
             make_thumbnail_and_preview, Path(folder, f"{FRAME:04}.png")
         )
     if pictures is None:
-        raise InternalError(
-            "Blender rendered no frame.", remedy=f"Its last words: {' '.join(lines)}"
-        )
+        raise InternalError("Blender rendered no frame.", remedy=quote_error(lines))
     return TestFrame(
         format_version(blender.version), clock.steady_s() - began_s, pictures.thumbnail
     )
