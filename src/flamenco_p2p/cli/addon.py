@@ -17,6 +17,8 @@ from flamenco_p2p.cli.addon_in_blender import NOT_INSTALLED
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.farm.errors import InternalError, Refused
+from flamenco_p2p.rules.errors.blender_errors import quote_error
+from flamenco_p2p.worker.blender.locations import STORE_PROBLEM, has_store_blender
 from flamenco_p2p.worker.programs import BlenderProgram, find_programs, format_version
 
 MIN_BLENDER_VERSION: Final = (3, 1, 0)
@@ -98,6 +100,12 @@ def remove_addon(blenders: Sequence[BlenderProgram]) -> int:
 def _require_blenders(paths: Sequence[str], act: str) -> list[BlenderProgram]:
     if blenders := asyncio.run(find_installed_blenders(paths)):
         return blenders
+    if has_store_blender():
+        raise Refused(
+            STORE_PROBLEM,
+            remedy=f"In the Store's Blender, {act} the add-on by hand under Preferences > Add-ons; "
+            "`flamenco-p2p addon build` writes its file.",
+        )
     raise Refused(
         "No Blender was found on this machine.",
         remedy=f"Give its path: flamenco-p2p addon {act} --blender PATH.",
@@ -135,8 +143,7 @@ def _install_or_remove(blender: BlenderProgram, archive: str) -> bool:
         print_note(f"{name} did not answer in time.")
         return False
     if result.returncode:
-        errors = [line for line in (result.stdout + result.stderr).splitlines() if "Error" in line]
-        print_note(f"{name} failed. {errors[-1].strip() if errors else ''}".strip())
+        print_note(f"{name} failed. {quote_error((result.stdout + result.stderr).splitlines())}")
         return False
     if NOT_INSTALLED in result.stdout:
         print_line(f"{NOT_INSTALLED} in {name}")

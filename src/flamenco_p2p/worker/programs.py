@@ -7,7 +7,7 @@ import importlib.util
 import os
 import shutil
 import sys
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final, Literal
 
@@ -17,7 +17,9 @@ from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, RenderDevices
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.software import NO_MORE_PROGRAMS, MorePrograms
 from flamenco_p2p.process_activity import idle_timeout
+from flamenco_p2p.rules.errors.blender_errors import error_line
 from flamenco_p2p.worker import process
+from flamenco_p2p.worker.blender import locations
 from flamenco_p2p.worker.ffmpeg_arguments import H264
 from flamenco_p2p.worker.program_cache import (
     Version,
@@ -33,7 +35,10 @@ _KIND_PREFERENCE: Final[tuple[BlenderKind, ...]] = ("configured", "installed", "
 
 EMBEDDED_SCRIPT: Final = Path(__file__).parent / "blender" / "scripts" / "embedded_blender.py"
 
-_IDLE_LIMIT_S: Final = 15.0  # for a program that uses neither processor nor disk
+# For a program that uses neither processor nor disk. A new one waits while another process checks
+# it: a virus scanner, or macOS itself.
+_NEW_IDLE_LIMIT_S: Final = 120.0
+_IDLE_LIMIT_S: Final = _NEW_IDLE_LIMIT_S if sys.platform == "darwin" else 15.0
 _ANSWER_LIMIT_S: Final = 300.0  # for the first start of about 800 MB from a slow disk
 _VERSION: Final = lazy_pattern(r"^Blender (\d+)\.(\d+)(?:\.(\d+))?")
 _ENCODER: Final = lazy_pattern(r"^ *[VAS][.A-Z]{5} ([^ =]+) ")
@@ -98,7 +103,8 @@ class Programs(Struct, frozen=True):
     """All programs found. `missing`: sentences about programs that cannot be used.
 
     `unsuitable`: by .blend and requirement, the commands of Blenders that turned out to lack
-    something. All copies share it.
+    something. `without_optix`: the .blend files, with their needs, that CUDA rendered after OptiX
+    had failed. All copies share both.
     """
 
     blenders: tuple[BlenderProgram, ...] = ()
@@ -112,6 +118,7 @@ class Programs(Struct, frozen=True):
     unsuitable: dict[tuple[str, BlenderRequirement | None], set[tuple[str, ...]]] = field(
         default_factory=dict
     )
+    without_optix: set[tuple[str, DeviceNeed]] = field(default_factory=set)
 
     def without(self, commands: Collection[tuple[str, ...]]) -> Programs:
         """Return these programs without the Blenders that have one of these commands."""
@@ -149,9 +156,10 @@ class Programs(Struct, frozen=True):
         available = ", ".join(sorted({format_version(one.version) for one in self.blenders}))
         newer = " or newer" if required.newer_allowed else ""
         need = format_version(series)
+        store = f" {locations.STORE_PROBLEM}" if locations.STORE_PROBLEM in self.missing else ""
         return NoBlender(
             f"The job needs Blender {need}{newer}; this machine has {available}. "
-            f"Install Blender {need} here, or render the job on another machine."
+            f"Install Blender {need} here, or render the job on another machine.{store}"
         )
 
     def named_blender(self, path: str) -> str:
@@ -211,9 +219,13 @@ async def find_blenders(
         programs += [tasks.create_task(probe_blender("copied", path)) for path in copied]
         embedded = tasks.create_task(_embedded_blender())
     answers = [*(task.result() for task in programs), embedded.result()]
+    blenders = tuple(answer for answer in answers if isinstance(answer, BlenderProgram))
+    has_own = any(one.kind != "embedded" for one in blenders)
+    if not has_own and await asyncio.to_thread(locations.has_store_blender):
+        answers.append(locations.STORE_PROBLEM)
     return Programs(
-        blenders=tuple(answer for answer in answers if isinstance(answer, BlenderProgram)),
-        missing=tuple(answer for answer in answers if isinstance(answer, str)),
+        blenders=blenders,
+        missing=tuple(dict.fromkeys(answer for answer in answers if isinstance(answer, str))),
         libraries_missing=_NEEDS_LIBRARY in str(embedded.result()),
     )
 
@@ -234,11 +246,13 @@ async def find_programs(
 
 
 async def why_not_working(kind: Literal["blender", "ffmpeg"], path: str) -> str:
-    """Start a program; return its last words if it does not tell its version, else ""."""
-    lines = await _program_output((path, "--version" if kind == "blender" else "-version"))
+    """Start a new program; return its error if it does not tell its version, else ""."""
+    lines = await _program_output(
+        (path, "--version" if kind == "blender" else "-version"), is_new=True
+    )
     if _parse_version(lines) or any(line.startswith("ffmpeg version ") for line in lines):
         return ""
-    return lines[-1].replace(f"{path}: ", "") if lines else "nothing"
+    return error_line(lines).replace(f"{path}: ", "") or "nothing"
 
 
 def format_version(version: tuple[int, ...]) -> str:
@@ -251,40 +265,20 @@ def blender_candidates(extra_blenders: Sequence[str]) -> list[tuple[BlenderKind,
     named: list[tuple[BlenderKind, str]] = [("configured", path) for path in extra_blenders]
     if on_path := shutil.which("blender"):
         named.append(("installed", on_path))
-    named += [("installed", str(path)) for path in _default_locations()]
+    named += [("installed", str(path)) for path in locations.installed_blenders()]
     by_file: dict[str, tuple[BlenderKind, str]] = {}
     for kind, path in named:
         by_file.setdefault(os.path.realpath(path), (kind, path))
     return list(by_file.values())
 
 
-def _default_locations() -> Iterator[Path]:
-    """Yield the Blenders in the folders where people usually install or unpack them."""
-    if sys.platform == "win32":
-        places = {os.environ.get(name) for name in ("ProgramFiles", "ProgramW6432")}
-        roots = [(Path(place), "Blender Foundation/*/blender.exe") for place in places if place]
-    elif sys.platform == "darwin":
-        pattern = "Blender*.app/Contents/MacOS/Blender"
-        roots = [(Path("/Applications"), pattern), (Path.home() / "Applications", pattern)]
-    else:
-        roots = [
-            (Path("/opt"), "[bB]lender*/blender"),
-            (Path.home(), "[bB]lender*/blender"),
-            (Path("/usr/local"), "[bB]lender*/blender"),
-            (Path("/usr/local/bin"), "blender*"),
-            (Path("/snap/bin"), "blender"),
-        ]
-    for root, pattern in roots:
-        for path in sorted(root.glob(pattern)):
-            if path.is_file() and os.access(path, os.X_OK):
-                yield path
-
-
 async def probe_blender(kind: BlenderKind, path: str) -> BlenderProgram | str:
     """Run the Blender at `path` and return it, or a sentence why it cannot be used."""
     answer = await _version_of(path, (path,))
     if isinstance(answer, list):
-        output = answer[0] if answer else "nothing"
+        if locations.is_from_store(path):
+            return locations.STORE_PROBLEM
+        output = error_line(reversed(answer)) or "nothing"
         return (
             f"{path} is not a working Blender (its output: {output}). "
             "Repair it, or remove it from PATH or the settings."
@@ -322,7 +316,7 @@ def _embedded_blender_error(answer: Sequence[str]) -> str:
                 f"{_NEEDS_LIBRARY} {match[1]} is missing. Install it: "
                 f"sudo apt-get install -y {LIBRARIES_DEBIAN} (Fedora: {_LIBRARIES_FEDORA})"
             )
-    output = answer[-1] if answer else "nothing"
+    output = error_line(answer) or "nothing"
     return f"The embedded Blender cannot start (its output: {output}). Install Blender instead."
 
 
@@ -362,7 +356,7 @@ def _parse_version(lines: Sequence[str]) -> Version | None:
     return None
 
 
-async def _program_output(argv: Sequence[str]) -> list[str]:
+async def _program_output(argv: Sequence[str], *, is_new: bool = False) -> list[str]:
     """Return a program's output, or why it could not be started."""
     lines: list[str] = []
 
@@ -370,8 +364,9 @@ async def _program_output(argv: Sequence[str]) -> list[str]:
         if line.strip():
             lines.append(line)
 
+    idle_s = _NEW_IDLE_LIMIT_S if is_new else _IDLE_LIMIT_S
     try:
-        async with asyncio.timeout(_ANSWER_LIMIT_S), idle_timeout(_IDLE_LIMIT_S) as watch:
+        async with asyncio.timeout(_ANSWER_LIMIT_S), idle_timeout(idle_s) as watch:
             await process.run(argv, on_line=on_line, on_start=watch)
     except TimeoutError:
         lines.append("nothing, as it does not end")

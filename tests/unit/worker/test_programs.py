@@ -179,3 +179,56 @@ async def test_an_ffmpeg_with_h264_is_preferred(
     found = Programs(ffmpeg=embedded, other_ffmpeg=FfmpegProgram("installed", "/f", {"own"}))
     assert found.ffmpeg_for_encoder("libx264") is embedded
     assert found.ffmpeg_for_encoder("own") is found.other_ffmpeg
+
+
+@pytest.mark.parametrize(
+    ("platform", "steam", "program"),
+    [
+        ("linux", ".steam/steam", "blender"),
+        ("linux", ".var/app/com.valvesoftware.Steam/.local/share/Steam", "blender"),
+        ("darwin", "Library/Application Support/Steam", "Blender.app/Contents/MacOS/Blender"),
+    ],
+)
+def test_blender_is_found_in_all_libraries_of_steam(
+    platform: str, steam: str, program: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    own, other = tmp_path / steam, tmp_path / "Jörg's [games]"
+    blenders = [one / "steamapps/common/Blender" / program for one in (own, other)]
+    for path in blenders:
+        path.parent.mkdir(parents=True)
+        path.touch(0o755)
+    listed = "".join(f'"1"\n{{\n\t"path"\t\t"{one}"\n}}\n' for one in ("/" + "x" * 300, other))
+    (own / "steamapps/libraryfolders.vdf").write_text(listed, encoding="utf-8")
+    with monkeypatch.context() as patch:
+        patch.setenv("HOME", str(tmp_path))
+        patch.setattr(sys, "platform", platform)
+        found = programs.blender_candidates(())
+    assert {("installed", str(path)) for path in blenders} <= {*found}
+
+
+async def test_a_path_into_the_microsoft_store_is_explained() -> None:
+    path = r"C:\Program Files\WindowsApps\BlenderFoundation.Blender_5.1\Blender\blender.exe"
+    assert "Microsoft Store" in await programs.probe_blender("configured", path)
+
+
+async def test_the_microsoft_store_is_explained_where_no_other_blender_fits(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "Microsoft/WindowsApps").mkdir(parents=True)
+    (tmp_path / "Microsoft/WindowsApps/blender-launcher.exe").touch()
+    monkeypatch.setenv("LOCALAPPDATA", str(tmp_path))
+    assert "Microsoft Store" not in " ".join((await programs.find_blenders()).describe())
+    monkeypatch.setattr(programs, "blender_candidates", lambda _: [])
+    found = await programs.find_blenders()
+    assert "Microsoft Store" in " ".join(found.describe())
+    assert "Microsoft Store" in found.choose_blender(BlenderRequirement((9, 0), True)).reason
+
+
+async def test_a_copied_blender_may_wait_while_the_system_checks_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(programs, "_IDLE_LIMIT_S", 0.05)
+    copy = tmp_path / "blender"
+    copy.write_text("#!/bin/sh\nsleep 0.2\necho Blender 5.1.0")
+    copy.chmod(0o755)
+    assert await programs.why_not_working("blender", str(copy)) == ""
