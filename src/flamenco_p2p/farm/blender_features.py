@@ -12,6 +12,8 @@ from typing import Final
 CYCLES: Final = "CYCLES"
 DENOISER: Final = "OPENIMAGEDENOISE"
 VIDEOS: Final = "FFMPEG"
+OSL: Final = "OSL"
+"""Open Shading Language on a graphics card. This depends on the card, so Blender is not asked."""
 
 OVERRIDABLE: Final = (CYCLES, DENOISER)
 """Overrides of a job may turn these off. A Blender that lacks one of them fails with an error."""

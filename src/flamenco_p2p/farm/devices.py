@@ -7,7 +7,11 @@ from typing import Final
 
 from msgspec import Struct
 
-CARD_TYPES: Final = ("OPTIX", "CUDA", "HIP", "ONEAPI", "METAL")
+from flamenco_p2p.farm.blender_features import OSL
+
+OPTIX: Final = "OPTIX"
+CUDA: Final = "CUDA"
+CARD_TYPES: Final = (OPTIX, CUDA, "HIP", "ONEAPI", "METAL")
 """How Cycles can use graphics cards, the best way first."""
 
 
@@ -79,11 +83,15 @@ class RenderDevices(Struct, frozen=True, kw_only=True, omit_defaults=True):
         """Return the features that a job needs and this Blender lacks."""
         return tuple(one for one in need.features if one in self.missing_features)
 
+    def capable_cards(self, need: DeviceNeed) -> tuple[GraphicsCard, ...]:
+        """Return the cards of any size that render a job correctly: only OptiX runs OSL."""
+        return tuple(one for one in self.cards if one.type == OPTIX or OSL not in need.features)
+
     def cards_for(self, need: DeviceNeed) -> tuple[GraphicsCard, ...]:
         """Return the cards with which Cycles renders a job: the suitable ones of the best type."""
         large = [
             card
-            for card in self.cards
+            for card in self.capable_cards(need)
             if (card.memory_mib or UNKNOWN_SIZE_MIB) > need.larger_than_mib
         ]
         best = next((kind for kind in CARD_TYPES if any(c.type == kind for c in large)), "")

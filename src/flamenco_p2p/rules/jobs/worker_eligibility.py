@@ -130,6 +130,8 @@ def _device_obstacle(job: Job, worker: Worker) -> str:
     if not job.spec.device.gpu:
         return next(filter(None, (one.eevee_problem for one in known)), "It cannot draw.")
     if names := dict.fromkeys(card.name for one in known for card in one.cards):
+        if not any(one.capable_cards(job.spec.device) for one in known):
+            return "The scene uses Open Shading Language, for which a graphics card needs OptiX."
         return f"The scene does not fit into the memory of its graphics card: {', '.join(names)}."
     problems = filter(None, (one.problem for one in known))
     return next(problems, "It has no graphics card that Cycles can use.")

@@ -14,7 +14,7 @@ from blender_asset_tracer.blendfile import BlendFileBlock
 from blender_asset_tracer.blendfile.iterators import dynamic_array
 from msgspec import structs
 
-from flamenco_p2p.farm.blender_features import CYCLES, DENOISER
+from flamenco_p2p.farm.blender_features import CYCLES, DENOISER, OSL
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
@@ -110,10 +110,10 @@ def _own_device_need(blend: Blend, scene: DataBlock) -> DeviceNeed:
     if engine != CYCLES:
         return DeviceNeed(features=(engine,) if engine else ())
     settings = _cycles_settings(blend, scene.head)
-    return DeviceNeed(
-        gpu=settings.get(b"device") == _GPU,
-        features=(CYCLES, DENOISER) if _uses_denoiser(blend, scene, settings) else (CYCLES,),
-    )
+    gpu = settings.get(b"device") == _GPU
+    denoiser = (DENOISER,) if _uses_denoiser(blend, scene, settings) else ()
+    osl = (OSL,) if gpu and settings.get(b"shading_system") else ()
+    return DeviceNeed(gpu=gpu, features=(CYCLES, *denoiser, *osl))
 
 
 def _engine(blend: Blend, scene: DataBlock) -> str:

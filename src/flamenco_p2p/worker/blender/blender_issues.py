@@ -49,6 +49,8 @@ class _IssuePattern(Struct, frozen=True):
     names_feature: bool = False
     """Whether the first group of `pattern` is a feature that this Blender lacks."""
     feature: str = ""
+    needs_card: bool = False
+    """Whether it only applies while a graphics card renders."""
 
 
 def _cannot_save(match: re.Match[str]) -> str:
@@ -72,6 +74,12 @@ MAYBE_INCOMPLETE: Final = "Something may be missing in the frames."
 NO_CARD: Final = (
     "The scene is set to GPU Compute, but this machine has no graphics card that Blender can use."
 )
+NO_OSL_CARD: Final = (
+    "The scene is set to GPU Compute with Open Shading Language, but this machine has no graphics "
+    "card that can run it. That needs OptiX, and Blender 3.5 or newer."
+)
+USED_CARD: Final = "Cycles used the graphics card with"
+"""Followed by its type, after a failure that the card may have caused."""
 CARD_TOO_SMALL: Final = (
     "The scene does not fit into the memory of this machine's graphics card: Blender ran out of it."
 )
@@ -117,6 +125,7 @@ def _no_format(match: re.Match[str]) -> str:
     return "This Blender does not know the render format of the job."
 
 
+_UNREADABLE: Final = f"Blender could not read {{0}}. {MAYBE_INCOMPLETE}"
 _DAMAGED_OR_NEWER: Final = (
     "Blender cannot read {0}: it is damaged, or was saved by a newer Blender than this one."
 )
@@ -185,14 +194,18 @@ _PATTERNS: Final = (
         Effect.EXPLANATION,
     ),
     _IssuePattern(
-        r"Error: (?:Cannot|Failed to) read (?:blend )?file ['\"](.*?)['\"]",
+        r"Error: (?:Cannot|Failed to) read file ['\"](.*?)['\"]",
         "Blender cannot read {0}: it is not there, or this machine may not open it.",
         Effect.EXPLANATION,
     ),
     _IssuePattern(r"Error: Render error (?:\((.*?)\) )?cannot save: '(.*)'", _cannot_save),
     _IssuePattern(
-        r"(?i)shader graph: failed to read file ['\"]?(.+?)['\"]?\.?$",
-        f"Blender could not read {{0}}. {MAYBE_INCOMPLETE}",
+        r"(?i)shader graph: failed to read file ['\"]?(.+?)['\"]?\.?$", _UNREADABLE, Effect.WARNING
+    ),
+    _IssuePattern(r"Image file '?(.+?)'? failed to load", _UNREADABLE, Effect.WARNING),
+    _IssuePattern(
+        r"^This Blender was built without OSL",
+        f"This Blender ignores scripts in Open Shading Language. {MAYBE_INCOMPLETE}",
         Effect.WARNING,
     ),
     _missing_file_pattern(r"Image file '?(.+?)'? does not exist", "A texture"),
@@ -200,9 +213,11 @@ _PATTERNS: Final = (
     _missing_file_pattern(r"(?:ERROR|WARNING) Could not read (?:\w+ )?file from (.+)", "A file"),
     _IssuePattern(
         r"System is out of GPU (?:and shared host )?memory|"
-        r"[Oo]ut of memory in (?:CUDA|HIP|cu|hip)",
+        r"[Oo]ut of memory in (?:CUDA|HIP|cu|hip)|couldn't allocate integrator state",
         CARD_TOO_SMALL,
     ),
+    # The denoiser's words; Cycles' own about main memory begin with a capital.
+    _IssuePattern(r"(?i:error):? out of memory$", CARD_TOO_SMALL, needs_card=True),
     _IssuePattern(
         r"(?:^|[:,|] |ERROR )(?i:out of memory)(?: (?:in|on|while) .+)?[.!]?$|"
         r"[Mm]alloc returns null|Calloc returns null",
@@ -218,6 +233,7 @@ _PATTERNS: Final = (
         Effect.WARNING,
     ),
     _IssuePattern(r"^Error: No graphics card for Cycles", NO_CARD, Effect.ENDS_RUN),
+    _IssuePattern(r"^Error: No graphics card for OSL", NO_OSL_CARD, Effect.ENDS_RUN),
     _IssuePattern(
         r"^No graphics card for Cycles: the processor renders",
         "The processor rendered this, as there was no suitable graphics card.",
@@ -226,7 +242,7 @@ _PATTERNS: Final = (
     _IssuePattern(
         r"Failed to build OptiX acceleration structure|Failed to allocate .* for [BT]LAS|"
         r" in (?:CUDA|HIP|Metal) queue \w+|oneAPI kernel \".*\" got runtime exception|"
-        r"Failed to create OptiX denoiser",
+        r"Failed to create OptiX denoiser|Failed to \w+ (?:CUDA|HIP) context \(.*(?i:memory)",
         CARD_FAILED,
     ),
     _IssuePattern(
@@ -244,10 +260,10 @@ def _compiled_patterns() -> list[tuple[re.Pattern[str], _IssuePattern]]:
     return [(re.compile(issue.pattern), issue) for issue in _PATTERNS]
 
 
-def find_issue(line: str) -> BlenderIssue | None:
+def find_issue(line: str, *, on_card: bool = False) -> BlenderIssue | None:
     """Return the problem that a line of output reports, if any."""
     for pattern, issue in _compiled_patterns():
-        if match := pattern.search(line):
+        if (on_card or not issue.needs_card) and (match := pattern.search(line)):
             message = issue.message
             text = message.format(*match.groups()) if isinstance(message, str) else message(match)
             return BlenderIssue(

@@ -21,9 +21,10 @@ from msgspec import structs
 
 from flamenco_p2p import hardware
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.farm.blender_features import FEATURES
+from flamenco_p2p.farm.blender_features import FEATURES, OSL
 from flamenco_p2p.farm.devices import (
     CARD_TYPES,
+    OPTIX,
     UNKNOWN_SIZE_MIB,
     DeviceNeed,
     Drawing,
@@ -33,12 +34,15 @@ from flamenco_p2p.farm.devices import (
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.graphics_drivers import GraphicsDrivers, card_memory_mib, graphics_drivers
 from flamenco_p2p.process_activity import idle_timeout
+from flamenco_p2p.rules.errors.blender_errors import quote_error
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.blender_issues import (
     CARD_FAILED,
     CARD_TOO_SMALL,
     NO_CARD,
     NO_DRAWING,
+    NO_OSL_CARD,
+    USED_CARD,
     lacking_features,
 )
 from flamenco_p2p.worker.blender.script_calls import script_call_arguments
@@ -114,9 +118,9 @@ async def ask_for_devices(programs: Programs) -> Programs:
             try:
                 known = await _ask(blender, drivers)
                 await asyncio.to_thread(_remember, blender, drivers, known)
-            except Exception:  # the farm must not wait for an answer that never comes
+            except Exception as error:  # the farm must not wait for an answer that never comes
                 log.exception("asking %s for graphics cards failed", blender.path)
-                known = RenderDevices(problem="Looking for graphics cards failed; see the log.")
+                known = RenderDevices(problem=f"Looking for graphics cards failed: {error!r}")
         answers.append(known)
     return _with_devices(programs, answers)
 
@@ -149,13 +153,25 @@ def uses_card(programs: Programs, need: DeviceNeed) -> bool:
     return need.gpu and (not known or any(devices.cards_for(need) for devices in known))
 
 
+def without_optix(programs: Programs) -> Programs:
+    """Return the programs as if no card had OptiX."""
+
+    def others(devices: RenderDevices) -> RenderDevices:
+        cards = tuple(card for card in devices.cards if card.type != OPTIX)
+        return structs.replace(devices, cards=cards)
+
+    return _with_devices(
+        programs, [one.devices and others(one.devices) for one in programs.blenders]
+    )
+
+
 def fallback_after_failure(why: str, programs: Programs, need: DeviceNeed) -> DeviceNeed | None:
     """Return the need with which to try a task again here, with the processor; None: do not.
 
     A scene that did not fit into a card is tried by the farm: other machines may have a larger one.
     """
     missing = missing_device(why, programs, need)
-    has_failed = CARD_FAILED in why or (missing is not None and missing.gpu)
+    has_failed = CARD_FAILED in why or USED_CARD in why or (missing is not None and missing.gpu)
     if not has_failed or not need.cpu_allowed or (missing is not None and missing.larger_than_mib):
         return None
     processor = structs.replace(need, larger_than_mib=UNKNOWN_SIZE_MIB)
@@ -171,6 +187,8 @@ def missing_device(why: str, programs: Programs, need: DeviceNeed) -> DeviceNeed
         return DeviceNeed(features=features)
     if NO_CARD in why:
         return DeviceNeed(gpu=True)
+    if NO_OSL_CARD in why:
+        return DeviceNeed(gpu=True, features=(OSL,))
     if NO_DRAWING in why:
         return DeviceNeed(eevee=True)
     if CARD_TOO_SMALL in why:
@@ -223,7 +241,7 @@ def _evaluate(answers: Sequence[_Line], lines: Sequence[str], status: int | None
     missing = next((one.missing_features for one in answers if one.missing_features), ())
     problem = eevee_problem = ""
     if cards is None:
-        problem = f"Blender {failure} when it looked for graphics cards."
+        problem = f"Blender {failure} when it looked for graphics cards. {quote_error(lines)}"
         eevee = Drawing.UNKNOWN
     elif eevee is Drawing.IMPOSSIBLE:
         eevee_problem = (

@@ -7,6 +7,7 @@ output shows these errors.
 from __future__ import annotations
 
 import sys
+from collections import deque
 from collections.abc import Collection
 from typing import Final
 
@@ -14,8 +15,12 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.rules.errors.blender_errors import error_in, quote_error
+from flamenco_p2p.rules.errors.remedies import is_out_of_memory
 from flamenco_p2p.worker.blender.blender_issues import (
+    CARD_FAILED,
     MAYBE_INCOMPLETE,
+    USED_CARD,
     BlenderIssue,
     Effect,
     find_issue,
@@ -30,7 +35,8 @@ _FRAME_TIME: Final = lazy_pattern(
 _SKIPPED: Final = lazy_pattern(_LINE_PREFIX + r"[sS]kipping existing frame(?: \"(.+)\")?")
 _APPENDED: Final = lazy_pattern(_LINE_PREFIX + r"(?:Video a|A)ppend frame ")
 _NOTHING_TO_DO: Final = lazy_pattern(r"No frames rendered, skipped to not overwrite")
-_STATISTICS: Final = lazy_pattern(r"^Fra:|^Progress: ")  # the latter by scripts/frame_server
+_STATISTICS: Final = lazy_pattern(_LINE_PREFIX + r"Fra:|^Progress: ")  # or by scripts/frame_server
+_CARD_TYPE: Final = lazy_pattern(r"^Cycles renders with (\w+): ")  # by scripts/render_devices
 _SAMPLES: Final = lazy_pattern(r"(?:Sample|Rendering) (\d+) ?/ ?(\d+)")
 _SAMPLE_TIME: Final = lazy_pattern(r"Time: ?((?:[0-9]+:)*[0-9]+\.?[0-9]*) .*\| Sample [0-9]")
 _TILES: Final = lazy_pattern(r"Rendered (\d+)/(\d+) Tiles")
@@ -43,15 +49,10 @@ _UNREADABLE_SCRIPT: Final = lazy_pattern(r"^Error: Python: (\w+: Python file .+)
 _TRACEBACK: Final = lazy_pattern(
     r"Traceback \(most recent call last\):|^(?:Error: Python:)?\s+File \".*\", line \d+$"
 )
-# `Error: …`, `ERROR (bke.modifier): …`, since Blender 5 also `00:05.274  cycles  | ERROR …`, and
-# `  what():  …` after a crash. Tracebacks follow the messages about Python.
-_ERROR: Final = lazy_pattern(
-    r"^(?:(?:Error|ERROR)(?: \([\w.]+\))?:|[\d:.]+ +[\w.]+ +\| ERROR|  what\(\): ) "
-    r"(?!Python|Not freed memory)(.+)"
-)
 _PART_OF_TRACEBACK: Final = lazy_pattern(
     r"^\s|^$|^During handling of the above|^The above exception was"
 )
+_LINES_KEPT: Final = 20
 
 
 class ParsedLine(Struct, frozen=True):
@@ -85,12 +86,15 @@ class BlenderOutput:
         self._file_read = file_read
         self._driver_failed = False
         self._in_traceback = False
-        self._exception = "see the log."
+        self._exception = "Python named no error."
+        self._card_type = ""
+        self._last_lines: deque[str] = deque(maxlen=_LINES_KEPT)
 
     def parse_line(self, line: str) -> ParsedLine:
         """Return the meaning of a line, given all lines before it."""
-        if _STATISTICS.match(line):
+        if _STATISTICS.search(line):
             return ParsedLine(progress=_parse_progress(line))
+        self._last_lines.append(line)
         if saved := _SAVED.search(line):
             self._written += 1
             if self.failure_reason():
@@ -141,19 +145,35 @@ class BlenderOutput:
         """Return the likely reason of a failure: known ones, else Blender's last error."""
         return self.failure_reason() or self._last_error or None
 
+    def explanation(self) -> str:
+        """Return `likely_reason`, or else a quote of the output."""
+        return self.likely_reason() or quote_error(self._last_lines)
+
+    def with_suspected_card(self, why: str) -> str:
+        """Add to a failure that a graphics card rendered, unless another cause is known.
+
+        Cards and drivers fail with countless texts, or crash. Only another device can tell.
+        """
+        known = self.failure_reason() or CARD_FAILED
+        if not self._card_type or known != CARD_FAILED or is_out_of_memory(why):
+            return why
+        return f"{why.removesuffix('.')}. {USED_CARD} {self._card_type}."
+
     def _find_issue(self, line: str) -> BlenderIssue | None:
-        issue = find_issue(line)
+        issue = find_issue(line, on_card=bool(self._card_type))
         if issue is None or issue.feature not in self._secondary:
             return issue
         return BlenderIssue(f"{issue.sentence} {MAYBE_INCOMPLETE}", Effect.WARNING)
 
     def _remember_error(self, line: str, issue: BlenderIssue | None) -> None:
         """Remember what may have ended Blender. After a warning, it has gone on."""
+        if card := _CARD_TYPE.match(line):
+            self._card_type = card[1]
         if issue is not None:
             if issue.effect is not Effect.WARNING:
                 self._last_error = issue.sentence
-        elif match := _ERROR.search(line):
-            self._last_error = f"Blender says: {match[1]}"
+        elif error := error_in(line):
+            self._last_error = f"Blender says: {error}"
         elif self._last_error.endswith(":") and line.startswith("- "):
             self._last_error += line.removeprefix("-")  # the first reason in a list
 

@@ -13,12 +13,13 @@ from typing import Any, Final
 from msgspec import structs
 
 from flamenco_p2p.farm.blender_features import FEATURES
-from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.devices import CUDA, NO_DEVICE_NEED, OPTIX, DeviceNeed
 from flamenco_p2p.farm.files import RANGES_FOLDER
 from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.worker.blender import artist_profile, devices, frame_files
+from flamenco_p2p.worker.blender.blender_issues import NO_OSL_CARD, USED_CARD
 from flamenco_p2p.worker.blender.frame_requests import split_frame_request
 from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands.blender_choice import best_blender, run_best_blender
@@ -44,12 +45,38 @@ async def blender_render(values: Mapping[str, Any], context: CommandContext) -> 
     exe, blendfile = parameters.text("exe"), parameters.text_or_empty("blendfile")
     formats = DeviceNeed(features=_formats(parameters.text_list("args")))
     need = join_device_needs(context.device_need, formats)
-    run = partial(_render, parameters, image_part(values), context)
+    run = partial(_render_with_fallback, parameters, image_part(values), context)
     await run_best_blender(exe, blendfile, need, context, run)
 
 
-async def _render(
+async def _render_with_fallback(
     parameters: Parameters, image: ImagePart | None, context: CommandContext, program: Sequence[str]
+) -> None:
+    """Run a Blender; again with CUDA if OptiX fails. If that helps, CUDA keeps the file."""
+    render = partial(_render, parameters, image, context, program)
+    programs, need = context.programs, context.device_need
+    scene = parameters.text_or_empty("blendfile"), need
+    best = devices.device_choice(program, programs, need, context.card)
+    cuda = devices.device_choice(program, devices.without_optix(programs), need, context.card)
+    try:
+        await render(cuda if scene in programs.without_optix else best)
+    except CommandFailed as error:
+        if f"{USED_CARD} {OPTIX}" not in str(error) or cuda[0] != CUDA:
+            raise
+        await context.log(f"note: {error} CUDA continues.")
+        try:
+            await render(cuda)
+        except CommandFailed as again:
+            raise (error if NO_OSL_CARD in str(again) else again) from None
+        programs.without_optix.add(scene)
+
+
+async def _render(
+    parameters: Parameters,
+    image: ImagePart | None,
+    context: CommandContext,
+    program: Sequence[str],
+    device_choice: Sequence[str],
 ) -> None:
     """Run a Blender. Raises `CommandFailed`."""
     before = parameters.text_list("argsBefore")
@@ -70,7 +97,7 @@ async def _render(
     patterns = await asyncio.to_thread(frame_files.expected_frame_patterns, args, blendfile)
     await _move_stale_frames_aside(patterns, context)
     frames = frame_files.count_frames(args)
-    file = _file_arguments(program, blendfile, shown_file, context, renders=bool(frames))
+    file = _file_arguments(device_choice, blendfile, shown_file, context, renders=bool(frames))
     begin = [*own_args, *_profile_arguments(profile)]
     argv = _command_line(
         program,
@@ -135,7 +162,7 @@ async def _render(
 
 
 def _file_arguments(
-    program: Sequence[str],
+    device_choice: Sequence[str],
     blendfile: str,
     shown_file: str,
     context: CommandContext,
@@ -151,8 +178,7 @@ def _file_arguments(
         *script_call_arguments(_SCENE_SCRIPT, "prepare_scenes", *filter(None, [shown_file])),
     ]
     if renders:
-        choice = devices.device_choice(program, context.programs, context.device_need, context.card)
-        file += script_call_arguments(devices.SCRIPT, "use_best_device", *choice)
+        file += script_call_arguments(devices.SCRIPT, "use_best_device", *device_choice)
     return file
 
 

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import msgspec
 
+from flamenco_p2p.clock import steady_s
 from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.blender_issues import BlenderIssue, Effect, lacks_something
@@ -48,6 +49,8 @@ _RANGE: Final = "Picture of a range: "  # scripts/range_rendering; its file and 
 _PROGRESS: Final = "Progress: "  # begins a line of scripts/frame_server
 _FINISHED: Final = "This frame of the batch is finished: "  # the same; its files follow as JSON
 _PREPARING: Final = "Preparing: "  # begins the lines of scripts/frame_preparation
+# Phases without samples show only in the log, and older managers look nowhere else for progress.
+_LOG_PROGRESS_EVERY_S: Final = 20.0
 _NO_REQUESTS_STATUS: Final = 75  # of scripts/standard_streams, if it cannot read requests
 
 
@@ -82,6 +85,7 @@ class BlenderRun:
         self._is_rendering = False
         self._needs_frames_before = self._is_evaluating = False
         self._times_preparation = False
+        self._progress_logged_s = steady_s()
 
     async def alone(self, argv: Sequence[str]) -> None:
         """Run a Blender that ends after its frames. Raises `CommandFailed`."""
@@ -227,8 +231,10 @@ class BlenderRun:
         if line.startswith(_PREVIEW) and self._output.saved:
             await self._context.preview(line.removeprefix(_PREVIEW), self._output.saved[-1])
         if line.startswith(_PROGRESS):
-            await self._parse_line(line)
-            return  # too many lines for the log
+            if steady_s() - self._progress_logged_s < _LOG_PROGRESS_EVERY_S:
+                await self._parse_line(line)
+                return
+            self._progress_logged_s = steady_s()
         try:
             await self._parse_line(line)
         finally:
@@ -287,9 +293,9 @@ class BlenderRun:
             where = _IN_AN_EARLIER_FRAME if self._is_evaluating else ""
             raise CommandFailed(where + _failure_text(status, output))
         if why := output.failure_reason():
-            raise CommandFailed(why)
+            raise CommandFailed(output.with_suspected_card(why))
         if output.frames < self._frames:
-            reason = output.likely_reason() or "See the log."
+            reason = output.with_suspected_card(output.explanation())
             count = (
                 f"only {output.frames} of {self._frames} frames" if output.frames else "no frame"
             )
@@ -321,5 +327,5 @@ def _failure_text(status: int, output: BlenderOutput) -> str:
         sentences.append(f"Blender crashed ({status:#x}).")
     if reason := output.likely_reason():
         sentences.append(reason)
-    sentences = sentences or ["Blender ended with an error. See the log."]
-    return f"{' '.join(sentences)} ({exit_status_text(status)})"
+    sentences = sentences or ["Blender ended with an error.", output.explanation()]
+    return f"{output.with_suspected_card(' '.join(sentences))} ({exit_status_text(status)})"

@@ -119,7 +119,7 @@ async def _run_request(
 
     status = await run_logged(argv, context, on_output=parse_output)
     if status != 0:
-        why = output.likely_reason() or "See the log."
+        why = output.explanation()
         raise CommandFailed(f"Blender ended with an error. {why} ({exit_status_text(status)})")
     return made
 

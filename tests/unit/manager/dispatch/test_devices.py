@@ -270,3 +270,18 @@ async def test_farms_with_older_members_treat_a_missing_card_as_a_failure(
     assert await lacks(farm, plain, task, GPU) is TaskStatus.SOFT_FAILED
     with pytest.raises(Conflict, match="older"):
         await farm.manager.job_control.allow_cpu(job, clock.fresh_request_id())
+
+
+@pytest.mark.parametrize("has_optix", [True, False])
+async def test_osl_goes_to_optix_and_to_processors_if_no_machine_has_that(
+    farm: SmallFarm, has_optix: bool
+) -> None:
+    job = await farm.job(Task(), device=DeviceNeed(gpu=True, features=("OSL",)))
+    amd = await machine(farm, "amd", RenderDevices(cards=(GraphicsCard(type="HIP", name="RX"),)))
+    assert await farm.gets(amd) is None
+    _, (reason,) = await farm.manager.job_reports.why_job(job)
+    assert "OptiX" in reason.workers[0].sentence
+    other = await machine(farm, "other", SMALL if has_optix else NO_CARD)
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert (await farm.shown(job)).spec.device.cpu_allowed != has_optix
+    assert await farm.gets(other) == TaskKey(job, 1)

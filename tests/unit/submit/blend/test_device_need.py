@@ -29,6 +29,7 @@ def scene(name, engine, device=""):
 
 unset, gpu = scene("unset", "CYCLES"), scene("gpu", "CYCLES", "GPU")
 scene("cpu", "CYCLES", "GPU").cycles.device = "CPU"
+scene("osl", "CYCLES", "GPU").cycles.shading_system = True
 scene("gpu of another engine", "BLENDER_WORKBENCH", "GPU")
 shows = scene("shows gpu", "CYCLES")
 if hasattr(shows, "compositing_node_group"):
@@ -129,6 +130,7 @@ def test_eevee_renders_files_of_the_engines_from_before_its_time(
         ("cpu", DeviceNeed(features=DENOISED)),
         ("gpu", DeviceNeed(gpu=True, features=DENOISED)),
         ("gpu of another engine", DeviceNeed(eevee=True)),
+        ("osl", DeviceNeed(gpu=True, features=(*DENOISED, "OSL"))),
         ("shows gpu", DeviceNeed(gpu=True, features=DENOISED)),
         ("cut", DeviceNeed(gpu=True, features=DENOISED)),
         ("cut with a title", DeviceNeed(gpu=True, features=(CYCLES,), secondary=(DENOISER,))),

@@ -274,3 +274,31 @@ def test_other_statistics_tell_nothing_about_the_frame() -> None:
 @pytest.mark.parametrize("time", ["00:00.00", "00:00.01"])
 def test_a_frame_that_is_too_short_for_blenders_clock_was_still_rendered(time: str) -> None:
     assert BlenderOutput().parse_line(f" Time: {time} (Saving: {time})").rendering_s > 0
+
+
+def test_the_progress_of_blender_5_follows_a_prefix() -> None:
+    line = "00:03.579  render           | Fra: 1 | Remaining: 01:10.20 | Mem: 33M | Sample 64/256"
+    assert BlenderOutput().parse_line(line).progress == FrameProgress(0.25, 70)
+
+
+@pytest.mark.parametrize(
+    ("line", "says"),
+    [
+        ("Error: Failed to retain CUDA context (Out of memory)", "its driver failed"),
+        ("Error: Out of memory - couldn't allocate integrator state", "does not fit"),
+        ("00:01.2  cycles  | ERROR OIDN error: out of memory", "does not fit"),
+        ("Error: out of memory", "does not fit"),
+    ],
+)
+def test_a_full_card_is_not_blamed_on_main_memory(line: str, says: str) -> None:
+    why = parsed("Cycles renders with CUDA: Big", line).likely_reason() or ""
+    assert says in why
+    assert "out of memory" not in why.lower()
+
+
+def test_a_texture_that_cannot_be_loaded_is_a_warning() -> None:
+    line = "00:01.2  cycles  | WARNING Image file /p/a.png failed to load."
+    issue = BlenderOutput().parse_line(line).issue
+    assert issue is not None
+    assert issue.effect is Effect.WARNING
+    assert "could not read /p/a.png." in issue.sentence

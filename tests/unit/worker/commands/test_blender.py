@@ -12,7 +12,7 @@ import psutil
 import pytest
 from PIL import Image
 
-from flamenco_p2p.worker.commands import CommandFailed, run_command
+from flamenco_p2p.worker.commands import CommandFailed, blender_run, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
 from tests.forked_blender import not_forked
 from tests.unit.worker.recording_context import RecordingContext
@@ -163,7 +163,22 @@ async def test_without_a_suitable_blender_the_error_gives_the_reason() -> None:
     [
         (
             "exit 3",
-            "Blender ended with an error. See the log. (command exited abnormally with code 3)",
+            "Blender ended with an error. It printed nothing. "
+            "(command exited abnormally with code 3)",
+        ),
+        (
+            "echo No licence; echo 'Error: Not freed memory blocks: 2'; echo Blender quit; exit 3",
+            "Blender ended with an error. Its output: No licence. "
+            "(command exited abnormally with code 3)",
+        ),
+        (
+            "echo 'Error   : EXCEPTION_ACCESS_VIOLATION'; echo 'Thread  : 1c'; exit 11",
+            "Blender says: EXCEPTION_ACCESS_VIOLATION (command exited abnormally with code 11)",
+        ),
+        (
+            "echo \"Error: Failed to read blend file '/f': Missing DNA block\"; exit 1",
+            "Blender says: Failed to read blend file '/f': Missing DNA block "
+            "(command exited abnormally with code 1)",
         ),
         (
             "kill -SEGV $$",
@@ -331,3 +346,20 @@ async def test_cancelling_a_render_ends_blender(
         await running
     assert machine.ended == machine.started
     assert not psutil.pid_exists(machine.started[0])
+
+
+@pytest.mark.parametrize("every_s", [0, 1000])
+async def test_the_log_gets_the_progress_of_blender_5_now_and_then(
+    forked_embedded: BlenderProgram,
+    small_scene: Path,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    every_s: int,
+) -> None:
+    monkeypatch.setattr(blender_run, "_LOG_PROGRESS_EVERY_S", every_s)
+    context = RecordingContext(programs=Programs((forked_embedded,)))
+    args = ["-o", f"{tmp_path}/#", "-F", "PNG", "-f", "1"]
+    values = {"exe": "blender", "exeArgs": "-b -y", "blendfile": str(small_scene), "args": args}
+    await run_command("blender-render", values, context)
+    await context.resident_blender.close()
+    assert any(line.startswith("Progress: ") for line in context.output()) == (not every_s)

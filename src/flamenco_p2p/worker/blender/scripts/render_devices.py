@@ -16,6 +16,7 @@ import bpy
 
 MARK = "flamenco-p2p devices: "
 _BUILD_OPTIONS = ("ALEMBIC", "CYCLES", "OPENVDB", "USD")
+_FIRST_WITH_OSL_ON_OPTIX = (3, 5)
 _SOFTWARE_RENDERERS = ("llvmpipe", "softpipe", "swiftshader", "software", "basic render")
 
 
@@ -115,16 +116,21 @@ def use_best_device(types: str, names: str, processor_allowed: str, number: str 
 
     def choose(scene: Any, *_: Any) -> None:
         nonlocal chosen
+        with_osl = [one for one in _rendered_scenes(scene) if _uses_osl(one)]
+        if with_osl and not bpy.app.build_options.cycles_osl:
+            sys.stdout.write("This Blender was built without OSL\n")
+            sys.stdout.flush()
         if chosen or not any(map(_wants_card, _rendered_scenes(scene))):
             return
-        for kind in filter(None, types.split(",")):
+        needs_osl = any(map(_wants_card, with_osl))
+        for kind in filter(_runs_osl if needs_osl else None, types.split(",")):
             if used := _enable_cards(kind, names.splitlines(), number):
                 chosen = True
                 sys.stdout.write(f"Cycles renders with {kind}: {', '.join(used)}\n")
                 sys.stdout.flush()
                 return
         if not processor_allowed:
-            _end_without_card()
+            _end_without_card("OSL" if needs_osl else "Cycles")
         if (preferences := _cycles_preferences()) is not None:
             preferences.compute_device_type = "NONE"  # they may name a card that is too small
         sys.stdout.write("No graphics card for Cycles: the processor renders, as the job allows\n")
@@ -139,9 +145,11 @@ def use_best_device(types: str, names: str, processor_allowed: str, number: str 
     handlers.append(bpy.app.handlers.persistent(choose))
 
 
-def _end_without_card() -> NoReturn:
+def _end_without_card(purpose: str) -> NoReturn:
     """End Blender at once: an exception would not keep it from rendering with the processor."""
-    sys.stdout.write("Error: No graphics card for Cycles, but the scene is set to GPU Compute\n")
+    sys.stdout.write(
+        f"Error: No graphics card for {purpose}, but the scene is set to GPU Compute\n"
+    )
     sys.stdout.flush()
     os._exit(1)
 
@@ -149,6 +157,19 @@ def _end_without_card() -> NoReturn:
 def _wants_card(scene: Any) -> bool:
     cycles = getattr(scene, "cycles", None)
     return scene.render.engine == "CYCLES" and getattr(cycles, "device", "CPU") == "GPU"
+
+
+def _runs_osl(kind: str) -> bool:
+    """Return whether a type of card runs OSL. On others, Cycles silently leaves out the scripts."""
+    return kind == "OPTIX" and bpy.app.version >= _FIRST_WITH_OSL_ON_OPTIX
+
+
+def _uses_osl(scene: Any) -> bool:
+    """Return whether Cycles needs Open Shading Language, for shaders or for the camera's lens."""
+    if scene.render.engine != "CYCLES" or not hasattr(scene, "cycles"):
+        return False
+    lens = scene.camera and getattr(scene.camera.data, "type", "")
+    return bool(scene.cycles.shading_system or lens == "CUSTOM")
 
 
 def _rendered_scenes(scene: Any) -> Iterator[Any]:

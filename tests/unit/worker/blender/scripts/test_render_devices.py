@@ -13,7 +13,7 @@ import pytest
 from msgspec.structs import replace
 
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, GraphicsCard, RenderDevices
-from flamenco_p2p.worker.blender.devices import SCRIPT
+from flamenco_p2p.worker.blender.devices import SCRIPT, fallback_after_failure, missing_device
 from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
@@ -172,3 +172,123 @@ async def test_people_hear_that_the_processor_rendered_instead_of_a_card(
     assert used == "NONE"
     (remark,) = context.remarks
     assert remark == "The processor rendered this, as there was no suitable graphics card."
+
+
+BROKEN = """
+import os
+
+def render(engine, depsgraph):
+    if bpy.context.preferences.addons["cycles"].preferences.compute_device_type in {types!r}:
+        {failure}
+    else:
+        real_render(engine, depsgraph)
+
+real_render, cycles.engine.render = cycles.engine.render, render
+"""
+UNKNOWN_ERROR = "engine.report({'ERROR'}, 'An error of tomorrow')"
+USES_OSL = "bpy.context.scene.cycles.shading_system = True"
+
+
+class Machine:
+    """Blender 5 with one card of some `types`. With the `broken` ones, Cycles runs `failure`."""
+
+    def __init__(self, blender: BlenderProgram, scene: Path, folder: Path) -> None:
+        self._blender, self._scene, self._folder = blender, scene, folder
+        self.context = RecordingContext(device_need=DeviceNeed(gpu=True))
+
+    def has(self, *types: str, broken: tuple[str, ...] = (), failure: str = UNKNOWN_ERROR) -> None:
+        known = RenderDevices(cards=tuple(GraphicsCard(type=one, name="Big") for one in types))
+        self.context.programs = Programs((replace(self._blender, devices=known),))
+        (self._folder / "cards.py").write_text(
+            CARDS.format(cards={one: ["Big"] for one in types})
+            + BROKEN.format(types=broken, failure=failure)
+        )
+
+    async def render(self, frame: int = 1, change: str = "pass") -> None:
+        values = {
+            "exe": "blender", "exeArgs": f'-b -y --factory-startup -P "{self._folder}/cards.py"',
+            "blendfile": str(self._scene),
+            "args": [
+                "--python-expr", f"import bpy; {change}",
+                "-o", f"{self._folder}/#", "-F", "PNG", "-f", str(frame),
+            ],
+        }  # fmt: skip
+        await run_command("blender-render", values, self.context)
+
+    async def failure(self, change: str = "pass") -> str:
+        with pytest.raises(CommandFailed) as error:
+            await self.render(change=change)
+        return str(error.value)
+
+    def tried(self) -> list[str]:
+        return re.findall(r"Cycles begins: (\w+)", "\n".join(self.context.output()))
+
+
+@pytest.fixture
+def machine(forked_embedded: BlenderProgram, gpu_scene: Path, tmp_path: Path) -> Machine:
+    return Machine(forked_embedded, gpu_scene, tmp_path)
+
+
+@pytest.mark.parametrize("failure", [UNKNOWN_ERROR, "os._exit(11)"])
+async def test_cuda_renders_all_frames_of_a_file_once_optix_has_failed(
+    machine: Machine, failure: str
+) -> None:
+    machine.has("OPTIX", "CUDA", broken=("OPTIX",), failure=failure)
+    await machine.render(1)
+    await machine.render(2)
+    assert machine.tried() == ["OPTIX", "CUDA", "CUDA"]
+    assert len(machine.context.files) == 2
+
+
+async def test_the_processor_is_next_after_any_error_of_optix_and_cuda(machine: Machine) -> None:
+    machine.has("OPTIX", "CUDA", broken=("OPTIX", "CUDA"))
+    why, context = await machine.failure(), machine.context
+    assert "An error of tomorrow" in why
+    assert fallback_after_failure(why, context.programs, DeviceNeed(gpu=True)) is None
+    need = fallback_after_failure(why, context.programs, DeviceNeed(gpu=True, cpu_allowed=True))
+    assert need is not None
+    context.device_need = need
+    await machine.render()
+    assert machine.tried() == ["OPTIX", "CUDA", "NONE"]
+    assert not context.programs.without_optix  # CUDA was no better
+
+
+async def test_a_failure_with_a_known_cause_is_not_blamed_on_the_card(machine: Machine) -> None:
+    failure = "engine.report({'ERROR'}, 'Out of memory')"
+    machine.has("OPTIX", "CUDA", broken=("OPTIX",), failure=failure)
+    assert "graphics card" not in await machine.failure()
+    assert machine.tried() == ["OPTIX"]
+
+
+@pytest.mark.parametrize("change", [USES_OSL, "bpy.context.scene.camera.data.type = 'CUSTOM'"])
+async def test_a_card_without_osl_does_not_render_a_scene_with_it(
+    machine: Machine, change: str
+) -> None:
+    machine.has("CUDA")
+    why, context = await machine.failure(change), machine.context
+    assert machine.tried() == []
+    needs = missing_device(why, context.programs, context.device_need)
+    assert needs == DeviceNeed(gpu=True, features=("OSL",))
+
+
+@pytest.mark.parametrize(("card", "used"), [("OPTIX", "OPTIX"), ("HIP", "NONE")])
+async def test_optix_or_the_processor_renders_osl(machine: Machine, card: str, used: str) -> None:
+    machine.has(card)
+    machine.context.device_need = DeviceNeed(gpu=True, cpu_allowed=True)
+    await machine.render(change=USES_OSL)
+    assert machine.tried() == [used]
+
+
+async def test_cuda_does_not_replace_optix_for_osl(machine: Machine) -> None:
+    machine.has("OPTIX", "CUDA", broken=("OPTIX",))
+    assert "An error of tomorrow" in await machine.failure(USES_OSL)
+    assert machine.tried() == ["OPTIX"]
+
+
+async def test_a_blender_that_was_built_without_osl_says_so(
+    forked_installed: BlenderProgram, small_scene: Path, tmp_path: Path
+) -> None:
+    machine = Machine(forked_installed, small_scene, tmp_path)
+    machine.has()
+    await machine.render(change=USES_OSL)
+    assert "Open Shading Language" in "".join(machine.context.remarks)
