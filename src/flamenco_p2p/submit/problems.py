@@ -14,8 +14,11 @@ from flamenco_p2p.wire.jobs.submissions import Problem
 ASK = "Restore the file or choose another one in Blender, or submit the job without it."
 _BAKE = "Bake it in Blender, then save the .blend; or use the job type Bake, Then Render."
 _LASTING: Final = frozenset(
-    {"unbaked", "earlier", "unshared", "engine", "addon", "folder", "fixed", "passes", "preview"}
-)
+    {
+        "unbaked", "earlier", "unshared", "engine", "addon", "folder", "fixed", "passes", "preview",
+        "cache",
+    }
+)  # fmt: skip
 
 
 def is_lasting(problem: Problem) -> bool:
@@ -155,6 +158,16 @@ def earlier_results(path: str, scene: str) -> Problem:
     )
     remedy = "Render this scene in Blender, or save the layers here and compose them afterwards."
     return _problem("earlier", path, f"scene “{scene}”", sentence, remedy)
+
+
+def texture_cache(path: str) -> Problem:
+    """Report cached textures that only the artist's machine has."""
+    sentence = (
+        f"The texture cache “{path}” is not copied. Without it, the scene needs more memory, and "
+        "textures may look a little different."
+    )
+    remedy = "Turn on Render Properties > Performance > Texture Cache > Auto Generate."
+    return _problem("cache", path, "scene", sentence, remedy)
 
 
 def path_too_long(path: str, used_by: str) -> Problem:

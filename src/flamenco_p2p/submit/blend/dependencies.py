@@ -45,7 +45,11 @@ from flamenco_p2p.submit.blend.paths import (
 )
 from flamenco_p2p.submit.blend.project_files import project_of, project_settings_files
 from flamenco_p2p.submit.blend.render_visibility import visible_in_render
-from flamenco_p2p.submit.blend.scene_checks import device_need, scene_problems
+from flamenco_p2p.submit.blend.scene_checks import (
+    device_need,
+    only_reads_texture_cache,
+    scene_problems,
+)
 from flamenco_p2p.system_errors import file_error_text
 from flamenco_p2p.wire.jobs.submissions import Problem
 
@@ -107,6 +111,7 @@ class DependencyTracer:
         self._unreadable: set[str] = set()
         self._without_content: dict[str, str] = {}
         self._linked_scene = b""
+        self._reads_texture_cache = False
         self._warnings: set[tuple[str, bytes, SceneWarning]] = set()
 
     def run(self) -> None:
@@ -141,11 +146,19 @@ class DependencyTracer:
                 )
                 self.problems.append(problem)
         self.problems += self._missing.problems.values()
+        self._check_texture_cache()
+
+    def _check_texture_cache(self) -> None:
+        if self._reads_texture_cache:
+            folders = {f"{path.rpartition('/')[0]}/blender_tx" for path in self.files}
+            if cache := min(filter(os.path.isdir, folders), default=""):
+                self.problems.append(problems.texture_cache(cache))
 
     def _check_scene(self, blend: Blend, address: int) -> None:
         """Check a scene that is rendered, or remember to do so in the library that contains it."""
         scene = blend.data_blocks[address]
         self._linked_scene = scene.name if scene.is_linked else b""
+        self._reads_texture_cache |= only_reads_texture_cache(blend, scene)
         self.problems += scene_problems(blend, address)
         self.device = join_device_needs(self.device, device_need(blend, address))
 

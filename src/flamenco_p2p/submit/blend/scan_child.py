@@ -46,7 +46,7 @@ from flamenco_p2p.submit.blend.scan_messages import (
 from flamenco_p2p.wire.jobs.submissions import Problem
 
 MAX_PROBLEMS = 200
-TRANSFER_PROBLEMS = frozenset({"large", "deep", "built", "folder", "fixed"})
+TRANSFER_PROBLEMS = frozenset({"large", "deep", "built", "folder", "fixed", "cache"})
 
 
 def scan(request: ScanRequest) -> Iterator[ScanMessage]:

@@ -39,6 +39,8 @@ _DENOISES_BY_DEFAULT: Final = 300  # version of Blender
 _CAMERA: Final = 11  # type of an object
 _SCENE_STRIP, _SOUND_STRIP = 2, 4
 _STRIP_SHOWS_EDIT: Final = 1 << 30  # the strip shows the scene's own sequence editor
+_TEXTURE_CACHE_VERSION: Final = 502
+_USE_TEXTURE_CACHE, _GENERATE_TEXTURE_CACHE = 1 << 22, 1 << 23
 _USE_BORDER: Final = 512
 _SEQUENCE: Final = 2  # source of an image
 _MUTED: Final = 512
@@ -65,6 +67,14 @@ def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
     yield from _view_problems(blend, scene, set())
     for path in _earlier_results(blend, scene):
         yield problems.earlier_results(path, name)
+
+
+def only_reads_texture_cache(blend: Blend, scene: DataBlock) -> bool:
+    """Return whether Cycles uses the cached textures that exist, but generates none."""
+    if scene.is_linked or blend.version < _TEXTURE_CACHE_VERSION or _engine(blend, scene) != CYCLES:
+        return False
+    mode: int = scene.head[(b"r", b"scemode")]
+    return mode & (_USE_TEXTURE_CACHE | _GENERATE_TEXTURE_CACHE) == _USE_TEXTURE_CACHE
 
 
 def device_need(blend: Blend, address: int) -> DeviceNeed:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import sys
+from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 import bpy
@@ -34,12 +37,15 @@ def prepare_blender() -> None:
         system.use_gpu_subdivision = False
 
 
-def prepare_scenes(shown_file: str = "") -> None:
+def prepare_scenes(shown_file: str, checkout: str) -> None:
     """Prepare all scenes for rendering from the command line.
 
     `shown_file`: the text that frames show as the .blend's name if the artist wants it there. The
-    real path on this machine means nothing to people.
+    real path on this machine means nothing to people. `checkout`: the folder with the job's copied
+    files; "": they are shared.
     """
+    if checkout and hasattr(bpy.context.preferences.filepaths, "texture_cache_directory"):
+        _use_own_texture_cache(checkout)
     for scene in bpy.data.scenes:
         render = scene.render
         # This is only useful in Blender's window. With it, Blender 3 saves the first frame of a
@@ -47,6 +53,28 @@ def prepare_scenes(shown_file: str = "") -> None:
         render.use_single_layer = False
         if shown_file and render.use_stamp and render.use_stamp_filename:
             _stamp_file_name(render, shown_file)
+
+
+def _use_own_texture_cache(checkout: str) -> None:
+    """Let Cycles generate its texture cache beside the copied files, once for all tasks.
+
+    Among these files it would count as a change, after which the node lays them out anew.
+    """
+    cache = Path(f"{checkout}-tx")
+    bpy.context.preferences.filepaths.texture_cache_directory = str(cache)
+
+    def keep_valid(*_: Any) -> None:
+        # Cycles wants a cached file to have its image's time. A copied image never changes, but its
+        # time does: the node notes each use there.
+        cached = list(cache.glob("*.tx"))
+        images = {path.name: path for path in Path(checkout).rglob("*")} if cached else {}
+        for path in cached:
+            with suppress(KeyError, OSError):
+                time_ns = images[path.name.rsplit(".", 2)[0]].stat().st_mtime_ns
+                os.utime(path, ns=(time_ns, time_ns))
+
+    keep_valid.forgets_frames = True  # type: ignore[attr-defined]
+    bpy.app.handlers.render_pre.append(keep_valid)
 
 
 def _stamp_file_name(render: Any, text: str) -> None:

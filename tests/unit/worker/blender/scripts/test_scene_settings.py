@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
+from flamenco_p2p.farm.task_file_provider import TaskFolders
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS
@@ -34,3 +36,27 @@ async def test_every_format_and_folder_name_works(
     await run_command("blender-render", {**values, "args": args}, context)
     expected = [f"{tmp_path}/{name}/1.{extension}" for name, extension in FORMATS.items()]
     assert context.files == expected + [f"{tmp_path}/{name}/1.png" for name in NAMES]
+
+
+async def test_the_texture_cache_lies_beside_the_copied_files_and_stays_valid(
+    forked_embedded: BlenderProgram, small_scene: Path, tmp_path: Path
+) -> None:
+    """The preference of Blender 5.2 is a stand-in, which prints its new value."""
+    image, cached = tmp_path / "files/maps/a.1.png", tmp_path / "files-tx/a.1.png.0-926BDA85.tx"
+    for path in (image, cached):
+        path.parent.mkdir(parents=True)
+        path.touch()
+    os.utime(image, (1000, 1000))
+    (tmp_path / "newer.py").write_text(
+        "import bpy; bpy.types.PreferencesFilePaths.texture_cache_directory = "
+        "property(lambda _: '', lambda _, folder: print('cache:', folder, flush=True))"
+    )
+    folders = TaskFolders(checkout=f"{tmp_path}/files", outputs=f"{tmp_path}/out")
+    context = RecordingContext(programs=Programs((forked_embedded,)), folders=folders)
+    values = {
+        "exe": "blender", "exeArgs": f"-b -y -P {tmp_path}/newer.py", "blendfile": str(small_scene),
+        "args": ["-o", f"{tmp_path}/out/#", "-F", "PNG", "-f", "1"],
+    }  # fmt: skip
+    await run_command("blender-render", values, context)
+    assert f"cache: {cached.parent}" in context.output()
+    assert cached.stat().st_mtime == 1000
