@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import logging
-import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -261,7 +260,7 @@ def _with_memory(cards: Sequence[dict[str, str]]) -> tuple[GraphicsCard, ...]:
     known = {card.name: card.memory_bytes for card in hardware.graphics()}
 
     def memory_mib(card: dict[str, Any]) -> int:
-        if sys.platform == "darwin":  # the card uses the machine's memory
+        if psutil.MACOS:  # the card uses the machine's memory
             return int(psutil.virtual_memory().total) >> 20
         size = known.get(card["name"])
         return size >> 20 if size else card_memory_mib(card["name"], card["id"])
