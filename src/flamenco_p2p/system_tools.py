@@ -32,7 +32,8 @@ def output_of(*command: str, limit_s: float = 30.0) -> str | None:
         return None
     try:
         done = subprocess.run(  # noqa: S603 -- programs of the system, with arguments from here
-            (program, *command[1:]), stdin=subprocess.DEVNULL, capture_output=True, check=False,
+            (program, *command[1:]), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=False,
+            stderr=subprocess.DEVNULL,  # a service that it starts may keep a pipe open
             encoding="utf-8", errors="replace", timeout=limit_s, creationflags=NO_WINDOW,
         )  # fmt: skip
     except (OSError, subprocess.TimeoutExpired):

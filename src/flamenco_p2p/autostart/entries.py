@@ -44,7 +44,8 @@ Exec={command}
 NoDisplay=true
 """
 
-# Otherwise Windows would end the node after three days, and on laptops without mains power.
+# Otherwise Windows would end the node after three days, and on laptops without mains power. With
+# the default priority, 7, the node would rank with its Blender.
 _TASK: Final = """\
 <?xml version="1.0" encoding="UTF-16"?>
 <Task version="1.2" xmlns="http://schemas.microsoft.com/windows/2004/02/mit/task">
@@ -57,6 +58,7 @@ _TASK: Final = """\
     <DisallowStartIfOnBatteries>false</DisallowStartIfOnBatteries>
     <StopIfGoingOnBatteries>false</StopIfGoingOnBatteries>
     <RestartOnFailure><Interval>PT1M</Interval><Count>5</Count></RestartOnFailure>
+    <Priority>4</Priority>
   </Settings>
   <Actions Context="Author">
     <Exec><Command>{program}</Command><Arguments>{arguments}</Arguments></Exec>

@@ -119,8 +119,9 @@ _suspended: Final[set[int]] = set()
 
 def suspend(pid: int) -> None:
     """Stop a program of `run` and all that it started, until `resume`. It keeps its memory."""
-    _suspended.add(pid)
-    _suspend_group(pid)
+    if pid not in _suspended:  # Windows would need as many calls of `resume`
+        _suspended.add(pid)
+        _suspend_group(pid)
 
 
 def resume(pid: int) -> None:
@@ -296,6 +297,11 @@ async def _end(child: _Child) -> None:
 
 
 if sys.platform == "win32":
+    import ctypes
+
+    _MAY_SET_INFORMATION: Final = 0x200
+    _POWER_THROTTLING: Final = 4
+    _NOT_THROTTLED: Final = (ctypes.c_uint32 * 3)(1, 1, 0)  # version; about the speed; off
 
     def _own_group() -> dict[str, Any]:
         return {
@@ -304,7 +310,19 @@ if sys.platform == "win32":
         }
 
     def lower_priority(pid: int) -> None:
-        """Do nothing: `_own_group` sets the priority at the start."""
+        """Keep the fast cores for the program; `_own_group` has set its priority at the start.
+
+        Windows may confine low priorities to efficiency cores, also on an idle machine.
+        """
+        _for_each(_process_tree(pid), _forbid_throttling)
+
+    def _forbid_throttling(process: psutil.Process) -> None:
+        kernel = ctypes.windll.kernel32
+        handle = ctypes.c_void_p(kernel.OpenProcess(_MAY_SET_INFORMATION, False, process.pid))
+        if handle.value:
+            size = ctypes.sizeof(_NOT_THROTTLED)
+            kernel.SetProcessInformation(handle, _POWER_THROTTLING, _NOT_THROTTLED, size)
+            kernel.CloseHandle(handle)
 
     def give_way(pid: int) -> None:
         """Let a program of `run` use only what no other program wants, from now on."""

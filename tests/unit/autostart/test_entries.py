@@ -22,6 +22,7 @@ WORDS = ("--data-dir", 'D:\\a "b" & <c>', "$HOME %h")
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="needs systemd")
 @pytest.mark.parametrize("target", ["default.target", "graphical-session.target"])
+@pytest.mark.linux
 def test_systemd_accepts_a_unit_and_finds_its_program(tmp_path: Path, target: str) -> None:
     program = tmp_path / "a b, $HOME 100%"
     unit = tmp_path / "flamenco-p2p.service"
@@ -46,6 +47,7 @@ def test_a_unit_is_light_for_other_programs_and_survives_a_blender_without_memor
     } <= {*lines}
 
 
+@pytest.mark.linux
 def test_a_desktop_gets_every_word_of_the_command(tmp_path: Path) -> None:
     script = tmp_path / "print words"
     script.write_text('#!/bin/sh\nprintf "%s\\n" "$@"\n')
@@ -62,6 +64,7 @@ def test_a_desktop_gets_every_word_of_the_command(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(shutil.which("gio") is None, reason="needs GLib's gio")
+@pytest.mark.linux
 def test_glib_starts_a_program_with_a_percent_sign_in_its_path(tmp_path: Path) -> None:
     script, entry = tmp_path / "b 100% o'x", tmp_path / "entry.desktop"
     script.write_text('#!/bin/sh\nprintf "%s\\n" "$@"\n')
@@ -91,3 +94,4 @@ def test_a_windows_task_is_valid_and_never_ends_by_itself() -> None:
     assert values["Arguments"] == subprocess.list2cmdline(WORDS)
     assert values["UserId"] == r"STUDIO\anna"
     assert values["ExecutionTimeLimit"] == "PT0S"
+    assert values["Priority"] == "4", "normal, so above that of Blender"
