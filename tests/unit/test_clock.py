@@ -39,7 +39,7 @@ def test_more_stamps_than_fit_into_a_millisecond_are_still_unique() -> None:
     assert made == sorted(made)
 
 
-@pytest.mark.skipif(not hasattr(time, "tzset"), reason="its zone cannot be set for a test here")
+@pytest.mark.posix
 @pytest.mark.parametrize("name", ["Europe/Amsterdam", "Asia/Kathmandu", "UTC"])
 def test_the_local_time_zone_is_that_of_this_machine(
     monkeypatch: pytest.MonkeyPatch, name: str

@@ -55,16 +55,14 @@ def test_the_folder_is_locked_for_other_processes(tmp_path: Path) -> None:
     argv = [sys.executable, "-c", script, str(tmp_path)]
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
         assert other.stdout is not None
-        assert other.stdout.readline() == b"open\n"
+        assert other.stdout.readline().strip() == b"open"
         with pytest.raises(Conflict):
             DataFolder(tmp_path)
         other.kill()
     DataFolder(tmp_path).release()
 
 
-@pytest.mark.skipif(
-    sys.platform == "win32", reason="child processes do not inherit files on Windows"
-)
+@pytest.mark.posix  # child processes do not inherit files on Windows
 def test_a_starting_child_process_does_not_keep_the_lock(tmp_path: Path) -> None:
     folder = DataFolder(tmp_path)
     copy = os.dup(folder._lock.fileno())  # as a new process has until it runs its program
@@ -211,7 +209,7 @@ def test_an_identity_of_an_earlier_version_is_converted(tmp_path: Path) -> None:
 
 
 def test_a_disk_without_stable_inodes_does_not_change_the_identity(tmp_path: Path) -> None:
-    stick = [Mount("/", "vfat")]
+    stick = [Mount(tmp_path.anchor, "vfat")]
     first = identity_in(tmp_path / "a", stick)
     shutil.copytree(tmp_path / "a", tmp_path / "b")  # as if it were mounted again
     assert identity_in(tmp_path / "b", stick) == first
@@ -245,9 +243,7 @@ def test_the_default_folder_is_never_on_a_network_drive(
     assert default_folder([everything]) == usual  # which is then refused with its name
 
 
-@pytest.mark.skipif(
-    sys.platform == "win32", reason="Python knows neither owner nor mode of a folder on Windows"
-)
+@pytest.mark.posix  # Python knows neither owner nor mode of a folder on Windows
 def test_a_folder_of_another_user_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

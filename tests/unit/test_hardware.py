@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from pathlib import Path
 
 import pytest
@@ -46,7 +45,7 @@ def battery(status: str, **more: str) -> dict[str, str]:
     return {"type": "Battery", "present": "1", "status": status, **more}
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems use psutil")
+@pytest.mark.linux
 @pytest.mark.parametrize(
     ("supplies", "fed"),
     [

@@ -153,6 +153,7 @@ def _as_in_a_table(address: str) -> str:
     return f"{int.from_bytes(socket.inet_aton(address), sys.byteorder):08X}"
 
 
+@pytest.mark.linux
 def test_the_networks_nearby_this_machine_are_found() -> None:
     assert any(each.loopback for each in interfaces())
     assert find_nearby_networks("127.0.0.1").fingerprints() == {DIRECT_LINK}

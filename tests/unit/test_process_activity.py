@@ -24,9 +24,11 @@ async def wait_while_active(program: asyncio.subprocess.Process) -> None:
         await program.wait()
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="suspends in another way")
+@pytest.mark.not_in_wine("it tells the caller's processor time for every process")
 async def test_a_suspended_program_is_not_stuck() -> None:
-    program = await asyncio.create_subprocess_exec("sleep", "600")
+    program = await asyncio.create_subprocess_exec(
+        sys.executable, "-c", "import time; time.sleep(600)"
+    )
     try:
         async with idle_timeout(IDLE_S, is_suspended=lambda: True) as watch:
             watch(program.pid)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import plistlib
+import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
@@ -57,6 +58,7 @@ def systemd(home: Path, monkeypatch: pytest.MonkeyPatch) -> Install:
     ("desktop", "target"),
     [("active\n", "graphical-session.target"), ("inactive\n", "default.target")],
 )
+@pytest.mark.linux
 def test_systemd_starts_the_node_after_the_desktop_if_it_knows_one(
     home: Path, systemd: Install, desktop: str, target: str
 ) -> None:
@@ -72,6 +74,7 @@ def test_systemd_starts_the_node_after_the_desktop_if_it_knows_one(
     assert [*home.iterdir()] == []
 
 
+@pytest.mark.linux
 def test_a_desktop_that_systemd_does_not_know_starts_the_node(
     home: Path, systemd: Install, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -94,6 +97,7 @@ def test_a_window_manager_gets_a_unit_or_the_command_to_run(
     assert "WantedBy=default.target" in Path(linux.read_state().started_by).read_text()
 
 
+@pytest.mark.linux
 def test_the_start_is_on_only_while_something_will_start_the_node(
     home: Path, systemd: Install, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -192,7 +196,7 @@ def test_windows_starts_the_node_by_the_registry_without_a_window(
     windows.switch_on((str(tmp_path / "python.exe"), "-m", "a b"), at_boot=False)
     (command,) = system.commands
     assert command[:5] == ("reg", "add", RUN_KEY, "/v", "flamenco-p2p")
-    assert command[8] == f'{tmp_path / "pythonw.exe"} -m "a b"'
+    assert command[8] == subprocess.list2cmdline([tmp_path / "pythonw.exe"]) + ' -m "a b"'
     assert not windows.read_state().at_boot
     windows.switch_off()
     assert system.commands[-1] == ("reg", "delete", RUN_KEY, "/v", "flamenco-p2p", "/f")
@@ -242,6 +246,7 @@ def test_windows_says_who_may_start_the_node_with_the_machine(
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs a full disk")
+@pytest.mark.linux
 def test_a_full_disk_is_named_and_leaves_the_start_off(
     home: Path, systemd: Install, monkeypatch: pytest.MonkeyPatch
 ) -> None:

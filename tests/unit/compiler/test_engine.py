@@ -18,6 +18,7 @@ def problem(body: str, settings: dict[str, Any] | None = None) -> str:
     return caught.value.problem
 
 
+@pytest.mark.posix  # Windows cannot switch the time zone
 def test_the_job_object_has_the_submitted_values() -> None:
     job = run(
         """
@@ -73,8 +74,14 @@ def test_settings_keep_their_order() -> None:
         ("[1, undefined, null]", [1, None, None]),
         ("new Set([1, 'a'])", [1, "a"]),
         ("new Map([['k', 1]])", [["k", 1]]),
-        ("new Date(2006, 0, 2, 15, 4, 5)", "2006-01-02T15:04:05+01:00"),
-        ("new Date(2006, 6, 2, 15, 4, 5, 120)", "2006-07-02T15:04:05.12+02:00"),
+        pytest.param(
+            "new Date(2006, 0, 2, 15, 4, 5)", "2006-01-02T15:04:05+01:00", marks=pytest.mark.posix
+        ),
+        pytest.param(
+            "new Date(2006, 6, 2, 15, 4, 5, 120)",
+            "2006-07-02T15:04:05.12+02:00",
+            marks=pytest.mark.posix,
+        ),
         ("Symbol('s')", "s"),
         ("[/x/, new Error('x'), new String('x')]", [{}, {}, {}]),
         ("{a: {b: [{c: undefined}]}}", {"a": {"b": [{"c": None}]}}),

@@ -44,6 +44,7 @@ async def test_baking_works_where_a_studio_has_its_own_simple_blender_render(
     assert (names[0], names[-1], len(names)) == ("bake", "preview-video", 6)
 
 
+@pytest.mark.posix  # Windows cannot switch the time zone
 async def test_a_job_is_compiled_with_its_header_first(compiler: JobCompiler) -> None:
     submission = request(
         SAMPLE, type="simple-blender-render", priority=70, metadata={"project": "x"}

@@ -48,6 +48,7 @@ def test_of_two_folders_the_first_wins(tmp_path: Path) -> None:
     assert [path.parent.name for path in found["a"]] == ["mine", "shipped"]
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_linked_scripts_are_found_and_dead_links_are_ignored(tmp_path: Path) -> None:
     (tmp_path / "scripts").mkdir()
     (tmp_path / "elsewhere.txt").write_text(TEXT)

@@ -22,11 +22,13 @@ WHEN = "new Date(Date.UTC(2006, 6, 2, 22, 30))"
         ("UTC", "22:30"),
     ],
 )
+@pytest.mark.posix
 def test_dates_in_scripts_are_in_the_time_zone(zone: str, hours: str) -> None:
     digits = "String(d.getHours()).padStart(2, '0') + ':' + String(d.getMinutes()).padStart(2, '0')"
     assert value(f"((d) => {digits})({WHEN})", time_zone=zone) == hours
 
 
+@pytest.mark.posix
 def test_the_previous_time_zone_is_restored() -> None:
     before = (os.environ.get("TZ"), time.localtime(0).tm_hour)
     with switched_time_zone("Asia/Tokyo") as switched:

@@ -58,6 +58,7 @@ def test_a_long_program_that_ends_is_no_load() -> None:
     assert other_cores(before, sample_of(10, terminal=3601), {NODE}) == 0
 
 
+@pytest.mark.not_in_wine("it tells the caller's processor time for every process")
 def test_the_load_of_real_programs_is_measured() -> None:
     busy = "import time\nwhile time.process_time() < 30: pass"
     with subprocess.Popen([sys.executable, "-c", busy]) as program:

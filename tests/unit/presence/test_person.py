@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
-import pwd
 import tempfile
 from pathlib import Path
 
 import pytest
 
 from flamenco_p2p.presence.person import give_home, user_name
+
+pytestmark = pytest.mark.posix
 
 
 @pytest.fixture(autouse=True)
@@ -20,7 +21,7 @@ def _unnamed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "")  # so that it is restored
     for name in ("HOME", "LOGNAME", "USER", "LNAME", "USERNAME"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(pwd, "getpwuid", unknown)
+    monkeypatch.setattr("pwd.getpwuid", unknown)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import sys
 from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -58,8 +59,8 @@ async def in_an_office(farm: FakeManager, folder: Path) -> AsyncIterator[tuple[W
 
 def spin(count_file: Path) -> dict[str, Any]:
     """A command that uses the processor and leaves signs of life in a file."""
-    script = f"while :; do echo >> '{count_file}'; done"
-    parameters = {"exe": "sh", "args": ["-c", script]}
+    script = f"with open({str(count_file)!r}, 'ab', 0) as file:\n while True: file.write(b'.')"
+    parameters = {"exe": sys.executable, "args": ["-Sc", script]}
     return {"name": "exec", "parameters": parameters, "total_step_count": 0}
 
 
@@ -91,6 +92,7 @@ async def comes(loop: WorkerLoop, person: Person, presence: Presence = SOMEBODY)
     await loop.giving_way.look()
 
 
+@pytest.mark.not_in_wine("it does not tell that a process is suspended")
 async def test_somebody_elses_task_is_suspended_and_goes_on_when_the_person_leaves(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -119,7 +121,7 @@ async def test_its_own_persons_task_goes_on_with_the_lowest_priority(
         before = program.nice()
         await comes(loop, person)
         assert program.status() != psutil.STATUS_STOPPED
-        assert before < program.nice() == 19
+        assert before != program.nice() == getattr(psutil, "IDLE_PRIORITY_CLASS", 19)
 
 
 async def test_a_task_that_may_use_a_graphics_card_is_returned_to_the_farm(
@@ -148,6 +150,7 @@ async def test_a_machine_that_shall_never_render_returns_every_task(
         assert update["activity"] == "Its machine is set to never render"
 
 
+@pytest.mark.not_in_wine("it does not tell that a process is suspended")
 async def test_a_task_that_arrives_just_after_the_person_is_suspended_at_once(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -172,6 +175,7 @@ async def test_a_suspended_task_ends_when_the_farm_gives_it_to_another_machine(
                 await asyncio.sleep(0.01)
 
 
+@pytest.mark.not_in_wine("it does not tell that a process is suspended")
 async def test_a_person_does_not_wait_until_the_farm_answers(
     farm: FakeManager, tmp_path: Path
 ) -> None:

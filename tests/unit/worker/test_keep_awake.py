@@ -20,6 +20,7 @@ async def until(path: Path, *, exists: bool) -> None:
             await asyncio.sleep(0.01)
 
 
+@pytest.mark.posix
 async def test_a_program_keeps_the_machine_awake_until_the_last_task_ends(tmp_path: Path) -> None:
     mark = tmp_path / "awake"
     script = f'[ -e "{mark}" ] && exit; touch "{mark}"; cat; rm "{mark}"'
@@ -38,6 +39,7 @@ async def test_a_program_keeps_the_machine_awake_until_the_last_task_ends(tmp_pa
         running.cancel()
 
 
+@pytest.mark.posix
 async def test_a_task_that_follows_soon_keeps_the_same_program(tmp_path: Path) -> None:
     starts = tmp_path / "starts"
     keep_awake = KeepAwake([("sh", "-c", f'echo >> "{starts}"; cat')], pause_s=LIMIT_S)
@@ -66,6 +68,7 @@ async def test_nothing_fails_where_nothing_keeps_the_machine_awake(command: Sequ
         running.cancel()
 
 
+@pytest.mark.posix
 async def test_a_program_that_is_refused_is_followed_by_the_next_one(tmp_path: Path) -> None:
     mark = tmp_path / "awake"
     second = ("sh", "-c", f'touch "{mark}"; cat; rm "{mark}"')
@@ -79,6 +82,7 @@ async def test_a_program_that_is_refused_is_followed_by_the_next_one(tmp_path: P
         running.cancel()
 
 
+@pytest.mark.posix
 async def test_a_machine_that_may_only_stop_loginds_timer_says_what_to_set(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -92,6 +96,7 @@ async def test_a_machine_that_may_only_stop_loginds_timer_says_what_to_set(
         running.cancel()
 
 
+@pytest.mark.posix
 async def test_a_program_whose_child_never_ends_is_ended_with_it(tmp_path: Path) -> None:
     """`kde-inhibit` waits for its child, which has another input."""
     numbers = tmp_path / "pids"

@@ -17,6 +17,9 @@ from hypothesis import strategies as st
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.process import CannotStart, LineSplitter
 
+PYTHON = (sys.executable, "-Suc")
+SLEEP = "import time; time.sleep(1000)"
+
 
 class LineCollector:
     """Collects lines; sets `enough` after `wanted` lines."""
@@ -57,9 +60,12 @@ async def test_stdout_and_stderr_arrive_in_order_while_the_program_runs(
 ) -> None:
     gate = tmp_path / "gate"
     collector = LineCollector(wanted=2)
-    script = f'echo out; echo err >&2; while ! [ -e "{gate}" ]; do sleep 0.02; done; echo end'
+    script = (
+        "import os, sys, time; print('out'); print('err', file=sys.stderr)\n"
+        f"while not os.path.exists({str(gate)!r}): time.sleep(0.02)\nprint('end')"
+    )
     async with asyncio.TaskGroup() as tasks:
-        running = tasks.create_task(collector.run("sh", "-c", script))
+        running = tasks.create_task(collector.run(*PYTHON, script))
         await collector.enough.wait()
         assert collector.lines == ["out", "err"]
         assert not running.done()
@@ -69,6 +75,7 @@ async def test_stdout_and_stderr_arrive_in_order_while_the_program_runs(
     assert collector.started == collector.ended
 
 
+@pytest.mark.posix
 async def test_a_program_and_its_children_have_a_lower_priority(tmp_path: Path) -> None:
     collector = LineCollector()
     gate = tmp_path / "it is started"
@@ -85,6 +92,7 @@ async def test_a_program_and_its_children_have_a_lower_priority(tmp_path: Path) 
 
 
 @pytest.mark.skipif(not Path("/proc/self/autogroup").exists(), reason="Only Linux has autogroups")
+@pytest.mark.linux
 async def test_a_programs_lower_priority_also_holds_against_other_sessions() -> None:
     collectors = [LineCollector(), LineCollector()]  # Linux limits how often users may set it
 
@@ -103,17 +111,21 @@ async def test_a_programs_lower_priority_also_holds_against_other_sessions() -> 
 
 async def test_a_program_gets_no_standard_input() -> None:
     collector = LineCollector()
-    assert await collector.run("cat") == 0
+    assert await collector.run(*PYTHON, "import sys; sys.stdin.read()") == 0
 
 
-@pytest.mark.parametrize(("script", "status"), [("exit 3", 3), ("kill -9 $$", -9)])
+@pytest.mark.parametrize(
+    ("script", "status"),
+    [("os._exit(3)", 3), pytest.param("os.kill(os.getpid(), 9)", -9, marks=pytest.mark.posix)],
+)
 async def test_the_exit_status_contains_codes_and_signals(script: str, status: int) -> None:
-    assert await LineCollector().run("sh", "-c", script) == status
+    assert await LineCollector().run(*PYTHON, f"import os; {script}") == status
 
 
-async def test_cancelling_a_shell_also_ends_its_children() -> None:
+async def test_cancelling_a_program_also_ends_its_children() -> None:
     collector = LineCollector()
-    running = asyncio.Task(collector.run("sh", "-c", "sleep 1000 & echo $!; wait"))
+    script = f"import subprocess; print(subprocess.Popen({(*PYTHON, SLEEP)}).pid); {SLEEP}"
+    running = asyncio.Task(collector.run(*PYTHON, script))
     await collector.enough.wait()
     running.cancel()
     with pytest.raises(asyncio.CancelledError):
@@ -123,6 +135,7 @@ async def test_cancelling_a_shell_also_ends_its_children() -> None:
     assert collector.ended == collector.started
 
 
+@pytest.mark.posix
 async def test_a_program_that_ignores_sigterm_is_killed() -> None:
     collector = LineCollector()
     script = "trap '' TERM; echo deaf; while true; do sleep 0.05; done"
@@ -134,12 +147,14 @@ async def test_a_program_that_ignores_sigterm_is_killed() -> None:
     assert has_ended(collector.started[0])
 
 
+@pytest.mark.posix
 async def test_a_child_that_keeps_the_pipe_open_is_ended_with_its_parent() -> None:
     collector = LineCollector()
     assert await collector.run("sh", "-c", "sleep 1000 & echo $!; exit 0") == 0
     await until(lambda: has_ended(int(collector.lines[0])))
 
 
+@pytest.mark.posix
 async def test_an_unrelated_process_with_the_open_pipe_delays_nothing() -> None:
     collector = LineCollector()
     script = "import subprocess as s; print(s.Popen(['sleep', '1000'], start_new_session=True).pid)"
@@ -155,7 +170,7 @@ async def test_an_exception_in_the_callback_ends_the_program() -> None:
 
     with pytest.raises(ValueError, match="no more"):
         await process.run(
-            ("sh", "-c", "echo hello; exec sleep 1000"),
+            (*PYTHON, f"print(); {SLEEP}"),
             on_line=fail,
             on_start=started.append,
             on_end=started.append,
@@ -184,7 +199,7 @@ async def test_a_slow_callback_gets_all_output() -> None:
     [
         ("no-such-program", "executable file not found in $PATH"),
         ("/no/such/program", "no such file or directory"),
-        ("/etc", "permission denied"),
+        pytest.param("/etc", "permission denied", marks=pytest.mark.posix),
     ],
 )
 async def test_the_error_names_a_program_that_cannot_be_started_and_the_reason(
@@ -196,7 +211,7 @@ async def test_the_error_names_a_program_that_cannot_be_started_and_the_reason(
 
 
 async def test_programs_of_a_crashed_worker_are_ended_but_no_others() -> None:
-    sleep_long = ("sleep", "1000")
+    sleep_long = (*PYTHON, SLEEP)
     orphan = await asyncio.create_subprocess_exec(*sleep_long, start_new_session=True)
     stranger = await asyncio.create_subprocess_exec(*sleep_long, start_new_session=True)
     try:
@@ -206,7 +221,7 @@ async def test_programs_of_a_crashed_worker_are_ended_but_no_others() -> None:
         assert theirs is not None
         reused = (theirs[0], theirs[1] - 3600)
         assert await process.kill_orphans([ours, reused]) == [orphan.pid]
-        assert await orphan.wait() == -signal.SIGTERM
+        assert await orphan.wait() == (signal.SIGTERM if os.name == "nt" else -signal.SIGTERM)
         assert not has_ended(stranger.pid)
     finally:
         stranger.kill()
@@ -246,7 +261,7 @@ def test_a_long_line_comes_in_two_pieces_without_a_broken_character(end: bytes) 
 
 async def test_a_programs_long_line_comes_in_two_pieces() -> None:
     collector = LineCollector()
-    assert await collector.run(sys.executable, "-c", f"print('€' * {41_000 // 3})") == 0
+    assert await collector.run(sys.executable, "-Xutf8", "-c", f"print('€' * {41_000 // 3})") == 0
     assert len(collector.lines) == 2
     assert "".join(collector.lines) == "€" * (41_000 // 3)
 
@@ -264,7 +279,7 @@ def test_lines_do_not_depend_on_how_the_bytes_are_split(lines: list[str], size: 
     assert result + splitter.end() == lines
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="others share the processor in other ways")
+@pytest.mark.linux
 async def test_a_program_that_gives_way_leaves_the_processor_to_the_person() -> None:
     collector = LineCollector()
     spin = (sys.executable, "-c", "while True: pass")
