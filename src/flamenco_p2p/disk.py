@@ -71,18 +71,17 @@ def clone(source: int, target: int) -> bool:
 
     Both are descriptors. ZFS, for example, does not clone data that is a few seconds old.
     """
-    if sys.platform != "linux":
-        return False
-    import fcntl
+    if sys.platform == "linux":
+        import fcntl
 
-    try:
-        fcntl.ioctl(target, _FICLONE, source)
-    except OSError as error:
-        log.debug("no clone: %s", error)
-        if os.fstat(target).st_size:
-            os.ftruncate(target, 0)
-        return False
-    return True
+        try:
+            fcntl.ioctl(target, _FICLONE, source)
+            return True
+        except OSError as error:
+            log.debug("no clone: %s", error)
+            if os.fstat(target).st_size:
+                os.ftruncate(target, 0)
+    return False
 
 
 def copy(source: str | Path, target: str | Path) -> None:
@@ -331,14 +330,16 @@ def lock(file: IO[bytes]) -> bool:
     if sys.platform == "win32":
         import msvcrt
 
-        return _try_lock(lambda: msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1))
-    import fcntl
+        is_ours = _try_lock(lambda: msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1))
+    else:
+        import fcntl
 
-    try:
-        return _try_lock(lambda: fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB))
-    except OSError as error:  # some disks only support the other kind of lock
-        log.debug("no flock: %s", error)
-        return _try_lock(lambda: fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB))
+        try:
+            is_ours = _try_lock(lambda: fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB))
+        except OSError as error:  # some disks only support the other kind of lock
+            log.debug("no flock: %s", error)
+            is_ours = _try_lock(lambda: fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB))
+    return is_ours
 
 
 def unlock(file: IO[bytes]) -> None:

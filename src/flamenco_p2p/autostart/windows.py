@@ -103,6 +103,6 @@ def has_no_login() -> bool:
         import ctypes
 
         session = ctypes.c_ulong()
-        is_known = ctypes.windll.kernel32.ProcessIdToSessionId(os.getpid(), ctypes.byref(session))
-        return bool(is_known) and session.value == 0
+        if ctypes.windll.kernel32.ProcessIdToSessionId(os.getpid(), ctypes.byref(session)):
+            return session.value == 0
     return False

@@ -29,6 +29,7 @@ from flamenco_p2p.files.blobs.integrity_mark import (
     sha256_of,
 )
 from flamenco_p2p.files.blobs.staging import Reservation, StagingArea
+from flamenco_p2p.system_tools import user_id
 
 _BAKED: Final = lazy_pattern(r"/meta/[^/]*[.]json\Z")
 
@@ -152,7 +153,7 @@ def find_read_only_prefix(folder: str) -> tuple[str, ...] | None:
 
     None: there is no way. The program can still write to `folder`. Blocks. Raises `OSError`.
     """
-    if os.name == "nt" or os.geteuid() != 0:
+    if user_id() != 0:
         return ()
     with NamedTemporaryFile(dir=folder) as file:
         try:
