@@ -19,9 +19,6 @@
     return (rooted ? "/" : "") + kept.join("/") || ".";
   }
 
-  /** Change a path, but not the backslashes before a server: for Blender, "//" begins a relative path. */
-  const keepingShare = (text, change) => (text.startsWith("\\\\") ? `\\\\${change(text.slice(2))}` : change(text));
-
   const path = {
     basename(text) {
       const given = slashes(toText(text));
@@ -30,13 +27,13 @@
       return bare === "" ? "/" : bare.slice(bare.lastIndexOf("/") + 1);
     },
     dirname(text) {
-      const given = keepingShare(toText(text), slashes);
+      const given = slashes(toText(text));
       const last = given.lastIndexOf("/");
       return last < 0 ? "." : given.slice(0, last) || "/";
     },
     join(...elements) {
       const kept = elements.map(toText).filter((element) => element !== "");
-      return kept.length === 0 ? "" : keepingShare(kept.join("/"), (text) => slashes(clean(text)));
+      return kept.length === 0 ? "" : slashes(clean(kept.join("/")));
     },
     stem(text) {
       if (toText(text) === "") return "";
