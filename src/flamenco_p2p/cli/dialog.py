@@ -17,6 +17,9 @@ import click
 
 _TITLE: Final = "The render farm cannot run"
 _ALERT: Final = "display alert (item 1 of texts) message (item 2 of texts) as critical"
+_MESSAGE_BOX: Final = (  # with an error's icon, in the foreground
+    "import ctypes, sys; ctypes.windll.user32.MessageBoxW(0, *sys.argv[1:], 0x10010)"
+)
 
 
 def dialog_command(
@@ -25,6 +28,8 @@ def dialog_command(
     """Return a command that shows a message; None if the system has no program for that."""
     if platform == "darwin":
         return ("osascript", "-e", "on run texts", "-e", _ALERT, "-e", "end run", _TITLE, message)
+    if platform == "win32":
+        return (sys.executable, "-c", _MESSAGE_BOX, message, _TITLE)
     commands = (
         ("zenity", "--error", "--no-markup", f"--title={_TITLE}", f"--text={message}"),
         ("kdialog", "--title", _TITLE, "--error", message),
@@ -35,14 +40,22 @@ def dialog_command(
 
 
 def has_only_a_desktop(platform: str, environ: Mapping[str, str], *, has_terminal: bool) -> bool:
-    """Return whether a person would not see what the program prints. Windows opens a console."""
+    """Return whether a person would not see what the program prints."""
     has_display = bool(environ.get("DISPLAY") or environ.get("WAYLAND_DISPLAY"))
-    return not has_terminal and (platform == "darwin" or (platform == "linux" and has_display))
+    return not has_terminal and (platform in ("darwin", "win32") or has_display)
+
+
+def _has_terminal() -> bool:
+    try:
+        os.get_terminal_size(2)  # on Windows, `isatty` is also true for NUL
+    except (OSError, ValueError):
+        return False
+    return True
 
 
 def show_failure(message: str) -> None:
     """Show a message in a dialog, else in the browser, unless a terminal shows it. Never waits."""
-    if not has_only_a_desktop(sys.platform, os.environ, has_terminal=sys.stderr.isatty()):
+    if not has_only_a_desktop(sys.platform, os.environ, has_terminal=_has_terminal()):
         return
     with suppress(OSError):
         if (command := dialog_command(sys.platform, message, shutil.which)) is None:

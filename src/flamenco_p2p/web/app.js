@@ -14,6 +14,7 @@ import './pages/overview.js';
 import './pages/jobs/jobs.js';
 import './pages/machines/machines.js';
 import './pages/settings/settings.js';
+import { hasQuit, quitButton, quitView } from './pages/quit.js';
 import { farm } from './lib/farm/farm.js';
 import { html } from './lib/html.js';
 import { summaryOf } from './lib/jobs/summary.js';
@@ -43,6 +44,10 @@ class FarmApp extends Component {
       document.title = 'Locked farm';
       return lockedOutView();
     }
+    if (hasQuit()) {
+      document.title = 'Stopped';
+      return quitView();
+    }
     const here = VIEWS.find(({ view }) => view === route.view) ?? VIEWS[0];
     document.title = [titleOf(), farm.name || 'Render farm'].filter(Boolean).join(' · ');
     return html`<a class="skip" href="#main">Skip to content</a>
@@ -60,6 +65,7 @@ class FarmApp extends Component {
         <button class="quiet" data-quick title=${`Theme: ${theme()}`} @click=${nextTheme}>
           ${half}<span class="visually-hidden">${`Theme: ${theme()}`}</span>
         </button>
+        ${quitButton()}
       </header>
       <div><farm-banner></farm-banner><join-requests></join-requests></div>
       <main id="main" tabindex="-1">${here.render()}</main>

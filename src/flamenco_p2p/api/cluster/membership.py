@@ -10,11 +10,12 @@ from typing import Final
 from aiohttp import web
 
 from flamenco_p2p import clock, networks
-from flamenco_p2p.api.local_user import require_local_user
+from flamenco_p2p.api.local_user import is_from_this_machine, require_local_user
+from flamenco_p2p.api.own_user import is_own_user, is_proxied
 from flamenco_p2p.api.request_context import FARM, Farm, read_id, read_record, request_id
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, NodeView
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.errors import FarmError, NotAllowed
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id, parse_id
 from flamenco_p2p.rules.cluster.node_urls import why_unreachable
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
@@ -122,6 +123,16 @@ async def fetch_networks(_: web.Request) -> Networks:
 async def stop_node(request: web.Request) -> None:
     """POST /api/p2p/v1/node/stop"""
     require_local_user(request)
+    request.app[FARM].stop()
+
+
+async def quit_node(request: web.Request) -> None:
+    """POST /api/p2p/v1/node/quit"""
+    if not is_from_this_machine(request) or is_proxied(request) or not await is_own_user(request):
+        raise NotAllowed(
+            "Only the user who runs this node can quit it.",
+            remedy="Open its page on its machine, as that user.",
+        )
     request.app[FARM].stop()
 
 

@@ -27,7 +27,7 @@ _STEPS: Final = {
     "-windows-x64.zip": (
         _KEEP,
         "Right-click the file, and choose <b>Extract All</b>.",
-        f"Open <code>flamenco-p2p.exe</code> in the new folder. {_SMART_SCREEN}",
+        f"Open <code>Render Farm.exe</code> in the new folder. {_SMART_SCREEN}",
         "If the firewall asks, allow private networks.",
     ),
     "-macos-arm64.zip": (
@@ -63,7 +63,9 @@ _POWERSHELL_LINE: Final = (
 )
 _SYSTEMS: Final = {
     "windows": _System("Windows", "PowerShell", _POWERSHELL_LINE),
-    "macos": _System("Mac", "Terminal", _SHELL_LINE),
+    "macos": _System(
+        "Mac", "Terminal (Intel Macs need <code>xcode-select --install</code> first)", _SHELL_LINE
+    ),
     "linux": _System(
         "Linux", "a terminal (Debian and Ubuntu need the package python3-venv)", _SHELL_LINE
     ),

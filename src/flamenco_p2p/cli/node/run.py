@@ -5,12 +5,15 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
+import socket
 import sys
 import tempfile
+import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
+from urllib.parse import urlsplit
 
 import click
 from msgspec.structs import replace
@@ -48,6 +51,7 @@ MAX_FAILED_STARTS = 3
 EXIT_NO_FARM = 69  # `EX_UNAVAILABLE`: a temporary node could not work for the farm
 STABLE_AFTER_S = 10 * 60.0
 _FARM_WAIT_S = 15.0
+_OTHER_START_S = 60.0
 
 
 class RestartLimit:
@@ -108,16 +112,29 @@ def run(
     """
     if autostarted and continue_without_window():
         return 0
+    until_s = clock.steady_s() + _OTHER_START_S
+    while True:
+        try:
+            return _run_with_updates(data_dir, flags, open_page=open_page, by_hand=not autostarted)
+        except Conflict as conflict:
+            if autostarted:  # its user was faster
+                print_line(conflict.problem)
+                return 0
+            if not open_page or clock.steady_s() > until_s:
+                raise
+        if (url := read_address(data_dir)) is not None and _is_listening(url):
+            print_line(f"This machine's node is running already. Its page: {url}")
+            return click.launch(url)
+        time.sleep(0.25)  # the other node starts or ends just now
+
+
+def _is_listening(url: str) -> bool:
+    address = urlsplit(url)
     try:
-        return _run_with_updates(data_dir, flags, open_page=open_page, by_hand=not autostarted)
-    except Conflict as conflict:
-        if autostarted:  # its user was faster
-            print_line(conflict.problem)
-            return 0
-        if not open_page or (url := read_address(data_dir)) is None:
-            raise
-        print_line(f"This machine's node is running already. Its page: {url}")
-        return click.launch(url)
+        socket.create_connection((address.hostname, address.port or 80), timeout=1).close()
+    except OSError:
+        return False
+    return True
 
 
 class _Update(NamedTuple):
@@ -132,9 +149,8 @@ def _run_with_updates(
 ) -> int:
     """Run the node; from its first update on, supervise it."""
     is_supervised = supervisor.is_supervised()
-    arguments = [one for one in sys.argv[1:] if one != "--open"]
     if not is_supervised and read_state(data_dir).trial is not None:
-        return supervisor.supervise(data_dir, arguments)
+        return supervisor.supervise(data_dir, sys.argv[1:])
     end = _run_with_restarts(
         data_dir, flags, open_page=open_page, by_hand=by_hand, is_supervised=is_supervised
     )
@@ -147,6 +163,7 @@ def _run_with_updates(
     supervisor.begin_trial(data_dir, end.order)
     if is_supervised:
         return supervisor.EXIT_FOR_UPDATE
+    arguments = [one for one in sys.argv[1:] if one != "--open"]
     return supervisor.supervise(data_dir, [*arguments, *end.options])
 
 

@@ -8,6 +8,7 @@ import signal
 import sys
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 from threading import Thread
 
 import psutil
@@ -45,9 +46,13 @@ def on_closed_terminal(stop: Callable[[int], object]) -> None:
 
 def end_with_input() -> None:
     """Exit at once when the input ends, as the program that started this node has ended."""
+    # On Windows, a library that looks at the standard input hangs while a thread reads it.
+    pipe = os.dup(0)
+    with Path(os.devnull).open("rb") as nothing:
+        os.dup2(nothing.fileno(), 0)
 
     def wait() -> None:
-        while os.read(0, 1024):
+        while os.read(pipe, 1024):
             pass
         _force_exit()
 
