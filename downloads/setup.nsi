@@ -1,12 +1,13 @@
 ; Installs the folder PROGRAM for one user. Only the firewall rule needs an administrator.
 Target amd64-unicode
 !include "MUI2.nsh"
+!include "WordFunc.nsh"
 
 Name "flamenco-p2p"
 OutFile "${OUT}"
 RequestExecutionLevel user
 InstallDir "$LOCALAPPDATA\Programs\flamenco-p2p"
-SetCompressor /SOLID lzma
+SetCompressor ${COMPRESSOR}
 SetDateSave off
 VIProductVersion "${VERSION}.0"
 VIAddVersionKey "ProductName" "flamenco-p2p"
@@ -16,8 +17,7 @@ VIAddVersionKey "LegalCopyright" "GPL-3.0-or-later"
 
 !define MUI_ICON "${PROGRAM}/icon.ico"
 !define MUI_UNICON "${PROGRAM}/icon.ico"
-!define MUI_FINISHPAGE_RUN "$INSTDIR\flamenco-p2p.exe"
-!define MUI_FINISHPAGE_RUN_PARAMETERS "--open"
+!define MUI_FINISHPAGE_RUN "$INSTDIR\Render Farm.exe"
 !define MUI_FINISHPAGE_RUN_TEXT "Start the render farm"
 !insertmacro MUI_PAGE_INSTFILES
 !insertmacro MUI_PAGE_FINISH
@@ -30,7 +30,6 @@ VIAddVersionKey "LegalCopyright" "GPL-3.0-or-later"
 !define COMMAND "$LOCALAPPDATA\Microsoft\WindowsApps\flamenco-p2p.cmd"
 
 !macro RemoveProgram
-  ; A node that started at login has no window to close.
   nsExec::Exec '"$INSTDIR\flamenco-p2p.exe" stop'
   Pop $0
   StrCpy $1 20 ; half seconds to wait for a program that is ending
@@ -42,7 +41,7 @@ VIAddVersionKey "LegalCopyright" "GPL-3.0-or-later"
   Sleep 500
   IntCmp $1 0 0 0 again
   MessageBox MB_RETRYCANCEL|MB_ICONEXCLAMATION \
-    "flamenco-p2p is running. Close its window, then click Retry." /SD IDCANCEL IDRETRY again
+    "flamenco-p2p is running. Press Quit on its page, or close its window. Then click Retry." /SD IDCANCEL IDRETRY again
   Abort "flamenco-p2p is running."
   gone:
   RMDir /r "$INSTDIR\python"
@@ -55,10 +54,12 @@ Section
   Delete "$INSTDIR\flamenco-p2p-*-setup.exe"
   CopyFiles /SILENT "$EXEPATH" "$INSTDIR\${NAME}" ; offered to other machines at /get
   WriteUninstaller "$INSTDIR\uninstall.exe"
-  CreateShortCut "$SMPROGRAMS\Render farm.lnk" "$INSTDIR\flamenco-p2p.exe" "--open" "$INSTDIR\icon.ico"
+  CreateShortCut "$SMPROGRAMS\Render farm.lnk" "$INSTDIR\Render Farm.exe" "" "$INSTDIR\icon.ico"
   CreateDirectory "$LOCALAPPDATA\Microsoft\WindowsApps"
   FileOpen $0 "${COMMAND}" w
-  FileWrite $0 '@"$INSTDIR\flamenco-p2p.exe" %*$\r$\n'
+  ; cmd reads the file in another encoding than this writes it, so it must not contain the user's name.
+  ${WordReplace} "$INSTDIR" "$LOCALAPPDATA" "%LOCALAPPDATA%" "+1" $1
+  FileWrite $0 '@"$1\flamenco-p2p.exe" %*$\r$\n'
   FileClose $0
   WriteRegStr HKCU "${UNINSTALL}" "DisplayName" "flamenco-p2p"
   WriteRegStr HKCU "${UNINSTALL}" "DisplayVersion" "${VERSION}"

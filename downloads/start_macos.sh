@@ -12,6 +12,10 @@ for python in "$resources/python/bin/python3.13" \
     if [ -x "$python" ]; then
         export PYTHONPATH="$resources/packages"
         export PYTHONPYCACHEPREFIX="$HOME/Library/Caches/flamenco-p2p/python" # keeps the signature valid
+        if [ $# = 0 ] && [ ! -t 0 ]; then
+            # A click on an app that runs starts nothing. So the app ends, and the node stays.
+            exec "$python" -P -c 'from flamenco_p2p.cli.app import open_app; open_app()'
+        fi
         if [ $# = 0 ]; then set -- --open; fi
         exec "$python" -P -m flamenco_p2p.cli "$@"
     fi

@@ -16,23 +16,11 @@ from downloads.signing import sign_installer
 from downloads.tools import DATE, run, write_zip
 
 PLATFORM = "x86_64-pc-windows-msvc"
-# The only places where the contained Python looks for modules: those of a portable build, those of
-# an "embeddable package", and the program's packages.
-_PATHS = ("python313.zip", "Lib", "DLLs", ".", "packages")
-# After a double click, no other program uses the console: open the page, and wait after errors.
-_START = """
-import ctypes, sys
-from flamenco_p2p.cli import main
-
-count = ctypes.windll.kernel32.GetConsoleProcessList((ctypes.c_uint32 * 1)(), 1)
-clicked = 0 < count <= 2 and sys.argv[1:] in ([], ["--open"])
-try:
-    main(["--open"] if clicked else None, prog_name="flamenco-p2p")
-except SystemExit as end:
-    if clicked and end.code:
-        input("Press Enter to close this window.")
-    raise
-"""
+COMPRESSOR = "/SOLID lzma"
+SCRIPTS = HERE / "on_windows"
+# The only places where the contained Python looks for modules, whatever the environment says.
+_PATHS = ("Lib", "DLLs", ".", "packages", "import site")
+_PROGRAMS = {"flamenco-p2p.exe": ("python", "command.py"), "Render Farm.exe": ("pythonw", "app.py")}
 
 
 def build(wheel: Path, folder: Path, version: str) -> Iterator[tuple[Path, str]]:
@@ -40,16 +28,14 @@ def build(wheel: Path, folder: Path, version: str) -> Iterator[tuple[Path, str]]
     program = folder / "flamenco-p2p"
     python = program / "python"
     program.mkdir()
-    if pythons.fetch("windows", python):
-        note = ""
-    else:
-        pythons.fetch_embeddable(python)
-        note = "with an older Python: no portable one could be downloaded"
-    for path in python.rglob("_wmi.pyd"):  # `platform` would use it, which can take seconds
-        path.unlink()
+    is_portable = pythons.fetch_for_windows(python)
+    note = "" if is_portable else "with conda-forge's Python: no portable one could be downloaded"
     install(wheel, python / "packages", platform=PLATFORM, python=pythons.SERIES)
     (python / "python313._pth").write_text("\r\n".join((*_PATHS, "")), newline="")
-    (program / "flamenco-p2p.exe").write_bytes(_launcher())
+    shutil.copy(SCRIPTS / "sitecustomize.py", python / "packages")
+    for name, (interpreter, script) in _PROGRAMS.items():
+        source = (SCRIPTS / script).read_text("utf-8")
+        (program / name).write_bytes(launcher(rf"<launcher_dir>\python\{interpreter}.exe", source))
     (program / "CONTENTS.txt").write_text(list_contents(python / "packages", [pythons.PARTS]))
     shutil.copy(HERE.parent / "src/flamenco_p2p/icons/favicon.ico", program / "icon.ico")
     name = f"flamenco-p2p-{version}-windows-x64"
@@ -57,15 +43,16 @@ def build(wheel: Path, folder: Path, version: str) -> Iterator[tuple[Path, str]]
     yield folder / f"{name}.zip", note
     setup = folder / f"{name}-setup.exe"
     values = {"PROGRAM": program, "VERSION": version, "OUT": setup, "NAME": setup.name}
+    values["COMPRESSOR"] = COMPRESSOR
     definitions = [f"-D{key}={value}" for key, value in values.items()]
     run("makensis", "-V2", "-NOCD", *definitions, str(HERE / "setup.nsi"))
     yield setup, note if sign_installer(setup) else f"unsigned {note}"
 
 
-def _launcher() -> bytes:
-    """Return a program that runs `_START` with the contained Python: a launcher and a zip."""
-    launcher = Path(distlib.__file__).with_name("t64.exe").read_bytes()
+def launcher(python: str, source: str) -> bytes:
+    """Return a program that runs a script with this Python; `pythonw.exe` opens no console."""
+    program = Path(distlib.__file__).with_name("w64.exe" if python.endswith("w.exe") else "t64.exe")
     script = io.BytesIO()
     with zipfile.ZipFile(script, "w") as archive:
-        archive.writestr(zipfile.ZipInfo("__main__.py", DATE), _START)
-    return launcher + b"#!<launcher_dir>\\python\\python.exe\r\n" + script.getvalue()
+        archive.writestr(zipfile.ZipInfo("__main__.py", DATE), source)
+    return program.read_bytes() + f"#!{python}\r\n".encode() + script.getvalue()

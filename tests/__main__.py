@@ -11,6 +11,7 @@ import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -31,7 +32,17 @@ CHECKS = (
     ("mypy", "--no-error-summary"),
     ("lint-imports", "--no-logo"),
 )
+THOROUGH_CHECKS = (
+    *(
+        ("mypy", "--no-error-summary", "--platform", system, "--cache-dir", f".mypy_cache/{system}")
+        for system in ("linux", "win32", "darwin")
+        if system != sys.platform
+    ),
+    ("python", "-m", "tests.linters"),
+)
 QUICK = ("tests/simulation", "tests/explorer", "tests/unit", "tests/jobtypes", "tests/addon/core")
+if sys.platform == "win32":
+    QUICK += ("tests/windows/native",)
 # Long files first, so that all cores are busy until the end.
 THOROUGH = ("tests/browser", "tests/addon/blender", "tests/addon/farm", "tests/integration")
 ALONE = "tests/network/test_large.py"  # only reliable if nothing else runs
@@ -61,9 +72,9 @@ def main() -> int:
     everything = "--all" in arguments
     if everything:
         arguments.remove("--all")
-        install(packages_missing())
+        install(packages_missing(PACKAGES))
     is_part = any(not argument.startswith("-") for argument in arguments)
-    if (is_part or not everything) and run_checks():
+    if (is_part or not everything) and run_checks(CHECKS):
         return 1
     if is_part:
         return run_pytest(arguments, {})
@@ -79,7 +90,7 @@ def main() -> int:
 def run_everything(arguments: Sequence[str], variables: dict[str, str]) -> int:
     """Run checks and tests side by side; return 0 if all succeed."""
     with TemporaryFile() as network_output, ThreadPoolExecutor() as executor:
-        checks = executor.submit(run_checks, "nice", "-n", "19")  # in the gaps
+        checks = executor.submit(run_checks, CHECKS + THOROUGH_CHECKS, "nice", "-n", "19")
         alone = run_pytest([*arguments, ALONE], {})
         # The network tests mostly wait. Their output is shown after that of the others.
         network = executor.submit(run_pytest, [*arguments, *NETWORK], {}, network_output)
@@ -111,18 +122,18 @@ def in_memory() -> Iterator[dict[str, str]]:
         yield {"PYTEST_DEBUG_TEMPROOT": str(MEMORY), "TMPDIR": folder}
 
 
-def run_checks(*prefix: str) -> bool:
-    """Run all checks, with `prefix` if that program exists; return whether one has failed."""
+def run_checks(checks: Sequence[Sequence[str]], *prefix: str) -> bool:
+    """Run checks, with `prefix` if that program exists; return whether one has failed."""
     before = prefix if prefix and shutil.which(prefix[0]) else ()
     with ThreadPoolExecutor() as executor:
-        return any([*executor.map(partial(run_check, before), CHECKS)])
+        return any([*executor.map(partial(run_check, before), checks)])
 
 
 def run_check(before: Sequence[str], check: Sequence[str]) -> int:
     """Run a check; show its output if it fails. Return 0 if it succeeds."""
-    tool = Path(sys.executable).with_name(check[0])
+    tool = Path(sysconfig.get_path("scripts"), check[0])
     done = subprocess.run(
-        [*before, str(tool), *check[1:]], cwd=ROOT, check=False, text=True,
+        [*before, str(tool), *check[1:]], cwd=ROOT, check=False, text=True, errors="replace",
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
     )  # fmt: skip
     result = f"failed\n{done.stdout}" if done.returncode else "ok"
@@ -141,9 +152,9 @@ def run_pytest(
     ).returncode  # fmt: skip
 
 
-def packages_missing() -> list[str]:
+def packages_missing(packages: dict[str, str]) -> list[str]:
     """Return the Debian packages that the tests need. Tests without their program are skipped."""
-    missing = [package for program, package in PACKAGES.items() if shutil.which(program) is None]
+    missing = [package for program, package in packages.items() if shutil.which(program) is None]
     embedded = [sys.executable, "-c", "import bpy"]
     if find_spec("bpy") and subprocess.run(embedded, check=False, capture_output=True).returncode:
         missing += LIBRARIES_DEBIAN.split()  # the wheel is installed, but not its libraries

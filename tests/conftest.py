@@ -6,6 +6,7 @@ Tests that need a missing program are skipped; with CI=true no test may be skipp
 from __future__ import annotations
 
 import asyncio
+import ctypes
 import gc
 import os
 import shutil
@@ -182,8 +183,21 @@ def nothing_left_behind() -> Iterator[None]:
 # --- what may be skipped
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+def _is_for_another_system(item: pytest.Item) -> bool:
+    is_windows = sys.platform == "win32"
+    excludes = {
+        "linux": sys.platform != "linux",
+        "posix": is_windows,
+        "not_in_wine": is_windows and hasattr(ctypes.windll.ntdll, "wine_get_version"),
+    }
+    return any(excludes.get(marker.name) for marker in item.iter_markers())
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Skip tests whose program is missing and can only be installed by root; order the others."""
+    if others := set(filter(_is_for_another_system, items)):
+        config.hook.pytest_deselected(items=[*others])
+        items[:] = [item for item in items if item not in others]
     for program, name in ONLY_ROOT_INSTALLS.items():
         if shutil.which(program) or shutil.which(program, path="/usr/sbin:/usr/local/sbin"):
             continue

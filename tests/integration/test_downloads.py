@@ -1,4 +1,4 @@
-"""The Linux download, built from this checkout: one file that runs without Python."""
+"""The Linux download, built from this checkout, and the start script of the Mac's app."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ import gzip
 import os
 import shutil
 import subprocess
+import sys
 import urllib.request
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -14,7 +16,7 @@ from typing import Any
 import pytest
 
 from downloads import linux
-from downloads.program import build_wheel
+from downloads.program import HERE, build_wheel
 from downloads.tools import write_tar, write_zip
 from tests.integration.api.requests import eventually
 from tests.integration.terminal import LIMIT_S
@@ -88,6 +90,27 @@ def test_a_double_click_starts_a_node_and_a_second_one_opens_its_page(
     finally:
         node.kill()
         node.wait()
+
+
+def test_the_macs_app_ends_at_once_so_that_each_click_opens_the_page(tmp_path: Path) -> None:
+    start = tmp_path / "Render Farm.app/Contents/MacOS/flamenco-p2p"
+    python = start.parents[1] / "Resources/python/bin/python3.13"
+    for path, text in (
+        (start, (HERE / "start_macos.sh").read_text()),
+        (python, f'#!/bin/sh\nunset PYTHONPYCACHEPREFIX\nexec "{sys.executable}" "$@"\n'),
+    ):
+        path.parent.mkdir(parents=True)
+        path.write_text(text)
+        path.chmod(0o755)
+    environ, pages = machine(tmp_path) | {"FLAMENCO_P2P_WORKER": "false"}, tmp_path / "pages"
+    run = partial(subprocess.run, env=environ, stdin=subprocess.DEVNULL, check=True, timeout=60)
+    try:
+        run([start])
+        run([start])
+        eventually(lambda: len(url_in(pages).split()) == 2)
+        assert len(set(url_in(pages).split())) == 1
+    finally:
+        run([start, "stop"])
 
 
 def test_a_download_that_cannot_unpack_itself_names_the_folder(tmp_path: Path) -> None:

@@ -79,6 +79,7 @@ def click(program: Path, environ: dict[str, str]) -> str:
     return done.stderr
 
 
+@pytest.mark.posix
 def test_an_app_that_macos_runs_from_a_vanishing_path_asks_to_be_moved(tmp_path: Path) -> None:
     folder = tmp_path / "AppTranslocation/1234/d/Render Farm.app/Contents/MacOS"
     folder.mkdir(parents=True)
@@ -86,6 +87,7 @@ def test_an_app_that_macos_runs_from_a_vanishing_path_asks_to_be_moved(tmp_path:
     assert "Move Render Farm to Applications" in (tmp_path / "shown").read_text()
 
 
+@pytest.mark.linux
 @pytest.mark.parametrize(
     ("cause", "says"),
     [("disk", "free 200 MB"), ("download", "is incomplete"), ("system", "does not run in")],

@@ -1,0 +1,41 @@
+"""`python -m tests.linters`: check the workflow and the page's newer JavaScript.
+
+The linters come from conda-forge.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from downloads import conda_forge
+
+ROOT = Path(__file__).parent.parent
+FOLDER = Path(sys.prefix) / "linters"
+SCRIPTS = ("src/flamenco_p2p/web/pages/quit.js",)
+"""Add each new module here."""
+TYPES = ("--noEmit", "--allowJs", "--strict", "--target", "esnext", "--module", "preserve")
+
+
+def findings(*argv: str) -> list[str]:
+    """Run a linter; return its output if it fails."""
+    variables = os.environ | {"PATH": str(FOLDER / "bin"), "CONDA_PREFIX": str(FOLDER)}
+    done = subprocess.run(argv, cwd=ROOT, env=variables, capture_output=True, text=True)
+    return (done.stdout + done.stderr or argv[0]).splitlines() if done.returncode else []
+
+
+def main() -> str | None:
+    """Return all findings, if there are any."""
+    conda_forge.install(["actionlint", "biome", "typescript"], FOLDER)
+    found = [
+        *findings("actionlint", ".github/workflows/systems.yml"),
+        *findings("biome", "lint", "--error-on-warnings", *SCRIPTS),
+        *findings("tsc", *TYPES, *SCRIPTS),
+    ]
+    return "\n".join(found) or None
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,1 @@
+"""The Windows lane: the program on Windows' own Python, with Wine on Linux."""

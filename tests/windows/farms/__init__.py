@@ -1,0 +1,1 @@
+"""Tests on Linux that use the installed program under Wine, as people do."""

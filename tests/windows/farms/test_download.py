@@ -1,0 +1,155 @@
+"""The zip and the installer, built from this checkout, from the first click to their removal."""
+
+from __future__ import annotations
+
+import shutil
+import urllib.request
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+import downloads.windows
+from downloads.windows import launcher
+from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.integration.api.requests import eventually
+from tests.network.lab.namespaces import in_the_machines_network
+from tests.software.installations import install
+from tests.windows.farms.machines import HOME, Machine, on_windows, processes, run
+from tests.windows.wine import LIMIT_S, PYTHON, on_drive_z
+
+INSTALLED = rf"{HOME}\AppData\Local\Programs\flamenco-p2p"
+COMMAND = rf"{HOME}\AppData\Local\Microsoft\WindowsApps\flamenco-p2p.cmd"
+MENU_ENTRY = rf"{HOME}\AppData\Roaming\Microsoft\Windows\Start Menu\Programs\Render farm.lnk"
+NODE = "flamenco_p2p.cli"
+ECHO = ("submit", "--type", "echo-sleep-test", "--set", "message=hello", "--wait")
+BROWSER = "import sys, uuid; open(f'C:/pages/{uuid.uuid4()}', 'w').write(sys.argv[1])"
+
+
+@pytest.fixture(scope="module")
+def built(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
+    """The downloads by their suffix."""
+    with pytest.MonkeyPatch.context() as patch, in_the_machines_network():
+        patch.setenv("UV_PYTHON_DOWNLOADS", "never")
+        patch.setattr(downloads.windows, "COMPRESSOR", "zlib")  # saves a minute
+        folder, version = tmp_path_factory.mktemp("build"), wheel.name.split("-")[1]
+        return {path.suffix: path for path, _ in downloads.windows.build(wheel, folder, version)}
+
+
+@pytest.fixture(scope="module")
+def installed(windows, built: dict[str, Path]) -> Machine:
+    """A machine with a browser and a Blender in its usual place, after the installer has run."""
+    blender = windows.file(r"C:\Program Files\Blender Foundation\Blender 5.0\blender.exe")
+    blender.parent.mkdir(parents=True)
+    script = f"import runpy; runpy.run_path({on_drive_z(EMBEDDED_SCRIPT)!r}, run_name='__main__')"
+    blender.write_bytes(launcher(PYTHON, script))
+    windows.file("C:/browser.exe").write_bytes(launcher(PYTHON.replace(".exe", "w.exe"), BROWSER))
+    key = r"HKCR\http\shell\open"
+    run(windows.start, "reg", "delete", key, "/f")
+    run(windows.start, "reg", "add", rf"{key}\command", "/d", r'"C:\browser.exe" "%1"', "/f")
+    run(windows.start, built[".exe"], "/S")
+    return on_windows(windows, rf"{INSTALLED}\flamenco-p2p.exe")
+
+
+@pytest.fixture
+def pc(installed: Machine, windows) -> Iterator[Machine]:
+    shutil.rmtree(windows.file("C:/pages"), ignore_errors=True)
+    windows.file("C:/pages").mkdir()
+    yield installed
+    for process in processes(windows, "Programs\\flamenco-p2p"):
+        process.kill()
+    assert "Traceback" not in installed.log(), installed.log()
+
+
+@pytest.fixture
+def linux_program(wheel: Path, tmp_path: Path) -> list[object]:
+    """A later version, in which job types see that it is one."""
+    package = install(wheel, tmp_path / "python")
+    (package / "_version.py").write_text("__version__ = '9.0.0'\n")
+    with (package / "compiler" / "engine.py").open("a") as file:
+        file.write("if sys.platform == 'win32': open('C:/new compiler', 'w').close()\n")
+    return [tmp_path / "python/bin/flamenco-p2p"]
+
+
+def click(windows) -> None:
+    """Start the menu entry's target. Wine cannot follow a shortcut with this user's name."""
+    target = rf"{INSTALLED}\Render Farm.exe"
+    assert target.encode("cp1252", "replace") in windows.file(MENU_ENTRY).read_bytes()
+    windows.control("wine", "start", "/wait", target)
+
+
+def wait_for_pages(windows, count: int) -> list[str]:
+    def opened() -> list[str]:
+        return [*filter(None, map(Path.read_text, windows.file("C:/pages").iterdir()))]
+
+    eventually(lambda: len(opened()) >= count, LIMIT_S)
+    return opened()
+
+
+def test_the_zip_completes_a_job_whatever_another_python_has_set(windows, built) -> None:
+    shutil.unpack_archive(built[".zip"], windows.file("C:/Down loads"))
+    windows.file("C:/Down loads/click.py").write_text("raise SystemExit('of another program')")
+    pc = on_windows(windows, r"C:\Down loads\flamenco-p2p\flamenco-p2p.exe")
+    with pytest.MonkeyPatch.context() as patch:
+        for name in ("PYTHONPATH", "PYTHONHOME"):
+            patch.setitem(windows.variables, name, r"C:\Down loads")
+        pc.start("--solo")
+        pc.run(*ECHO)
+        pc.stop()
+
+
+def test_the_command_works_for_a_user_with_any_name(pc, windows) -> None:
+    assert windows.file(COMMAND).read_bytes().isascii()
+    assert "flamenco-p2p 0." in run(windows.start, "cmd", "/c", COMMAND, "--version")
+
+
+def test_two_clicks_start_one_node_without_a_window_which_renders(pc, windows, shot) -> None:
+    click(windows)
+    click(windows)
+    assert wait_for_pages(windows, 2) == [pc.url] * 2
+    eventually(lambda: len(processes(windows, NODE)) == 1)
+    consoles = [" ".join(one.info["cmdline"]) for one in processes(windows, "conhost")]
+    assert consoles
+    assert all("--headless" in one for one in consoles), consoles
+
+    shutil.copytree(shot.project, windows.file("C:/shot"))
+    pc.run("submit", r"C:\shot\shot.blend", "--wait")
+    shot.check(windows.file("C:/shot/render"))
+
+    urllib.request.urlopen(f"{pc.url}/api/p2p/v1/node/quit", b"").close()  # noqa: S310
+    eventually(lambda: not processes(windows, "python"))
+
+
+def test_a_click_that_fails_says_why_in_a_dialog(pc, windows, monkeypatch) -> None:
+    monkeypatch.setitem(windows.variables, "FLAMENCO_P2P_DATA_DIR", r"C:\browser.exe\data")
+    click(windows)
+    eventually(lambda: processes(windows, r"The data folder C:\browser.exe\data cannot be used"))
+
+
+def test_it_is_updated_from_a_neighbour(pc, linux, windows) -> None:
+    click(windows)
+    wait_for_pages(windows, 1)
+    linux.start("--name", "box", "--no-worker", "--join", pc.url.removeprefix("http://"))
+    eventually(lambda: linux.get("/api/p2p/v1/update")["offer"])
+    linux.run("settings", "update_trial", "2s")
+    linux.run("update", "--wait")
+    assert [one["state"] for one in linux.get("/api/p2p/v1/update")["machines"]] == ["current"] * 2
+    assert "9.0.0" in pc.run("--version")
+    linux.run("leave", "--yes")
+    pc.run("stop")
+
+    click(windows)
+    assert len(wait_for_pages(windows, 2)) == 2
+    pc.run(*ECHO)
+    assert windows.file("C:/new compiler").exists()
+
+
+def test_uninstall_leaves_nothing_of_a_running_node(pc, windows) -> None:
+    click(windows)
+    wait_for_pages(windows, 1)
+    assert "when you log in" in pc.run("autostart", "on")
+    places = [pc.data_dir, *map(windows.file, (INSTALLED, COMMAND, MENU_ENTRY))]
+    pc.run("uninstall", "--yes")
+    eventually(lambda: not any(map(Path.exists, places)))
+    key = r"HKCU\Software\Microsoft\Windows\CurrentVersion"
+    assert "flamenco" not in run(windows.start, "reg", "query", key, "/s")
