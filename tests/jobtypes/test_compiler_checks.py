@@ -277,3 +277,14 @@ def test_the_problem_begins_with_the_thrown_text(thrown: str, problem: str) -> N
 def test_the_uuid_of_a_task_ends_with_its_number() -> None:
     job = run('job.addTask(author.Task("a", "b")); job.name = author.Task("c", "d").uUID;')
     assert job.name == JOB_ID[:-6] + "000002"
+
+
+def test_paths_on_a_share_of_windows_stay_there() -> None:
+    text = """function compileJob(job) {
+        const task = author.Task("t", "misc"), folder = path.dirname(job.settings.output);
+        task.addCommand(author.Command("c", {folder, args: [path.join(folder, "#"), "/nas/films", "//render"]}));
+        job.addTask(task);
+    }"""
+    (task,) = compile_here(script(text), {"output": r"\\nas\film\out\#"}).tasks
+    args = [r"\\nas\film\out\#", "/nas/films", "//render"]
+    assert task.parameters() == {"folder": r"\\nas\film\out", "args": args}

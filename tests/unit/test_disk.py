@@ -13,10 +13,8 @@ import pytest
 from flamenco_p2p import disk
 from tests.failing_calls import where_calls_fail
 
-on_linux = pytest.mark.skipif(sys.platform != "linux", reason="seccomp only exists on Linux")
 
-
-@on_linux
+@pytest.mark.linux
 def test_a_mac_uses_fsync_on_network_drives(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -34,7 +32,7 @@ def test_a_mac_uses_fsync_on_network_drives(
     assert len(flushed) == 2
 
 
-@on_linux
+@pytest.mark.linux
 @pytest.mark.parametrize("error", [errno.EXDEV, errno.EBUSY, errno.ENOSYS])
 def test_a_file_is_copied_if_it_cannot_be_renamed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: int
@@ -50,7 +48,7 @@ def test_a_file_is_copied_if_it_cannot_be_renamed(
         old.unlink()
 
 
-@on_linux
+@pytest.mark.linux
 def test_locking_works_on_a_disk_with_only_one_kind_of_locks(tmp_path: Path) -> None:
     lock = tmp_path / "lock"
     script = f"from flamenco_p2p.disk import lock; print(lock(open({str(lock)!r}, 'a+b')))"

@@ -28,9 +28,9 @@ from flamenco_p2p.rules.frames import output_paths
 )
 def test_a_job_has_blenders_names(name: str, pattern: str, twelfth: str) -> None:
     found = read_scene_output(name.format, ".png", is_video=False, overwrite=True)
-    assert (found.folder, found.pattern) == ("/film", pattern)
+    assert (found.folder, found.pattern) == (here("/film"), here(pattern))
     assert found.file_names([12]) == {twelfth: 12}
-    assert found.shown_path == f"{pattern}.png"
+    assert found.shown_path == here(f"{pattern}.png")
 
 
 def test_the_frames_of_a_video_are_beside_it() -> None:
@@ -38,11 +38,17 @@ def test_the_frames_of_a_video_are_beside_it() -> None:
         lambda _: "/film/shot_0001-0250.mkv", ".png", is_video=True, overwrite=False
     )
     assert found == SceneOutput(
-        "/film", "/film/shot_0001-0250 (farm frames)/######", video="/film/shot_0001-0250.mkv"
+        here("/film"),
+        here("/film/shot_0001-0250 (farm frames)/######"),
+        video=here("/film/shot_0001-0250.mkv"),
     )
     assert found.file_names([7, 5]) == {"shot_0001-0250.mkv": 5}
     assert found.shown_path == found.video
     assert VIDEO_FRAMES == output_paths.VIDEO_FRAMES
+
+
+def here(path: str) -> str:
+    return str(Path(path).absolute())
 
 
 def node(path: object, name: str = "depth_####.exr") -> NodeOutput:
@@ -60,7 +66,15 @@ def test_the_output_folder_grows_until_it_contains_the_files_of_nodes(tmp_path: 
 
 
 @pytest.mark.parametrize(
-    "path", ["/elsewhere/passes", "passes", "C:/passes", "{tmp}/a/link/passes"]
+    "path",
+    [
+        "/elsewhere/passes",
+        "passes",
+        "C:/passes",
+        pytest.param(
+            "{tmp}/a/link/passes", marks=pytest.mark.not_in_wine("it makes no symbolic links")
+        ),
+    ],
 )
 def test_nodes_to_which_nothing_can_be_delivered_get_no_place(tmp_path: Path, path: str) -> None:
     for name in ("a", "outside"):

@@ -168,4 +168,4 @@ def test_a_path_of_windows_does_not_become_one_below_this_folder(path: str) -> N
     )
     abspath = names_for(bpy, "/film/shot.blend", "job")["abspath"]
     assert str(abspath(path)) == path
-    assert abspath("//out/..") == Path("/film")
+    assert abspath("//out/..") == Path("/film").absolute()

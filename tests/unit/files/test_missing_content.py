@@ -33,6 +33,7 @@ def test_a_file_without_content_is_recognized(tmp_path: Path, content: bytes, wh
     assert missing_content(str(path), path.stat()) == why
 
 
+@pytest.mark.posix
 def test_a_hollow_file_is_recognized(tmp_path: Path) -> None:
     path = tmp_path / "wood.png"
     with path.open("wb") as file:

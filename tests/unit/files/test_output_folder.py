@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-import sys
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -32,7 +31,8 @@ JOB, OTHER_JOB = JobId(b"1" * 16), JobId(b"2" * 16)
 class OutputFolder:
     """An output folder, and results for it."""
 
-    def __init__(self, folder: Path, homes: OutputFolders) -> None:
+    def __init__(self, folder: Path, homes: OutputFolders, platform: str = "linux") -> None:
+        self.platform = platform
         self.folder = folder / "renders"
         self.homes = homes
         self._blobs = folder
@@ -45,12 +45,12 @@ class OutputFolder:
         source = self._blobs / blob.sha
         source.write_text(text)
         records = self.homes.deliveries_of(job)
-        return deliver_file(self.folder, path, blob, str(source), records, "linux", disk=disk)
+        return deliver_file(self.folder, path, blob, str(source), records, self.platform, disk=disk)
 
     def files(self) -> dict[str, str]:
         """Return all files in the folder."""
         paths = [path for path in self.folder.rglob("*") if path.is_file()]
-        return {str(path.relative_to(self.folder)): path.read_text() for path in paths}
+        return {path.relative_to(self.folder).as_posix(): path.read_text() for path in paths}
 
 
 @pytest.fixture
@@ -107,6 +107,7 @@ def test_no_file_stays_under_the_mount_point_of_an_unplugged_disk(
     assert home.files() == {"shot/0001.png": "frame"}
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_a_file_of_the_artist_is_never_replaced(home: OutputFolder) -> None:
     home.folder.mkdir()
     (home.folder / "0001.png").write_text("mine")
@@ -169,6 +170,7 @@ def test_no_path_leads_out_of_the_folder(home: OutputFolder, path: str) -> None:
     assert not home.folder.exists()
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_no_link_leads_out_of_the_folder(home: OutputFolder, tmp_path: Path) -> None:
     home.folder.mkdir()
     (tmp_path / "elsewhere").mkdir()
@@ -182,6 +184,7 @@ def test_no_link_leads_out_of_the_folder(home: OutputFolder, tmp_path: Path) -> 
     assert home.files()["real/x"] == "x"
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_a_folder_may_be_a_link_itself(home: OutputFolder, tmp_path: Path) -> None:
     (tmp_path / "big disk").mkdir()
     home.folder.symlink_to(tmp_path / "big disk")
@@ -189,7 +192,7 @@ def test_a_folder_may_be_a_link_itself(home: OutputFolder, tmp_path: Path) -> No
     assert (tmp_path / "big disk/shot/x").read_text() == "x"
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="the kernel's filters are Linux's")
+@pytest.mark.linux
 @pytest.mark.parametrize("name", ["0001.png", "0002.png"])
 @pytest.mark.parametrize("acts", [("fsync",), ("link", "rename")])
 def test_a_failed_delivery_can_be_repeated_and_leaves_no_files(
@@ -222,7 +225,7 @@ def test_a_damaged_source_is_not_delivered(home: OutputFolder, tmp_path: Path) -
     assert home.files() == {}
 
 
-@pytest.mark.skipif(not hasattr(os, "statvfs"), reason="Windows has no limit on files")
+@pytest.mark.posix
 def test_the_remedy_fits_what_a_disk_lacks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def said(number: int) -> str:
         return str(Unwritable(tmp_path, OSError(number, os.strerror(number))))
@@ -244,3 +247,12 @@ def test_the_place_below_the_output_folder_that_is_in_the_way_is_named(home: Out
     for path in ("shot/today/0002.png", "shot/today/left/0002.png"):
         with pytest.raises(Unwritable, match=r"today” is in the place of a folder\. Move it away"):
             home.put(path, "frame")
+
+
+def test_a_deep_frame_gets_a_name_that_windows_can_hold_and_keeps_its_number(
+    home: OutputFolder,
+) -> None:
+    home.platform = "windows"
+    assert home.put("why?/CON/1.png", "frame").path == home.folder / "why%3F/%43ON/1.png"
+    for folder in ("deep/" * 60, "?" * 100 + "/"):  # no disk holds the second one when escaped
+        assert home.put(f"{folder}0012.png", "frame").path.name == "0012.png"

@@ -69,7 +69,7 @@ def test_a_missing_file_or_one_that_is_no_scene_is_refused(tmp_path: Path) -> No
 
 
 def test_the_output_folder_is_the_folder_of_the_frames() -> None:
-    assert output_folder({"render_output_path": "/out/x/######"}) == "/out/x"
+    assert output_folder({"render_output_path": "/out/x/######"}) == str(Path("/out/x"))
     assert output_folder({"message": "hi"}) is None
 
 

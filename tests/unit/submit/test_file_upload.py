@@ -11,6 +11,7 @@ from threading import Event
 
 import pytest
 
+from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.manifests import manifest_files
@@ -102,7 +103,7 @@ async def test_a_file_that_the_store_has_lost_is_read_again(studio: Studio) -> N
     wood = studio.file("wood", "brown")
     await studio.stored(wood)
     for path in (studio.art.parent / "store/stored").rglob("*.blob"):
-        path.unlink()
+        await asyncio.to_thread(delete_file, path)
     assert await studio.stored(wood) == {"wood": "brown"}
 
 
@@ -114,7 +115,7 @@ async def test_a_blob_deleted_during_a_long_upload_is_read_again(
 
     def tidy() -> None:
         for path in (studio.art.parent / "store/stored").rglob("*.blob"):
-            path.unlink()
+            delete_file(path)
 
     studio.store.before_reading["iron"] = tidy
     assert await studio.stored(wood, iron) == {"wood": "brown", "iron": "grey"}

@@ -11,8 +11,6 @@ import pytest
 from flamenco_p2p.submit.output_folder_check import output_folder_problem
 from tests.small_disk import small_disk
 
-as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root mounts disks")
-
 
 @pytest.mark.parametrize("place", ["there", "there/new/deeper [1]"])
 def test_the_check_leaves_nothing_behind(tmp_path: Path, place: str) -> None:
@@ -30,6 +28,7 @@ def test_an_impossible_path_is_reported(tmp_path: Path, place: str) -> None:
 
 
 @pytest.mark.parametrize("folder", ["\\\\nas\\film\\out", "P:\\out"])
+@pytest.mark.posix
 def test_a_path_of_windows_is_no_folder_on_other_systems(folder: str) -> None:
     problem = output_folder_problem(folder)
     assert problem is not None
@@ -42,10 +41,10 @@ def test_a_missing_drive_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Path, "is_dir", lambda _: False)
     problem = output_folder_problem("/render")
     assert problem is not None
-    assert "“/” is not a folder" in problem.sentence
+    assert f"“{Path.cwd().anchor}” is not a folder" in problem.sentence
 
 
-@as_root
+@pytest.mark.linux
 def test_a_read_only_disk_is_reported(tmp_path: Path) -> None:
     mount = ["mount", "-t", "tmpfs", "-o", "ro", "tmpfs", str(tmp_path)]
     if subprocess.run(mount, check=False).returncode:
@@ -58,6 +57,7 @@ def test_a_read_only_disk_is_reported(tmp_path: Path) -> None:
     assert "read-only" in problem.sentence
 
 
+@pytest.mark.linux
 def test_a_full_disk_is_reported(tmp_path: Path) -> None:
     with small_disk(tmp_path / "disk") as disk:
         assert output_folder_problem(str(disk.folder)) is None

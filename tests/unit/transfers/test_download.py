@@ -13,6 +13,7 @@ from typing import BinaryIO
 import pytest
 from aiohttp import web
 
+from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
 from flamenco_p2p.files.blobs.staging import StagingArea
@@ -144,7 +145,7 @@ async def test_a_download_waits_for_a_source(three: list[Node]) -> None:
     anna, bert, _ = three
     content = os.urandom(100)
     (blob,) = await anna.put(content)
-    await asyncio.to_thread(os.unlink, anna.blobs.path(blob))
+    await asyncio.to_thread(delete_file, anna.blobs.path(blob))
     async with asyncio.TaskGroup() as group:
         fetching = group.create_task(bert.fetching.fetch([blob]))
         await anna.asked.wait()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -64,7 +63,7 @@ async def test_the_farm_may_delete_finally_fetched_results(
     assert (await bert.transfers.disk_cache.retention.find()).of_jobs == {}
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="looks at what is open as Linux tells it")
+@pytest.mark.linux
 async def test_a_fetched_file_is_closed_before_it_is_read(
     trio: list[Member], folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

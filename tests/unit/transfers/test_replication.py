@@ -7,6 +7,7 @@ import asyncio
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.transfers import replication
@@ -88,7 +89,7 @@ async def test_a_node_that_lost_input_files_reports_it_and_copies_them_again(
     await bert.run_background_tasks()
     assert {*await farm.manager.files.locations(job)} == {anna.id, bert.id}
     (texture, *_) = await asyncio.to_thread(lambda: [*bert.blobs.root.glob("stored/*/*/4.blob")])
-    await asyncio.to_thread(texture.unlink)
+    await asyncio.to_thread(delete_file, texture)
     await bert.run_background_tasks()
     assert {*await farm.manager.files.locations(job)} == {anna.id}
     await bert.run_background_tasks()
@@ -103,7 +104,7 @@ async def test_a_job_with_lost_files_continues_after_they_are_submitted_again(
     monkeypatch.setattr(replication, "VERIFY_EVERY_S", 0.0)
     job = await anna.submit()
     for path in await asyncio.to_thread(lambda: [*anna.blobs.root.glob("stored/*/*/*")]):
-        await asyncio.to_thread(path.unlink)
+        await asyncio.to_thread(delete_file, path)
     await anna.run_background_tasks()
     assert not await farm.manager.files.locations(job)
     await anna.submit()

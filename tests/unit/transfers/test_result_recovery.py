@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.statuses import TaskStatus
 from tests.unit.manager.small_farm import Task
@@ -33,7 +34,7 @@ async def test_a_node_takes_unchanged_results_back_from_the_output_folder(
     await anna.run_background_tasks()
     for member in (anna, bert):  # as if older backups were restored
         for path in await asyncio.to_thread(stored_frames, member):
-            await asyncio.to_thread(path.unlink)
+            await asyncio.to_thread(delete_file, path)
     if retouched:
         await asyncio.to_thread((anna.frames / "one.png").write_bytes, FRAME.upper())
     await anna.run_background_tasks()
@@ -49,7 +50,7 @@ async def lose_frame(anna: Member, *others: Member, with_record: bool = False) -
         (anna.frames / "one.png").unlink()
         for member in (anna, *others):
             for path in stored_frames(member):
-                path.unlink()
+                delete_file(path)
         if with_record:
             with closing(sqlite3.connect(anna.folder / "homes.db")) as db, db:
                 db.execute("DELETE FROM delivered")

@@ -48,6 +48,7 @@ async def may_render(member: Member) -> bool:
     return True
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 async def test_a_machine_without_the_network_drive_renders_nothing_there(
     trio: list[Member], tmp_path: Path
 ) -> None:
@@ -61,6 +62,7 @@ async def test_a_machine_without_the_network_drive_renders_nothing_there(
     assert [await may_render(member) for member in trio] == [True, True, True]
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 async def test_a_machine_that_is_alone_remembers_the_network_drive(
     trio: list[Member], tmp_path: Path
 ) -> None:
@@ -74,6 +76,7 @@ async def test_a_machine_that_is_alone_remembers_the_network_drive(
     assert not await may_render(anna)
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 async def test_a_machine_that_still_has_the_old_drive_is_found(
     trio: list[Member], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -85,6 +88,7 @@ async def test_a_machine_that_still_has_the_old_drive_is_found(
     assert [await may_render(member) for member in trio] == [True, True, False]
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 async def test_a_folder_that_only_one_machine_has_can_be_used(
     trio: list[Member], tmp_path: Path
 ) -> None:
@@ -107,6 +111,7 @@ async def test_other_paths_are_not_checked(trio: list[Member], path: str) -> Non
         ("N:/a", "N:\\"),
     ],
 )
+@pytest.mark.posix  # Windows would look for that server
 async def test_windows_before_a_login_leaves_jobs_on_network_drives_to_others(
     trio: list[Member], monkeypatch: pytest.MonkeyPatch, path: str, drive: str
 ) -> None:

@@ -31,7 +31,19 @@
     return task;
   }
 
+  /** Restore paths on these Windows shares: as in Flamenco, the module path turns \\nas\a into //nas/a, then /nas/a. */
+  function restoreShares(parameters, shares) {
+    for (const [key, value] of Object.entries(parameters ?? {})) {
+      if (Array.isArray(value)) restoreShares(value, shares);
+      if (typeof value !== "string" || !value.startsWith("/")) continue;
+      const restored = value.replace(/^\/+/, "//").replaceAll("/", "\\");
+      if (shares.some((share) => `${restored}\\`.startsWith(`${share}\\`))) parameters[key] = restored;
+    }
+  }
+
   function makeJob(request) {
+    const texts = Object.values(request.settings ?? {}).filter((value) => typeof value === "string");
+    const shares = texts.flatMap((text) => text.match(/^\\\\[^\\/]+\\[^\\/]+/) ?? []);
     const tasks = [];
     const target = {
       jobID: config.jobId,
@@ -49,6 +61,7 @@
         if (!isObject(task)) throw new TypeError(`addTask: ${show(task)} is not a task`);
         const known = Task.numberOf(task) > 0 ? task : adopt(task);
         if (tasks.length >= config.tasks) throw new GoError(`a job may have at most ${config.tasks} tasks`);
+        if (shares.length) for (const command of known.commands) restoreShares(command.parameters, shares);
         tasks.push(known.snapshot());
       },
     };

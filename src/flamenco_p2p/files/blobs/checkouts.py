@@ -30,7 +30,7 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blobs.blob_linker import delete_folder, needs_write_access
-from flamenco_p2p.files.blobs.integrity_mark import sha256_of
+from flamenco_p2p.files.blobs.integrity_mark import has_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.checkout_paths import (
     is_safe_checkout_path,
@@ -224,7 +224,7 @@ class Checkouts:
         for path in record.plain:
             with suppress(FileNotFoundError, NotADirectoryError):
                 delete_file(f"{root}/{path}")
-        _remove_links(root)
+        _remove_links(root, also_hard=not record.whole)  # its record lists none yet
         self._delete_record(place)
         self._remove_empty_parents(place)
         return True
@@ -300,7 +300,7 @@ def _link_or_copy(blob: str, path: str, *, force_copy: bool) -> bool:
     `force_copy`: make a copy in any case.
     """
     if os.path.lexists(path):
-        if os.path.islink(path) or sha256_of(blob) != sha256_of(path):
+        if os.path.islink(path) or os.path.isdir(path) or sha256_of(blob) != sha256_of(path):
             raise _path_conflict(path)
         return False
     if force_copy or not link(blob, path):
@@ -315,13 +315,17 @@ def _path_conflict(path: str) -> CheckoutConflict:
     )
 
 
-def _remove_links(root: str) -> None:
+def _remove_links(root: str, *, also_hard: bool) -> None:
     """Delete the links to blobs below a folder, and the folders that are empty then."""
     for folder, _, _ in os.walk(root, topdown=False, onerror=_ignore_missing):
         with os.scandir(folder) as entries:
             for entry in entries:
                 if entry.is_symlink() and blob_of_link(os.readlink(entry.path)) is not None:
                     os.unlink(entry.path)
+                elif also_hard and entry.is_file():
+                    status = os.lstat(entry.path)
+                    if status.st_nlink > 1 and has_integrity_mark(status):
+                        delete_file(entry.path)
         try:
             os.rmdir(folder)
         except OSError as error:

@@ -80,7 +80,7 @@ def test_all_outputs_come_in_one_archive(
     monkeypatch.setattr(output_archive, "_PAGE_SIZE", 2)
     monkeypatch.setattr(output_archive, "CHUNK_BYTES", 5)
     give(own_farm, PICTURE)
-    pictures = [{"path": f"shot é/{number:04}.png", **named(PICTURE)} for number in range(5)]
+    pictures = [{"path": f"shot é?/{number:04}.png", **named(PICTURE)} for number in range(5)]
     lost = {"path": "lost.png", **named(b"never given")}
     job = job_that_made(node, own_farm, *pictures, lost)
     answer = own_farm.ask("GET", f"{P2P}/jobs/{job}/outputs.zip").says(200)
@@ -90,6 +90,10 @@ def test_all_outputs_come_in_one_archive(
         found = {name: archive.read(name) for name in archive.namelist()}
     assert found.pop("missing files.txt").startswith(b"lost.png: ")
     assert found == {picture["path"]: PICTURE for picture in pictures}
+    on_windows = {"User-Agent": "Mozilla/5.0 (Windows NT 10.0; Win64; x64)"}
+    answer = own_farm.ask("GET", f"{P2P}/jobs/{job}/outputs.zip", headers=on_windows).says(200)
+    with zipfile.ZipFile(io.BytesIO(answer.body)) as archive:
+        assert archive.read("shot é%3F/0000.png") == PICTURE
 
 
 def test_a_job_without_outputs_has_no_archive(own_farm: Farm) -> None:

@@ -18,7 +18,7 @@ def find_part(folder: Path, attempt: AttemptId, *texts: str) -> str | None:
     """Return the part of an attempt in a log whose parts have these texts."""
     paths = [folder / str(number) for number in range(len(texts))]
     for path, text in zip(paths, texts, strict=True):
-        path.write_text(text, encoding="utf-8")
+        path.write_text(text, encoding="utf-8", newline="")
     sizes = [path.stat().st_size for path in paths]
     log_range = find_attempt(paths, sizes, attempt)
     if log_range is None:
@@ -56,9 +56,9 @@ def test_a_line_without_end_is_read_in_pieces(tmp_path: Path) -> None:
 
 def test_text_added_meanwhile_is_left_out(tmp_path: Path) -> None:
     path = tmp_path / "log"
-    path.write_text(start_line(FIRST) + "one\n", encoding="utf-8")
+    path.write_text(start_line(FIRST) + "one\n", encoding="utf-8", newline="")
     size = path.stat().st_size
-    path.write_text(start_line(FIRST) + "one\ntwo\n", encoding="utf-8")
+    path.write_text(start_line(FIRST) + "one\ntwo\n", encoding="utf-8", newline="")
     log_range = find_attempt([path], [size], FIRST)
     assert log_range is not None
     assert log_range.stop == size

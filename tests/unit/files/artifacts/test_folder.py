@@ -22,8 +22,8 @@ JOB = JobId(new_job_id(1_700_000_000_000, bytes(range(10))))
 def test_paths_match_the_urls_of_the_api() -> None:
     files = ArtifactFolder(Path("/data/job-files"))
     info = render_task_log_info(TaskKey(JOB, 7), 1)
-    assert str(files.part(log_part(TaskKey(JOB, 7), ""))) == f"/data{info.url}"
-    assert str(files.folder(JOB)) == f"/data{render_last_rendered(JOB).base}"
+    assert files.part(log_part(TaskKey(JOB, 7), "")).as_posix() == f"/data{info.url}"
+    assert files.folder(JOB).as_posix() == f"/data{render_last_rendered(JOB).base}"
     assert format_id(JOB) in info.url
 
 

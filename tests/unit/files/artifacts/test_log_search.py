@@ -19,7 +19,7 @@ LATER = manager_period_name(5, NodeId(bytes(16)))
 def write(files: ArtifactFolder, no: int, text: str, period: str = "") -> None:
     path = files.part(log_part(TaskKey(JOB, no), period))
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text)
+    path.write_bytes(text.encode())
 
 
 def test_each_match_has_its_first_line_and_offset(tmp_path: Path) -> None:

@@ -141,6 +141,7 @@ async def test_a_log_continues_after_its_folder_was_deleted(logs: RecordingLogs)
     assert await logs.text() == "two\n"
 
 
+@pytest.mark.linux
 async def test_a_full_disk_causes_one_warning(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

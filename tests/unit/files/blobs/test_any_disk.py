@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -25,7 +24,7 @@ from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 from tests.failing_calls import ACTS, where_calls_fail
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the kernel's filters are Linux's")
+pytestmark = pytest.mark.linux
 
 ERRORS = (
     "EPERM", "ENOENT", "EIO", "EAGAIN", "ENOMEM", "EACCES", "EBUSY", "EEXIST", "EXDEV", "EISDIR",

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.checkouts import (
     CheckoutConflict,
@@ -22,6 +23,7 @@ from flamenco_p2p.files.blobs.checkouts import (
 )
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.checkout_paths import InvalidPath
+from tests.unit.files.blobs.test_store import blob_of
 
 
 class Storage:
@@ -39,7 +41,8 @@ class Storage:
         blob = Blob(hashlib.sha256(data).hexdigest(), len(data))
         path = Path(self.blobs.path(blob))
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(data)
+        if not path.exists():
+            path.write_bytes(data)
         return blob
 
     def create(self, wanted: str, *paths: str, request: str = "") -> str:
@@ -49,7 +52,7 @@ class Storage:
 
     def all(self) -> list[str]:
         """Return everything in the folder of checkouts."""
-        return sorted(str(path.relative_to(self.jobs)) for path in self.jobs.rglob("*"))
+        return sorted(path.relative_to(self.jobs).as_posix() for path in self.jobs.rglob("*"))
 
 
 @pytest.fixture
@@ -59,17 +62,19 @@ def storage(tmp_path: Path) -> Iterator[Storage]:
         yield Storage(tmp_path / "storage", threads)
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_files_are_laid_out_as_relative_links(storage: Storage, tmp_path: Path) -> None:
     place = storage.create("my job", "scene.blend", "textures/wood/a.png")
     assert place == "my job"
     link = storage.jobs / "my job/textures/wood/a.png"
-    target = str(link.readlink())
+    target = link.readlink().as_posix()
     assert target.startswith("../../../../file-store/stored/")
     assert blob_of_link(target) == storage.blob("textures/wood/a.png")
     storage.root.rename(tmp_path / "mounted elsewhere")
     assert (tmp_path / "mounted elsewhere/jobs/my job/scene.blend").read_text() == "scene.blend"
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_files_that_blender_opens_for_writing_are_copies(storage: Storage) -> None:
     baked = "bake/1/meta/00001_00000.json"
     storage.create("job", "a.blend", baked, "z.png")
@@ -80,6 +85,7 @@ def test_files_that_blender_opens_for_writing_are_copies(storage: Storage) -> No
     assert storage.all() == []
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_links_work_if_the_folder_of_jobs_is_a_link(storage: Storage, tmp_path: Path) -> None:
     (tmp_path / "big disk/jobs").mkdir(parents=True)
     storage.root.mkdir()
@@ -120,11 +126,12 @@ def test_a_folder_may_contain_several_checkouts(storage: Storage) -> None:
 
 def test_the_path_of_a_deleted_checkout_can_be_used_again(storage: Storage) -> None:
     storage.create("a", "x")
-    (storage.jobs / "a/x").unlink()
+    delete_file(storage.jobs / "a/x")
     (storage.jobs / "a").rmdir()
     assert storage.create("a/b", "y") == "a/b"
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_a_checkout_is_not_created_through_a_link(storage: Storage, tmp_path: Path) -> None:
     storage.jobs.mkdir(parents=True)
     (storage.jobs / "away").symlink_to(tmp_path)
@@ -215,6 +222,7 @@ def test_other_folders_are_never_deleted(storage: Storage, place: str) -> None:
     assert storage.blobs.has(storage.blob("x"))
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_other_files_in_a_checkout_stay(storage: Storage) -> None:
     storage.create("job", "scene.blend", "textures/a.png")
     (storage.jobs / "job/render").mkdir()
@@ -224,6 +232,7 @@ def test_other_files_in_a_checkout_stay(storage: Storage) -> None:
     assert storage.all() == ["job", "job/mine", "job/render", "job/render/0001.png"]
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_a_checkout_that_was_replaced_by_a_link_is_kept(storage: Storage, tmp_path: Path) -> None:
     storage.create("job", "x")
     (storage.jobs / "job").rename(tmp_path / "archive")
@@ -235,6 +244,7 @@ def test_a_checkout_that_was_replaced_by_a_link_is_kept(storage: Storage, tmp_pa
 def test_an_incomplete_checkout_is_deleted_after_a_day(storage: Storage) -> None:
     storage.create("whole", "x")
     storage.create("half", "x")
+    assert storage.blobs.touch_intact(blob_of(b"x"))  # marks it, as an upload does
     storage.checkouts._write_record(CheckoutRecord(place="half", request="1", whole=False))
     storage.checkouts.remove_abandoned(time.time() + 23 * 3600)
     assert (storage.jobs / "half").exists()

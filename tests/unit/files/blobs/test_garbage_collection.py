@@ -65,6 +65,7 @@ def test_blobs_in_checkouts_stay(storage: Storage) -> None:
 
 
 @pytest.mark.parametrize("which", ["storage", "jobs"])
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_used_blobs_stay_if_a_parent_folder_is_a_link(
     storage: Storage, tmp_path: Path, which: str
 ) -> None:
@@ -76,6 +77,7 @@ def test_used_blobs_stay_if_a_parent_folder_is_a_link(
     assert sweep(storage) == DeletedBlobs(0, 0)
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 def test_absolute_links_of_another_mount_protect_blobs(storage: Storage) -> None:
     blob = old_blob(storage, "x")
     path = f"/Volumes/farm/file-store/stored/{blob.sha[:2]}/{blob.sha[2:]}/{blob.size}.blob"
@@ -93,7 +95,7 @@ def test_plain_copies_protect_blobs(storage: Storage) -> None:
 
 def test_nothing_is_deleted_if_the_checkouts_cannot_be_read(storage: Storage) -> None:
     blob = old_blob(storage, "x")
-    with pytest.raises(OSError, match="No such file"):
+    with pytest.raises(FileNotFoundError):
         sweep(storage, storage.jobs / "missing")
     assert storage.blobs.has(blob)
 

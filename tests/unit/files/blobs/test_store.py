@@ -7,7 +7,6 @@ import errno
 import hashlib
 import os
 import shutil
-import signal
 import subprocess
 import sys
 import time
@@ -94,6 +93,7 @@ async def test_an_empty_file_can_be_stored(store: BlobStore) -> None:
     assert await stored(store, blob_of(b""))
 
 
+@pytest.mark.posix
 async def test_other_users_of_the_storage_may_read_what_is_stored(
     store: BlobStore, threads: ThreadPoolExecutor
 ) -> None:
@@ -291,6 +291,7 @@ def test_a_file_that_changes_meanwhile_is_not_stored(
     assert not files_in(store.root)
 
 
+@pytest.mark.posix
 def test_an_unreadable_path_is_reported(store: BlobStore, tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     for name in ("pipe", "missing", "."):
@@ -368,8 +369,8 @@ def test_a_killed_upload_leaves_no_stored_blob(tmp_path: Path, threads: ThreadPo
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
     ) as process:
         assert process.stdout is not None
-        assert process.stdout.readline() == b"written\n"
-        process.send_signal(signal.SIGKILL)
+        assert process.stdout.readline().strip() == b"written"
+        process.kill()
     store = BlobStore(tmp_path, "anna", threads)
     assert [path.suffix for path in files_in(tmp_path)] == [".tmp"]
     assert not store.has(blob_of(b"x" * 4 * MIB))

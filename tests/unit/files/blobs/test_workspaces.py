@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import hashlib
-import shutil
 import subprocess
+import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs import blob_linker, staging
 from flamenco_p2p.files.blobs.manifests import put_manifest
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import InputMissing, Workspaces
 from flamenco_p2p.files.storage_errors import StorageFull
+from flamenco_p2p.rules.files.windows_commands import for_windows
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 
 
@@ -53,7 +55,7 @@ def content(folder: str | Path) -> dict[str, str]:
     """Return all files below a folder, with their texts."""
     root = Path(folder)
     files = [path for path in root.rglob("*") if path.is_file()]
-    return {str(path.relative_to(root)): path.read_text() for path in files}
+    return {path.relative_to(root).as_posix(): path.read_text() for path in files}
 
 
 FILES = {"scene.blend": "scene", "tex tures/Ωmega.png": "picture", "tex tures/copy.png": "picture"}
@@ -70,7 +72,7 @@ def test_the_tasks_of_a_job_share_its_input_files(disk: Disk) -> None:
 def test_blender_can_open_baked_nodes_for_writing(disk: Disk) -> None:
     baked = "bake/1509208075/meta/00001_00000.json"
     path = Path(disk.places.enter("one", disk.job(**FILES, **{baked: "{}"})), baked)
-    begun = (*disk.places.command_prefix, "sh", "-c", 'exec 3<>"$0"', str(path))
+    begun = (*disk.places.command_prefix, sys.executable, "-Sc", f"open({str(path)!a}, 'r+')")
     assert subprocess.run(begun, check=False).returncode == 0
     assert disk.places.enter("two", disk.job(**FILES, **{baked: "{}"})) == str(path.parents[3])
     path.write_text("changed")
@@ -85,7 +87,7 @@ def test_a_task_cannot_change_stored_blobs(
         monkeypatch.setattr(blob_linker, "find_read_only_prefix", lambda _: None)
     path = Path(disk.places.enter("one", disk.job(**FILES)), "scene.blend")
     assert path.stat().st_mode & 0o222 == 0
-    change = ["sh", "-c", 'echo changed > "$0"', str(path)]
+    change = [sys.executable, "-Sc", f"open({str(path)!a}, 'w')"]
     subprocess.run([*disk.places.command_prefix, *change], check=False, capture_output=True)
     assert disk.blobs.touch_intact(disk.blob("scene"))
     if heeds_modes:
@@ -120,10 +122,10 @@ def spoil(files: str, how: str) -> None:
             path.chmod(0o644)
             path.write_text("SCENE")
         case "replace":
-            path.unlink()
+            delete_file(path)
             path.write_text("scene")
         case "delete":
-            path.unlink()
+            delete_file(path)
         case _:
             Path(files, "cache").mkdir()
             Path(files, "cache", "0001.bphys").touch()
@@ -147,7 +149,7 @@ def test_an_incomplete_folder_is_replaced_after_a_crash(disk: Disk) -> None:
     manifest = disk.job(**FILES)
     laid = Path(disk.places.enter("one", manifest))
     (laid.parent / "manifest").unlink()
-    shutil.rmtree(laid / "tex tures")
+    blob_linker.delete_folder(str(laid / "tex tures"))
     assert content(disk.open().enter("one", manifest)) == FILES
 
 
@@ -175,7 +177,7 @@ def test_an_attempt_gets_earlier_results_and_returns_new_ones(disk: Disk) -> Non
     (folder / "shot/video.mp4").write_text("video")
     (folder / "shot/0003.png.unfinished2").write_text("moved aside")
     (folder / "secret").symlink_to("/etc/passwd")
-    (folder / "shot/0002.png").unlink()
+    delete_file(folder / "shot/0002.png")
     (folder / "shot/0002.png").write_text("new")
     again = disk.open()
     assert again.prepare_outputs("attempt", brought) == str(folder), "after a crash"
@@ -213,3 +215,12 @@ def test_equal_files_are_stored_once(disk: Disk) -> None:
     stored = list(Path(disk.blobs.stored_folder).rglob("*.blob"))
     assert hashlib.sha256(b"picture").hexdigest()[2:] in {path.parent.name for path in stored}
     assert len(stored) == 3
+
+
+@pytest.mark.parametrize("job", ["sh010: why? a|b", "CON", "etc.", "100%3A"])
+def test_results_from_windows_keep_names_that_it_cannot_hold(disk: Disk, job: str) -> None:
+    places, brought = disk.open("windows"), {f"{job}/1.png": disk.blob("one")}
+    outputs = places.prepare_outputs("attempt", brought)
+    video = Path(for_windows(f"{{outputs}}/{job}/{job}.mp4").format(outputs=outputs))
+    video.write_text(video.with_name("1.png").read_text())
+    assert [path for path, _ in places.new_outputs("attempt", brought)] == [f"{job}/{job}.mp4"]

@@ -123,9 +123,10 @@ def test_a_damaged_file_is_replaced_as_soon_as_the_disk_allows_it(tmp_path: Path
 
 
 def spoil_a_page(path: Path) -> None:
-    """Damage a page in the middle of a file."""
+    """Damage a page with rows in the middle of a file; other pages lead to many of these."""
+    kinds = path.read_bytes()[::4096]
     with path.open("r+b") as file:
-        file.seek(path.stat().st_size // 2 // 4096 * 4096)
+        file.seek(kinds.index(0x0A, len(kinds) // 2) * 4096)
         file.write(b"\xff" * 4096)
 
 

@@ -24,6 +24,10 @@ async def failure(name: str, parameters: Mapping[str, Any], context: RecordingCo
     return str(failed.value)
 
 
+def logged(path: Path) -> str:
+    return str(path).replace("\\", "\\\\")
+
+
 def names_in(folder: Path) -> list[str]:
     return sorted(path.name for path in folder.iterdir())
 
@@ -38,7 +42,7 @@ async def test_an_existing_directory_is_no_error(tmp_path: Path) -> None:
     for _ in range(2):
         await run_command("make-directory", {"path": str(path)}, context)
     assert path.is_dir()
-    assert context.lines == [f'make-directory: creating directory "{path}"'] * 2
+    assert context.lines == [f'make-directory: creating directory "{logged(path)}"'] * 2
 
 
 async def test_a_directory_that_cannot_be_created_fails_the_task(tmp_path: Path) -> None:
@@ -46,7 +50,7 @@ async def test_a_directory_that_cannot_be_created_fails_the_task(tmp_path: Path)
     path = tmp_path / "file" / "folder"
     context = RecordingContext()
     text = await failure("make-directory", {"path": str(path)}, context)
-    assert text.startswith(f'make-directory: could not create directory "{path}": ')
+    assert text.startswith(f'make-directory: could not create directory "{logged(path)}": ')
     assert context.lines[-1] == text
 
 
@@ -58,7 +62,7 @@ async def test_moving_renames_the_directory_and_logs_it(tmp_path: Path) -> None:
     await run_command("move-directory", {"src": str(source), "dest": str(target)}, context)
     assert (target / "frame.png").read_text() == "image"
     assert not source.exists()
-    assert context.lines == [f'move-directory: moving "{source}" to "{target}"']
+    assert context.lines == [f'move-directory: moving "{logged(source)}" to "{logged(target)}"']
 
 
 async def test_an_existing_target_gets_its_date_as_suffix(tmp_path: Path) -> None:
@@ -94,7 +98,7 @@ async def test_a_missing_source_is_an_error(tmp_path: Path) -> None:
         f'move-directory: parameter "src" has invalid value {source}: path does not exist'
     )
     assert context.lines == [
-        f'move-directory: source path "{source}" does not exist, not moving anything'
+        f'move-directory: source path "{logged(source)}" does not exist, not moving anything'
     ]
     assert names_in(tmp_path) == ["dest"]
 
@@ -113,6 +117,7 @@ def no_renames_across(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("no_renames_across")
+@pytest.mark.not_in_wine("it makes no symbolic links")
 async def test_moving_works_between_file_systems(tmp_path: Path) -> None:
     source = tmp_path / "one" / "folder"
     (source / "sub").mkdir(parents=True)
@@ -187,10 +192,10 @@ async def test_copying_creates_missing_folders(tmp_path: Path) -> None:
     await run_command("copy-file", {"src": str(source), "dest": str(target)}, context)
     assert target.read_bytes() == source.read_bytes()
     assert names_in(target.parent) == ["b"]
-    assert (tmp_path / "x").stat().st_mode & 0o777 == 0o750
+    assert (tmp_path / "x").stat().st_mode & 0o777 == (0o777 if os.name == "nt" else 0o750)
     assert context.lines == [
-        f'copy-file: copying "{source}" to "{target}"',
-        f'copy-file: copied "{source}" to "{target}"',
+        f'copy-file: copying "{logged(source)}" to "{logged(target)}"',
+        f'copy-file: copied "{logged(source)}" to "{logged(target)}"',
     ]
 
 
@@ -241,6 +246,7 @@ async def test_a_file_that_appears_while_copying_is_not_replaced(
     assert names_in(tmp_path) == ["a", "b"]
 
 
+@pytest.mark.not_in_wine("it makes no symbolic links")
 async def test_a_job_with_transferred_files_can_only_use_its_own_folders(tmp_path: Path) -> None:
     for name in ("in", "out", "mine"):
         (tmp_path / name).mkdir()

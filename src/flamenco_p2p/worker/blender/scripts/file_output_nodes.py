@@ -91,10 +91,9 @@ def _file_output_nodes(first: Any) -> Iterator[Any]:
 
 def _parts_of_names(node: Any) -> list[tuple[Any, str]]:
     """Return the properties of which a node makes the names of its files, with their owners."""
-    is_one_file = node.format.file_format == "OPEN_EXR_MULTILAYER"
     if hasattr(node, "directory"):
-        items = () if is_one_file else node.file_output_items
-        return [(node, "file_name"), *((item, "name") for item in items)]
+        return [(node, "file_name")]  # Blender makes the names of items valid, on all systems
+    is_one_file = node.format.file_format == "OPEN_EXR_MULTILAYER"
     return [] if is_one_file else [(slot, "path") for slot in node.file_slots]
 
 
