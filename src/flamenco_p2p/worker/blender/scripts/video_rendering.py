@@ -240,7 +240,8 @@ def encode(edit: Any, scene: Any, request: dict[str, Any]) -> str:
     container = scene.render.ffmpeg.format  # "": one that Blender had before 2.80
     kind = edit.render.image_settings.file_format
     formats: list[tuple[str, str] | None] = [*COMMON_FORMATS]
-    if container:
+    # A scene that saves pictures has any container, which need not suit the name of a preview.
+    if container and (kind in MOVIES or request["video"] == "scene"):
         formats.insert(0, (container, "H264"))
     if kind in MOVIES and (container or kind != "FFMPEG"):
         formats.insert(0, None)
