@@ -5,7 +5,7 @@ program's `submit` runs this file, too, so it imports nothing of the add-on.
 """
 
 # Paths are texts: symlinks stay as the artist knows them, and there may be many names.
-# ruff: noqa: PTH100, PTH110, PTH116, PTH118, PTH119, PTH120, PTH122
+# ruff: noqa: PTH100, PTH110, PTH116, PTH118, PTH119, PTH120, PTH122, TID251
 
 from __future__ import annotations
 

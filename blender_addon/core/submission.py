@@ -139,7 +139,7 @@ def time_zone() -> str:
     """Return this machine's time zone; "" for that of the manager."""
     if name := os.environ.get("TZ", "").lstrip(":"):
         return name if "/" in name and not name.startswith("/") else ""
-    return os.path.realpath("/etc/localtime").partition("/zoneinfo/")[2]
+    return os.path.realpath("/etc/localtime").partition("/zoneinfo/")[2]  # noqa: TID251
 
 
 class _SubmissionRun:

@@ -10,7 +10,6 @@ on a copied disk in another machine, the node gets a new identity and takes over
 
 from __future__ import annotations
 
-import os
 import secrets
 import stat
 import sys
@@ -28,6 +27,7 @@ from flamenco_p2p.disk import (
     flush,
     lock,
     read_json,
+    real_path,
     replace,
     unlock,
     write_atomically,
@@ -229,7 +229,7 @@ class DataFolder:
 
     @property
     def _place(self) -> str:
-        return str(_real(self.path))
+        return _real(self.path)
 
     def _keeps_numbers(self) -> bool:
         return has_stable_inodes(_real(self.path), self._mounts)
@@ -335,7 +335,7 @@ def _is_private(path: Path) -> bool:
 
 def _refuse_foreign_owner(path: Path) -> None:
     """Refuse a folder that another user has created where everyone may write."""
-    if runs_on("win32") or not path.resolve().parent.stat().st_mode & stat.S_IWOTH:
+    if runs_on("win32") or not real_path(path).parent.stat().st_mode & stat.S_IWOTH:
         return
     if path.stat().st_uid != user_id():
         raise Refused(
@@ -345,4 +345,4 @@ def _refuse_foreign_owner(path: Path) -> None:
 
 
 def _real(path: Path) -> str:
-    return os.path.realpath(path)  # as text: `Path` may change the name of a network share
+    return str(real_path(path))

@@ -369,6 +369,14 @@ def _try_lock(take: Callable[[], object]) -> bool:
 # --- disks
 
 
+def real_path(path: str | Path) -> Path:
+    """Return an absolute path without links. Some of Windows' virtual drives cannot tell it."""
+    try:
+        return Path(os.path.realpath(path))
+    except OSError:
+        return Path(os.path.abspath(path))
+
+
 def is_mounted(point: Path) -> bool:
     """Return whether a disk is mounted at a path now."""
     try:  # on Windows, drives and shares count as mount points even while they are gone
@@ -379,7 +387,7 @@ def is_mounted(point: Path) -> bool:
 
 def mount_of(path: Path) -> Path:
     """Return the mount point of the disk for a path, which need not exist."""
-    real = Path(os.path.realpath(path))
+    real = real_path(path)
     return next((each for each in (real, *real.parents) if is_mounted(each)), Path(real.anchor))
 
 

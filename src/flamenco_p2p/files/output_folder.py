@@ -20,7 +20,15 @@ from enum import Enum, auto
 from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple, Protocol
 
-from flamenco_p2p.disk import clone, delete_file, flush, is_mounted, rename_if_free, replace
+from flamenco_p2p.disk import (
+    clone,
+    delete_file,
+    flush,
+    is_mounted,
+    real_path,
+    rename_if_free,
+    replace,
+)
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
@@ -282,13 +290,13 @@ def find_delivered(folder: Path, path: str, blob: Blob, platform: str) -> Path |
 def _make_subfolder(folder: Path, path: str) -> Path:
     """Create and return a subfolder. Raises `Undeliverable` if a link leads out of the folder."""
     folder.mkdir(parents=True, exist_ok=True)
-    root = folder.resolve()
+    root = real_path(folder)
     subfolder = folder
     for name in path.split("/") if path else ():
         subfolder /= name
         if not subfolder.is_symlink():
             subfolder.mkdir(exist_ok=True)
-        elif not subfolder.resolve().is_relative_to(root):
+        elif not real_path(subfolder).is_relative_to(root):
             raise Undeliverable(
                 f"“{subfolder}” is a link to a place outside “{folder}”.",
                 remedy="Replace the link with a folder, or submit with another output folder.",

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from flamenco_p2p import disk
+from flamenco_p2p.disk import real_path
 from flamenco_p2p.farm.errors import TooLarge
 from flamenco_p2p.files.blobs.blob_linker import delete_folder
 from flamenco_p2p.files.blobs.store import BlobStore
@@ -44,7 +45,7 @@ def find_files(folder: Path, leave_out: Collection[str] = ()) -> FoundFolder:
     home folder. Raises `OSError`, `TooLarge`.
     """
     found, size, count = FoundFolder([], {}, []), 0, 0
-    folder, home = folder.resolve(), Path.home().resolve()
+    folder, home = real_path(folder), real_path(Path.home())
     folders: list[tuple[Path, tuple[Path, ...]]] = [(folder, (home, folder))]
     while folders:
         parent, around = folders.pop()
@@ -55,7 +56,7 @@ def find_files(folder: Path, leave_out: Collection[str] = ()) -> FoundFolder:
             path = place.relative_to(folder).as_posix()
             if place.name in _NOT_OF_PROGRAMS or path in leave_out or not _can_be_listed(path):
                 continue
-            target = Path(os.path.realpath(place))
+            target = real_path(place)
             if target != place and folder in target.parents:
                 found.links[path] = Path(os.path.relpath(target, place.parent)).as_posix()
             elif place.is_file():

@@ -11,6 +11,7 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.disk import real_path
 from flamenco_p2p.system_errors import file_error_text
 
 PROGRAM_FOLDER: Final = Path(__file__).parents[1]
@@ -46,7 +47,7 @@ def why_unusable(path: str) -> str:
             return "The folder does not exist."
         if not folder.is_dir():
             return "This is not a folder."
-        if folder.resolve().is_relative_to(PROGRAM_FOLDER):
+        if real_path(folder).is_relative_to(PROGRAM_FOLDER):
             return "The program itself is in this folder. Choose another one."
     except (OSError, ValueError) as error:
         return f"The folder cannot be opened: {file_error_text(error)}."

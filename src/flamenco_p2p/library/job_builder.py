@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.config import load_config, os_name
+from flamenco_p2p.disk import real_path
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import Overrides
 from flamenco_p2p.farm.text import normalize_name
@@ -301,5 +302,5 @@ def local_time_zone() -> str:
     """Return the IANA name of this machine's time zone; empty if it has none."""
     if name := os.environ.get("TZ", "").lstrip(":"):
         return name if "/" in name and not name.startswith("/") else ""
-    path = os.path.realpath("/etc/localtime")
+    path = str(real_path("/etc/localtime"))
     return path.partition("/zoneinfo/")[2]

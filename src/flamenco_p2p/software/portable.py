@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.disk import real_path
 from flamenco_p2p.farm.software import PortableProgram
 from flamenco_p2p.files.blobs.integrity_mark import sha256_of
 from flamenco_p2p.software.local_program import LocalProgram, this_system
@@ -23,10 +24,10 @@ _STATIC_FFMPEG_BYTES: Final = 15_000_000  # a smaller one has its codecs in libr
 
 def portable_folder(blender: str) -> Path | None:
     """Return the folder with all that a Blender needs; None for one of a system package. Blocks."""
-    folder = resources = Path(blender).resolve().parent
+    folder = resources = real_path(blender).parent
     if folder.parts[-2:] == ("Contents", "MacOS"):
         folder, resources = folder.parents[1], folder.parent / "Resources"
-    home = Path.home().resolve()
+    home = real_path(Path.home())
     if folder in (home, *home.parents, home / "Downloads", home / "Desktop", home / "Documents"):
         return None  # unpacked among somebody's own files
     return folder if any(resources.glob(f"{_SERIES}/scripts")) else None
@@ -54,7 +55,7 @@ async def find_portable(named: Sequence[str]) -> tuple[list[LocalProgram], list[
 
 
 def _blender(blender: programs.BlenderProgram, folder: Path) -> LocalProgram:
-    start = Path(blender.path).resolve()
+    start = real_path(blender.path)
     program = PortableProgram(
         id=_id_of(start, blender.version), kind="blender", version=blender.version,
         system=this_system(), start=start.relative_to(folder).as_posix(), origin=blender.path,
@@ -64,7 +65,7 @@ def _blender(blender: programs.BlenderProgram, folder: Path) -> LocalProgram:
 
 
 def _ffmpeg(path: str) -> list[LocalProgram]:
-    file = Path(path).resolve()
+    file = real_path(path)
     if file.stat().st_size < _STATIC_FFMPEG_BYTES:
         return []
     program = PortableProgram(

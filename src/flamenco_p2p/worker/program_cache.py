@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import platform
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.data_folder import cache_folder
+from flamenco_p2p.disk import real_path
 from flamenco_p2p.farm.patterns import lazy_pattern
 
 Version = tuple[int, int, int]
@@ -67,7 +67,7 @@ def _system_libraries(program: str) -> tuple[int, ...]:
 
     Empty for other programs. Blocks. Raises `OSError`.
     """
-    file = Path(program).resolve()
+    file = real_path(program)
     if str(file.parent) != _SYSTEM_PROGRAMS or file.stat().st_size >= MAX_WRAPPER_BYTES:
         return ()
     with file.open("rb") as content:
@@ -79,4 +79,4 @@ def _system_libraries(program: str) -> tuple[int, ...]:
 def program_identity(program: str) -> tuple[str, str, int, int]:
     """Return values that change with a program's file. Blocks. Raises `OSError`."""
     file = Path(program).stat()
-    return platform.node(), os.path.realpath(program), file.st_size, file.st_mtime_ns
+    return platform.node(), str(real_path(program)), file.st_size, file.st_mtime_ns

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import importlib.util
-import os
 import shutil
 import sys
 from collections.abc import Collection, Sequence
@@ -13,6 +12,7 @@ from typing import Final, Literal
 
 from msgspec import Struct, field, structs
 
+from flamenco_p2p.disk import real_path
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, RenderDevices
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.software import NO_MORE_PROGRAMS, MorePrograms
@@ -268,7 +268,7 @@ def blender_candidates(extra_blenders: Sequence[str]) -> list[tuple[BlenderKind,
     named += [("installed", str(path)) for path in locations.installed_blenders()]
     by_file: dict[str, tuple[BlenderKind, str]] = {}
     for kind, path in named:
-        by_file.setdefault(os.path.realpath(path), (kind, path))
+        by_file.setdefault(str(real_path(path)), (kind, path))
     return list(by_file.values())
 
 

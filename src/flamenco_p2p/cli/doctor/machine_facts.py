@@ -6,7 +6,6 @@ and need no root.
 
 from __future__ import annotations
 
-import os
 import platform
 import shutil
 from collections.abc import Sequence
@@ -16,7 +15,7 @@ from flamenco_p2p import networks
 from flamenco_p2p.cli.doctor.broadcast_probe import probe_broadcast, probe_multicast
 from flamenco_p2p.cli.doctor.firewalls import active_firewalls
 from flamenco_p2p.cluster.discovery.discovery import UDP_PORT
-from flamenco_p2p.disk import mounts
+from flamenco_p2p.disk import mounts, real_path
 from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces
 from flamenco_p2p.rules.doctor.facts import DataDisk, DoctorFacts
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
@@ -79,5 +78,5 @@ def _disk(data_dir: Path) -> DataDisk | None:
         free = shutil.disk_usage(existing).free
     except OSError:
         return None
-    network = network_filesystem(os.path.realpath(data_dir), mounts())
+    network = network_filesystem(str(real_path(data_dir)), mounts())
     return DataDisk(path=str(data_dir), free=free, network=network)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import socket
 import tempfile
 from collections.abc import Iterator
@@ -18,6 +17,7 @@ from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cli.selftest.report import Redactions, render_report
 from flamenco_p2p.cli.selftest.steps import SelfTest
 from flamenco_p2p.cli.target import data_dir_option, target_node
+from flamenco_p2p.disk import real_path
 from flamenco_p2p.presence.person import user_name
 from flamenco_p2p.worker.scratch_folders import folder_of_this_process
 
@@ -71,10 +71,10 @@ def _report_paths(chosen: Path | None) -> Iterator[Path]:
 
 def _redactions(temporary: str) -> Redactions:
     """Return the private texts of this machine, with their replacements."""
-    folders = {os.path.realpath(temporary): "(temporary folder)", temporary: "(temporary folder)"}
+    folders = {str(real_path(temporary)): "(temporary folder)", temporary: "(temporary folder)"}
     with suppress(RuntimeError):
         home = str(Path.home())
-        folders |= {os.path.realpath(home): "~", home: "~"}
+        folders |= {str(real_path(home)): "~", home: "~"}
     host = socket.gethostname()
     hosts = {host: "(this machine)", host.partition(".")[0]: "(this machine)"}
     return Redactions(folders, {**hosts, user_name(): "(user)"})

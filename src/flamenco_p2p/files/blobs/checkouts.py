@@ -24,7 +24,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.disk import copy, delete_file, link, replace
+from flamenco_p2p.disk import copy, delete_file, link, real_path, replace
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
@@ -157,9 +157,7 @@ class Checkouts:
         # Relative links start from the real folder, even if a parent is a link.
         stored_folder = ""
         with suppress(ValueError):  # no relative path leads to another drive
-            stored_folder = os.path.relpath(
-                os.path.realpath(self._blobs.stored_folder), os.path.realpath(root)
-            )
+            stored_folder = os.path.relpath(real_path(self._blobs.stored_folder), real_path(root))
         plain: list[str] = []
         can_link = bool(stored_folder)
         folders = {""}

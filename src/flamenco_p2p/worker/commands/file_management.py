@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.disk import PIECE_BYTES, delete_file, rename_if_free, replace
+from flamenco_p2p.disk import PIECE_BYTES, delete_file, real_path, rename_if_free, replace
 from flamenco_p2p.files.blobs.blob_linker import delete_folder
 from flamenco_p2p.system_errors import file_error_text
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
@@ -89,8 +89,8 @@ async def _allowed_path(parameters: Parameters, name: str, context: CommandConte
 
 def _is_inside(path: Path, folders: Iterable[str]) -> bool:
     """Return whether `path` is in one of the folders, with all links resolved."""
-    real = Path(os.path.realpath(path))
-    return any(real.is_relative_to(os.path.realpath(folder)) for folder in folders)
+    real = real_path(path)
+    return any(real.is_relative_to(real_path(folder)) for folder in folders)
 
 
 async def _source_and_free_target(
@@ -170,7 +170,7 @@ def _move(source: Path, target: Path, stop: threading.Event) -> None:
     try:
         source.rename(target)
     except OSError:
-        if target.resolve().is_relative_to(source.resolve()) or _exists(target):
+        if real_path(target).is_relative_to(real_path(source)) or _exists(target):
             raise
     else:
         return
