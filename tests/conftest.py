@@ -29,6 +29,7 @@ from flamenco_p2p.cli.errors import GC_THRESHOLD
 from flamenco_p2p.cluster.persistence import disk_reserve
 from tests import forked_children, forks
 
+IN_WINE = sys.platform == "win32" and hasattr(ctypes.windll.ntdll, "wine_get_version")
 TIME_TO_END_S = 30.0
 ONLY_ROOT_INSTALLS = {
     "chromium-headless-shell": "Chromium",
@@ -138,6 +139,8 @@ def _children() -> set[int]:
 
 
 def _listening() -> set[tuple[str, int]]:
+    if IN_WINE:  # asking would take longer than most tests
+        return set()
     if sys.platform != "linux":
         connections = psutil.Process().net_connections(kind="inet")
         return {(c.laddr.ip, c.laddr.port) for c in connections if c.status == psutil.CONN_LISTEN}
@@ -156,7 +159,8 @@ def _listening() -> set[tuple[str, int]]:
 
 
 def _running() -> set[object]:
-    threads = {f"thread {t.name} {t.ident}" for t in threading.enumerate()}
+    own = [t for t in threading.enumerate() if not t.name.startswith("pytest_timeout")]
+    threads = {f"thread {t.name} {t.ident}" for t in own}
     children = {f"child process {pid}" for pid in _children() - forks.servers.keys()}
     return threads | children | {f"listening socket {address}" for address in _listening()}
 
@@ -185,11 +189,10 @@ def nothing_left_behind() -> Iterator[None]:
 
 
 def _is_for_another_system(item: pytest.Item) -> bool:
-    is_windows = sys.platform == "win32"
     excludes = {
         "linux": sys.platform != "linux",
-        "posix": is_windows,
-        "not_in_wine": is_windows and hasattr(ctypes.windll.ntdll, "wine_get_version"),
+        "posix": sys.platform == "win32",
+        "not_in_wine": IN_WINE,
     }
     return any(excludes.get(marker.name) for marker in item.iter_markers())
 

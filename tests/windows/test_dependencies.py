@@ -26,9 +26,9 @@ def test_all_packages_have_wheels(platform: str, python: str) -> None:
     compiled = ("--no-binary", "quickjs-ng") if platform == INTEL_MAC else ()
     with in_the_machines_network():
         done = run(
-            "uv", "pip", "compile", str(ROOT / "pyproject.toml"), "--extra=embedded", "--extra=mqtt",
+            "uv", "pip", "compile", str(ROOT / "pyproject.toml"), "--extra=embedded",
             "--python-platform", platform, "--python-version", python, "--no-python-downloads",
-            "--only-binary", ":all:", *compiled, check=False,
+            "--extra=mqtt", "--only-binary", ":all:", *compiled, check=False,
         )  # fmt: skip
     assert done.returncode == 0, done.stderr
     packages = re.findall(r"^([\w-]+)==", done.stdout, re.MULTILINE)

@@ -49,8 +49,19 @@ def _install_python() -> None:
     tools.run(
         "uv", "pip", "install", "--quiet", "--target", str(TOOLS / "python/Lib/site-packages"),
         "--python-platform", windows.PLATFORM, "--python-version", "3.11",
-        "--requirement", str(ROOT / "pyproject.toml"), "--extra", "embedded", "--extra", "test", "pip",
+        "--requirement", str(ROOT / "pyproject.toml"), "--extra=embedded", "--extra=test", "pip",
     )  # fmt: skip
+    _avoid_placeholders(TOOLS / "python/Lib/site-packages/bpy/__init__.pyd")
+
+
+def _avoid_placeholders(blender: Path) -> None:
+    """Let Blender map files as on older Windows, where it does not find `MapViewOfFile3`.
+
+    Wine 8 has only a part of that function, so Blender could read no pictures.
+    """
+    program = blender.read_bytes()
+    blender.unlink()  # it may be a link into uv's cache
+    blender.write_bytes(program.replace(b"MapViewOfFile3\0", b"MapViewOfFile_\0"))
 
 
 def _install_windows() -> None:

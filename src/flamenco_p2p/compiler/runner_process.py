@@ -124,7 +124,10 @@ class RunnerProcess:
 def _cpu_time_s(pid: int) -> float:
     """Return how much CPU time a process has used."""
     try:
-        times = psutil.Process(pid).cpu_times()
+        process = psutil.Process(pid)
+        # On Windows, the Python of a virtual environment only starts the real one.
+        started = process.children() if sys.platform == "win32" else []
+        times = [one.cpu_times() for one in (process, *started)]
     except psutil.Error:  # it has ended; reading its answer fails then
         return 0.0
-    return float(times.user + times.system)
+    return float(sum(one.user + one.system for one in times))

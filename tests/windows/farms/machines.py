@@ -28,7 +28,6 @@ SETTINGS = {
 GATE = "C:/gate"
 """While this folder exists, the Blender that reaches frame 3 of `gated.blend` waits."""
 
-# Under Wine, Blender opens only compressed files.
 _SCENES = """
 import bpy, sys
 folder, gate = sys.argv[-2:]
@@ -42,10 +41,10 @@ tree = cube.active_material.node_tree
 texture = tree.nodes.new("ShaderNodeTexImage")
 texture.image = bpy.data.images.load(f"{folder}/Texturen ä/木目.png")
 tree.links.new(texture.outputs[0], tree.nodes["Principled BSDF"].inputs[0])
-bpy.ops.wm.save_as_mainfile(filepath=f"{folder}/shot.blend", compress=True)
+bpy.ops.wm.save_as_mainfile(filepath=f"{folder}/shot.blend")
 bpy.ops.file.make_paths_relative()
 bpy.context.preferences.filepaths.save_version = 0
-bpy.ops.wm.save_mainfile(compress=True)
+bpy.ops.wm.save_mainfile(compress=False)
 scene.render.filepath = f"{folder}/../reference/"
 bpy.ops.render.render(animation=True)
 script = bpy.data.texts.new("gate.py")

@@ -240,7 +240,7 @@ class Slot {
   /** @param {Node} place */
   #moveBefore(place) {
     const parent = /** @type {Node} */ (place.parentNode);
-    for (let node = this.start, next; ; node = /** @type {Node} */ (next)) {
+    for (let node = /** @type {Node} */ (this.start), next; ; node = /** @type {Node} */ (next)) {
       next = node.nextSibling;
       parent.insertBefore(node, place);
       if (node === this.end) return;

@@ -37,7 +37,7 @@ export const quitView = () => html`<main id="main" class="locked-out"><section c
 const outlook = () =>
   farm.cluster?.nodes.some(({ id, online }) => online && id !== farm.node)
     ? 'The other machines go on; your frames arrive when this one runs again.'
-    : 'Jobs wait until it runs again.';
+    : 'Rendering waits until you start the farm again.';
 
 const question = () => `${outlook()} Quit?`;
 
