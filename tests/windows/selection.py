@@ -1,6 +1,31 @@
 """The quick tests that the lane repeats on Windows' Python."""
 
-FILES = ()
+FILES = (
+    "tests/addon/core",
+    "tests/unit/files",
+    "tests/unit/library",
+    "tests/unit/rules/files",
+    "tests/unit/store/local",
+    "tests/unit/submit/blend/test_linked_files.py",
+    "tests/unit/submit/blend/test_missing_files.py",
+    "tests/unit/submit/blend/test_project_settings.py",
+    "tests/unit/submit/test_awaited_jobs.py",
+    "tests/unit/submit/test_colour_config.py",
+    "tests/unit/submit/test_file_upload.py",
+    "tests/unit/submit/test_output_folder.py",
+    "tests/unit/submit/test_problems.py",
+    "tests/unit/submit/test_profile_files.py",
+    "tests/unit/submit/test_submission_run.py",
+    "tests/unit/test_disk.py",
+    "tests/unit/transfers/test_awaited_results.py",
+    "tests/unit/transfers/test_deleted_jobs.py",
+    "tests/unit/transfers/test_delivery.py",
+    "tests/unit/transfers/test_disk_cache.py",
+    "tests/unit/transfers/test_local_task_files.py",
+    "tests/unit/transfers/test_output_delivery.py",
+    "tests/unit/transfers/test_result_recovery.py",
+    "tests/unit/worker/commands/test_file_management.py",
+)
 
 PROCESSES = (
     "tests/unit/api/test_server.py",

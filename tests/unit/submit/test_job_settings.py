@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import filecmp
-import os
 import shutil
 import subprocess
 import sys
@@ -364,7 +363,7 @@ class TestBeforeAnyBlenderStarts:
 
     async def test_a_name_that_is_not_utf_8_is_refused(self, tmp_path: Path) -> None:
         with pytest.raises(Refused, match="not valid UTF-8") as refusal:
-            await ask(tmp_path / os.fsdecode(b"caf\xe9.blend"))
+            await ask(tmp_path / "caf\udce9.blend")
         assert "Rename" in refusal.value.remedy
 
     async def test_a_folder_is_refused(self, tmp_path: Path) -> None:
@@ -373,7 +372,7 @@ class TestBeforeAnyBlenderStarts:
 
     async def test_a_setting_that_the_job_type_lacks_is_refused(self) -> None:
         with pytest.raises(Refused, match='no setting "colour"'):
-            await ask(ORRERY, colour="blue")
+            await ask(ORRERY, blender=EMBEDDED, colour="blue")
 
     async def test_a_missing_blender_is_reported(self) -> None:
         with pytest.raises(Refused, match="Cannot start Blender"):
@@ -381,6 +380,7 @@ class TestBeforeAnyBlenderStarts:
 
 
 class TestABlenderThatMisbehaves:
+    @pytest.mark.posix
     async def test_the_error_for_a_crash_has_the_last_output(self) -> None:
         crash = "import os; print('Error: out of memory', flush=True); os.abort()"
         with pytest.raises(Refused, match=r"crashed \(signal 6\).*Error: out of memory"):
@@ -422,9 +422,9 @@ class TestABlenderThatMisbehaves:
 
 
 async def test_a_blender_that_is_ended_leaves_no_temporary_files(tmp_path: Path) -> None:
-    code = "import tempfile; print(tempfile.mkdtemp(), flush=True)"
+    code = "import tempfile; open(1, 'wb', 0).write(tempfile.mkdtemp().encode())"
     log = tmp_path / "log.txt"
     async with running_blender([sys.executable, "-c", code], log) as process:
         await process.wait()
-    made = await asyncio.to_thread(log.read_text)
+    made = await asyncio.to_thread(log.read_text, "utf-8")
     assert Path(made.strip()).parent == tmp_path

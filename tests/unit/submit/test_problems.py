@@ -140,10 +140,10 @@ def test_a_folder_that_the_artist_chose_is_copied_whatever_its_size(
     shot = Shot(tmp_path)
     Path(shot.blend).parent.mkdir()
     Path(shot.blend).write_bytes(b"no blend")
-    shot.tracer.whole_folders = (str(shot.texture.parent),)
+    shot.tracer.whole_folders = (shot.texture.parent.as_posix(),)
     with pytest.raises(BlendFileError):
         shot.tracer.run()
-    assert str(shot.texture) in shot.tracer.files
+    assert shot.texture.as_posix() in shot.tracer.files
     reference = FileReference("//../elsewhere/", ReferenceKind.BUILT, TextSlot(0, 99), sure=False)
     resolved = ResolvedReference(reference, str(shot.texture.parent), shot.blend)
     shot.tracer._resolve(shot.blend, resolved, "object “wood”", shown=True)

@@ -126,15 +126,16 @@ async def test_a_job_with_its_own_files_has_no_paths_of_this_machine(
         1,
     )
     (job,) = farm.jobs
+    folder = tmp_path.as_posix().replace(":", "").lstrip("/")
     assert job["settings"] == {
-        "blendfile": f"{{checkout}}{tmp_path}/orrery.blend",
+        "blendfile": f"{{checkout}}/{folder}/orrery.blend",
         "render_output_path": "{outputs}/####",
         "format": "WEBP",
     }
     assert job["device"]["features"] == ["CYCLES", "WEBP"]
     files = job["storage"]["files"]
     assert (files["files"], files["total_bytes"]) == (1, ORRERY.stat().st_size)
-    assert (files["home"], files["home_id"]) == ("me", f"{tmp_path}/out")
+    assert (files["home"], files["home_id"]) == ("me", str(tmp_path / "out"))
 
 
 async def test_a_full_disk_is_reported_before_the_upload(

@@ -21,7 +21,7 @@ from flamenco_p2p.files.blobs.checkouts import Checkouts
 from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
 from flamenco_p2p.files.output_folder import DiskNotMounted, Unwritable
 from flamenco_p2p.library.arguments import path_text
-from flamenco_p2p.library.job_builder import absolute_output_folder
+from flamenco_p2p.library.script_submission import _request
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from tests.unit.files.blobs.test_store import blob_of
 from tests.unit.files.blobs.test_workspaces import Disk, content
@@ -83,7 +83,7 @@ def test_a_continued_download_keeps_a_last_byte_0x1a(disk: Disk) -> None:
     ],
 )
 def test_two_slashes_mean_the_scenes_folder_and_backslashes_a_share(typed, folder) -> None:
-    assert absolute_output_folder(path_text("output", typed), Path("C:/shot/a.blend")) == folder
+    assert _request("C:/shot/a.blend", {"output": typed}).settings["render_output_root"] == folder
 
 
 def test_a_path_object_that_has_lost_its_two_slashes_is_refused() -> None:

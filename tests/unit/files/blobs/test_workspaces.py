@@ -74,12 +74,13 @@ def test_blender_can_open_baked_nodes_for_writing(disk: Disk) -> None:
     path = Path(disk.places.enter("one", disk.job(**FILES, **{baked: "{}"})), baked)
     begun = (*disk.places.command_prefix, sys.executable, "-Sc", f"open({str(path)!a}, 'r+')")
     assert subprocess.run(begun, check=False).returncode == 0
-    assert disk.places.enter("two", disk.job(**FILES, **{baked: "{}"})) == str(path.parents[3])
+    assert Path(disk.places.enter("two", disk.job(**FILES, **{baked: "{}"}))) == path.parents[3]
     path.write_text("changed")
     assert disk.blobs.touch_intact(disk.blob("{}"))
 
 
 @pytest.mark.parametrize("heeds_modes", [True, False])
+@pytest.mark.not_in_wine("started by root, it writes to read-only files")
 def test_a_task_cannot_change_stored_blobs(
     disk: Disk, monkeypatch: pytest.MonkeyPatch, heeds_modes: bool
 ) -> None:
@@ -180,7 +181,7 @@ def test_an_attempt_gets_earlier_results_and_returns_new_ones(disk: Disk) -> Non
     delete_file(folder / "shot/0002.png")
     (folder / "shot/0002.png").write_text("new")
     again = disk.open()
-    assert again.prepare_outputs("attempt", brought) == str(folder), "after a crash"
+    assert Path(again.prepare_outputs("attempt", brought)) == folder, "after a crash"
     made = again.new_outputs("attempt", brought)
     assert [path for path, _ in made] == ["shot/0002.png", "shot/video.mp4"]
     assert Path(made[1][1]).read_text() == "video"

@@ -53,21 +53,22 @@ def test_names_in_a_binary_usd_file_are_found(tmp_path: Path) -> None:
 
 
 def test_files_are_followed_and_absolute_paths_adapted(tmp_path: Path) -> None:
+    root = tmp_path.as_posix()
     (tmp_path / "lib").mkdir()
     for name in ("lib/wood.1001.png", "lib/wood.1002.png", "shot.blend"):
         (tmp_path / name).write_bytes(b"-")
-    (tmp_path / "shot.usda").write_text(f"@{tmp_path}/lib/set.usda@ @asset:other@ @gone.usd@")
+    (tmp_path / "shot.usda").write_text(f"@{root}/lib/set.usda@ @asset:other@ @gone.usd@", "utf-8")
     (tmp_path / "lib/set.usda").write_text("@wood.<UDIM>.png@ @../shot.usda@")
-    tracer = DependencyTracer(str(tmp_path / "shot.blend"))
-    assert tracer.add(str(tmp_path / "shot.usda"))
-    tracer._follow_links(str(tmp_path / "shot.usda"), shown=True)
-    found = {path.removeprefix(f"{tmp_path}/") for path in tracer.files}
+    tracer = DependencyTracer(f"{root}/shot.blend")
+    assert tracer.add(f"{root}/shot.usda")
+    tracer._follow_links(f"{root}/shot.usda", shown=True)
+    found = {path.removeprefix(f"{root}/") for path in tracer.files}
     assert found == {"shot.usda", "lib/set.usda", "lib/wood.1001.png", "lib/wood.1002.png"}
     assert [Path(path).name for path in tracer._missing.problems] == ["asset:other", "gone.usd"]
     rewriting = PathRewriting(tracer)
-    (edit,) = rewriting.edits(str(tmp_path / "shot.usda"))
+    (edit,) = rewriting.edits(f"{root}/shot.usda")
     assert edit.text == b"./lib/set.usda"
-    assert not rewriting.edits(str(tmp_path / "lib/set.usda"))
+    assert not rewriting.edits(f"{root}/lib/set.usda")
 
 
 @pytest.mark.parametrize(

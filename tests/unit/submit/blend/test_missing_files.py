@@ -37,8 +37,9 @@ def test_a_file_that_was_moved_within_its_project_is_found_if_only_one_has_its_n
     for folder in ("shots", "maps/oak", "maps/pine"):
         (tmp_path / folder).mkdir(parents=True)
     (tmp_path / "maps/oak/wood.png").touch()
-    former = f"{tmp_path}/textures/wood.png"
-    assert f"“{tmp_path}/maps/oak/wood.png” now" in remedy_for(former, tmp_path / "shots")
+    former = f"{tmp_path.as_posix()}/textures/wood.png"
+    now = (tmp_path / "maps/oak/wood.png").as_posix()
+    assert f"“{now}” now" in remedy_for(former, tmp_path / "shots")
     (tmp_path / "maps/pine/wood.png").touch()
     assert remedy_for(former, tmp_path / "shots").startswith("Restore the file")
 
