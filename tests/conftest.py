@@ -177,8 +177,7 @@ def leaving_nothing_behind() -> Iterator[None]:
     assert not left, f"left behind: {sorted(map(str, left))}"
 
 
-# Under Wine, listing the sockets takes longer than most tests.
-@pytest.fixture(autouse=True, scope="module" if sys.platform == "win32" else "function")
+@pytest.fixture(autouse=True)
 def nothing_left_behind() -> Iterator[None]:
     """Fail a test that leaves something running."""
     with leaving_nothing_behind():

@@ -138,6 +138,15 @@ async def test_an_open_blender_renders_what_a_new_one_does(
     assert pixels(tmp_path / "open" / "0007.png") == frame_7_alone(program, file)
 
 
+async def test_earlier_frames_show_progress_so_that_they_are_no_stall(
+    program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch
+) -> None:
+    monkeypatch.setattr("flamenco_p2p.worker.commands.blender_run._LOG_PROGRESS_EVERY_S", 0)
+    file = scenes / NEEDS_EARLIER[0] / "scene.blend"
+    await run_command("blender-render", render(file, tmp_path, 4), context)
+    assert {line[-1] for line in context.lines if "Progress: earlier frame" in line} >= {"2", "3"}
+
+
 @pytest.mark.parametrize("name", NEEDS_EARLIER)
 async def test_frames_that_need_earlier_ones_are_those_of_the_whole_animation(
     program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path, name: str

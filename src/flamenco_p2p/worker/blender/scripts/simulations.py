@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import re
 import shutil
+import sys
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -56,6 +57,8 @@ class _NoDrawnPictures(_NoPictures):
 
 def _evaluate(engine: Any, scene: Any) -> None:
     """Evaluate the times that a picture with motion blur consists of."""
+    sys.stdout.write(f"Progress: earlier frame {scene.frame_current}\n")  # silence is a stall
+    sys.stdout.flush()
     if scene.render.use_motion_blur:
         frame, half = scene.frame_current, scene.render.motion_blur_shutter / 2
         for time in (frame - half, frame + half):
