@@ -103,6 +103,7 @@ class Engine:
             "settings": request.settings.decode(errors="replace"),
             "metadata": request.metadata,
             "created_ms": int(request.created.timestamp() * 1000),
+            "offset_minutes": None if hasattr(time, "tzset") else _offset_minutes(request),
             "shaman_checkout_id": request.shaman_checkout_id,
             "worker_tag": request.worker_tag,
         }
@@ -195,6 +196,17 @@ class Engine:
                 first, file = max(source for source in sources if source[0] <= line)
                 return ScriptError(f"{text} ({file}, line {line - first + 1})")
         return ScriptError(f"{text} ({sources[0][1]})")
+
+
+def _offset_minutes(request: CompileRequest) -> float | None:
+    """Return how far the submitter's time zone was ahead of UTC; None if it is unknown."""
+    import zoneinfo
+
+    try:
+        offset = request.created.astimezone(zoneinfo.ZoneInfo(request.time_zone)).utcoffset()
+    except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
+        return None
+    return offset.total_seconds() / 60 if offset else 0
 
 
 @cache

@@ -282,15 +282,15 @@ def _split_dependencies(dependencies: list[tuple[int, Ranges]]) -> Iterator[tupl
 def switched_time_zone(name: str) -> Iterator[bool]:
     """Switch this process to an IANA time zone; "" is that of this machine.
 
-    Yields False if that is impossible, so that this machine's zone applies: the name is unknown, or
-    the system cannot switch (Windows).
+    Yields False if the name is unknown, so that this machine's zone applies. Windows cannot switch;
+    there the engine puts only `job.created` into the zone.
     """
     if not name:
         yield True
         return
     file = _zone_file(name)
     if file is None or not hasattr(time, "tzset"):
-        yield False
+        yield file is not None
         return
     previous = os.environ.get("TZ")
     _set_time_zone(f":{file}")

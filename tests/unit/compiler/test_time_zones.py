@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import time
+from datetime import UTC, datetime
 
 import pytest
 
@@ -26,6 +27,16 @@ WHEN = "new Date(Date.UTC(2006, 6, 2, 22, 30))"
 def test_dates_in_scripts_are_in_the_time_zone(zone: str, hours: str) -> None:
     digits = "String(d.getHours()).padStart(2, '0') + ':' + String(d.getMinutes()).padStart(2, '0')"
     assert value(f"((d) => {digits})({WHEN})", time_zone=zone) == hours
+
+
+@pytest.mark.parametrize(
+    ("zone", "timestamp", "offset"),
+    [("America/New_York", "2006-06-30_183000", 240), ("Asia/Kolkata", "2006-07-01_040000", -330)],
+)
+def test_a_job_is_created_in_the_time_zone(zone: str, timestamp: str, offset: int) -> None:
+    when = datetime(2006, 6, 30, 22, 30, tzinfo=UTC)
+    text = "((d) => [formatTimestampLocal(d), d.getTimezoneOffset(), d.unix()])(job.created)"
+    assert value(text, time_zone=zone, created=when) == [timestamp, offset, when.timestamp()]
 
 
 @pytest.mark.posix

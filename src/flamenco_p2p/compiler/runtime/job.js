@@ -4,9 +4,19 @@
 
   const { config, GoError, Task, newTask, isObject, show, toInteger, toMap, toText } = runtime;
 
+  /** Make a Date tell the time of a zone that is this far ahead of UTC. */
+  function readInZone(date, offsetMinutes) {
+    for (const field of ["FullYear", "Month", "Date", "Day", "Hours", "Minutes"]) {
+      const value = () => new Date(date.getTime() + offsetMinutes * 60_000)[`getUTC${field}`]();
+      Object.defineProperty(date, `get${field}`, { value });
+    }
+    Object.defineProperty(date, "getTimezoneOffset", { value: () => -offsetMinutes });
+  }
+
   /** Return a Date that also has the methods of Flamenco's time objects. */
-  function creationTime(millis) {
+  function creationTime(millis, offsetMinutes) {
     const date = new Date(millis);
+    if (offsetMinutes !== null) readInZone(date, offsetMinutes);
     const methods = {
       unix: () => Math.floor(date.getTime() / 1000),
       unixMilli: () => date.getTime(),
@@ -52,7 +62,7 @@
       jobType: config.name,
       priority: request.priority,
       status: "under-construction",
-      created: creationTime(request.created_ms),
+      created: creationTime(request.created_ms, request.offset_minutes),
       settings: request.settings,
       metadata: request.metadata,
       storage: { shamanCheckoutID: request.shaman_checkout_id },
