@@ -37,7 +37,10 @@ async def listen(
     on_datagram: Callable[[bytes, Address], None],
     on_error: Callable[[Exception], None] = lambda _: None,
 ) -> asyncio.DatagramTransport:
-    """Receive on a socket until the returned transport is closed."""
+    """Receive on a socket until the returned transport is aborted.
+
+    On Windows, its `close` leaves the socket open if a datagram is being sent.
+    """
 
     class Receiver(asyncio.DatagramProtocol):
         def datagram_received(self, data: bytes, addr: tuple[str | object, int]) -> None:

@@ -36,6 +36,8 @@ def connection_error_text(error: OSError) -> str:
     import socket
     import ssl  # slow, and the child that scans a .blend does not need it
 
-    if isinstance(error, ssl.SSLError | socket.gaierror):  # with numbers of their own
-        return (error.strerror or str(error)).lower()
+    if isinstance(error, ConnectionRefusedError):
+        return "connection refused"
+    if isinstance(error, ssl.SSLError | socket.gaierror) or getattr(error, "winerror", None):
+        return (error.strerror or str(error)).lower()  # these have numbers of their own
     return os.strerror(error.errno).lower() if error.errno else str(error)

@@ -29,8 +29,11 @@ FILES = (
 
 PROCESSES = (
     "tests/unit/api/test_server.py",
+    "tests/unit/cli/doctor/test_peers.py",
     "tests/unit/cluster/network/test_connection.py",
     "tests/unit/compiler/test_limits.py::test_a_child_that_dies_is_replaced",
+    "tests/unit/compiler/test_time_zones.py",
+    "tests/unit/integrations/test_ssdp.py",
     "tests/unit/test_data_folder.py",
     "tests/unit/worker/test_giving_way.py",
     "tests/unit/worker/test_process.py",

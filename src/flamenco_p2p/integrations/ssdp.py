@@ -151,7 +151,7 @@ class SsdpResponder:
         self.problem = ""
         if self._transport is not None and not self._transport.is_closing():
             self._multicast(ssdp.byebye_notification())
-            self._transport.close()
+            self._transport.abort()
         self._transport = self._socket = None
 
     # --- datagrams
@@ -164,7 +164,8 @@ class SsdpResponder:
             with suppress(OSError):  # the interface may just have gone
                 packed = socket.inet_aton(address)
                 self._socket.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, packed)
-                self._transport.sendto(datagram, (ssdp.GROUP, ssdp.PORT))
+                # The transport may queue it until another interface is chosen, as on Windows.
+                self._socket.sendto(datagram, (ssdp.GROUP, ssdp.PORT))
 
     def _answer_search(self, datagram: bytes, caller: Address) -> None:
         """Answer a search at once: workers use the first address that works."""

@@ -74,7 +74,7 @@ class BroadcastDiscovery:
         finally:
             for transport in (self._listener, self._sender):
                 if transport is not None:
-                    transport.close()
+                    transport.abort()
 
     async def _open(self) -> None:
         """Open the sockets that are closed; one of the two is better than none."""
