@@ -51,14 +51,19 @@ gc.set_threshold(*GC_THRESHOLD)  # as in the program; this saves a third of the 
 # Else Blender's threads that simulate cloth spin, for seconds on a busy machine.
 os.environ["OMP_WAIT_POLICY"] = "passive"
 disk_reserve.SIZE_BYTES //= 8  # else the folders of a thousand nodes take 20 GB
+if IN_WINE:  # else the first Blender starts the desktop, which keeps its error stream open
+    ctypes.windll.user32.GetDesktopWindow()
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
     """Let signals reach the programs that tests start, also in the background or under `nohup`."""
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         signal.signal(signal.SIGHUP, lambda *_: None)  # programs do not inherit a handler
+    # On Windows, zeroconf leaves the sockets of its goodbyes to the garbage collector.
+    unclosed = "unclosed transport <_ProactorDatagramTransport closing fd=-1"
+    config.addinivalue_line("filterwarnings", f"ignore:{unclosed}:ResourceWarning")
 
 
 @pytest.fixture(scope="session", autouse=True)

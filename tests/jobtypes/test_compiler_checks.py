@@ -140,6 +140,7 @@ def test_a_local_date_does_not_depend_on_the_time_zone(zone: str) -> None:
     assert value(text, time_zone=zone) == "2006-01-02_150405"
 
 
+@pytest.mark.posix
 def test_times_are_in_the_time_zone_of_the_submitter() -> None:
     text = 'formatTimestampLocal(new Date("2006-07-02T22:30:00Z"))'
     assert value(text, time_zone="America/New_York") == "2006-07-02_183000"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import tomllib
 from pathlib import Path
 
@@ -45,7 +46,7 @@ def test_flags_override_the_environment_and_that_the_file(tmp_path: Path) -> Non
         ("WORKER", "no", False),
         ("WORKER", " TRUE ", True),
         ("PORT", " 81 ", 81),
-        ("TASK_TYPES", "blender:misc", ("blender", "misc")),
+        ("TASK_TYPES", f"blender{os.pathsep}misc", ("blender", "misc")),
         ("TASK_TYPES", "", ()),
         ("BLENDERS", "/a b/blender", ("/a b/blender",)),
         ("NAME", "änna", "änna"),

@@ -28,6 +28,7 @@ def add_library(root: Path, name: str, content: str) -> None:
     (folder / name).write_text(content)
 
 
+@pytest.mark.linux
 def test_only_cards_of_makers_that_cycles_supports_count(tmp_path: Path) -> None:
     assert not graphics_drivers(tmp_path).may_render
     add_card(tmp_path, "0000:00:02.0", SERVER)
@@ -37,12 +38,14 @@ def test_only_cards_of_makers_that_cycles_supports_count(tmp_path: Path) -> None
     assert graphics_drivers(tmp_path).may_render
 
 
+@pytest.mark.linux
 def test_a_container_may_only_see_device_files(tmp_path: Path) -> None:
     (tmp_path / "dev").mkdir()
     (tmp_path / "dev/nvidiactl").touch()
     assert graphics_drivers(tmp_path).may_render
 
 
+@pytest.mark.linux
 def test_the_identity_changes_with_cards_drivers_and_hidden_cards(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -96,6 +99,7 @@ def test_on_windows_the_registry_knows_cards_and_their_memory(
     assert card_memory_mib("another", "") == 0
 
 
+@pytest.mark.linux
 def test_the_memory_of_a_card_with_amds_driver_is_found_by_its_address(tmp_path: Path) -> None:
     card = add_card(tmp_path, "0000:03:00.0", AMD)
     (card / "mem_info_vram_total").write_text(f"{16 << 30}\n")

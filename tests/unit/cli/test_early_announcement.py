@@ -47,6 +47,7 @@ def test_the_scene_is_announced_with_its_whole_path(
     assert announced == [{"blendfile": str(tmp_path / name), "only_blender": True}]
 
 
+@pytest.mark.posix
 def test_the_node_in_the_default_folder_is_found(
     announced: list[object], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -41,6 +41,7 @@ def test_only_commands_are_rewritten(text: str, expected: str) -> None:
         ("  flamenco-p2p join 7KQ2-M9XD", "  ./fp join 7KQ2-M9XD"),
     ],
 )
+@pytest.mark.posix
 def test_commands_for_this_machine_keep_the_data_folder_that_was_typed(
     text: str, expected: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -59,6 +60,7 @@ def test_a_path_is_quoted_for_the_systems_shell() -> None:
     )
 
 
+@pytest.mark.linux
 def test_a_failed_start_shows_a_dialog_and_hints_name_a_program_outside_the_path(
     tmp_path: Path,
 ) -> None:

@@ -91,6 +91,7 @@ def test_the_node_log_has_no_control_characters(tmp_path):
     assert ESCAPED.replace("\\ud800", "") in path.read_text("utf-8")
 
 
+@pytest.mark.posix
 def test_a_character_that_the_encoding_lacks_becomes_a_question_mark():
     @click.group(cls=ErrorReportingGroup)
     def program(): ...

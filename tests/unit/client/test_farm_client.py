@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import aclosing
 from dataclasses import dataclass, field
@@ -192,13 +191,11 @@ async def test_an_invalid_answer_is_a_different_error(server: Server, farm: Farm
         await farm.job("j")
 
 
-async def test_an_unreachable_node_is_an_error_with_a_remedy() -> None:
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))  # and not listening
-        address = f"127.0.0.1:{taken.getsockname()[1]}"
-        async with FarmClient(address) as farm:
-            with pytest.raises(FarmUnreachable, match=address) as error:
-                await farm.version()
+async def test_an_unreachable_node_is_an_error_with_a_remedy(free_port: int) -> None:
+    address = f"127.0.0.1:{free_port}"
+    async with FarmClient(address) as farm:
+        with pytest.raises(FarmUnreachable, match=address) as error:
+            await farm.version()
     assert error.value.remedy == "Start the node with `flamenco-p2p`."
 
 

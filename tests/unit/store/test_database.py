@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -130,7 +131,7 @@ def test_damage_is_found_in_pages_and_in_text(tmp_path: Path) -> None:
 
 
 def test_a_reader_sees_committed_rows_and_cannot_write(tmp_path: Path) -> None:
-    path = tmp_path / "a folder" / "100% x?.db"
+    path = tmp_path / "a folder" / ("100% x#.db" if os.name == "nt" else "100% x?.db")
     with (
         closing(open_database(path, "log", durable=False)) as db,
         closing(open_reader(path)) as one,

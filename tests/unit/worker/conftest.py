@@ -35,7 +35,8 @@ bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 def installed_blender() -> BlenderProgram:
     """Return the Blender in PATH."""
     path = shutil.which("blender")
-    assert path is not None
+    if path is None:
+        pytest.skip("Blender is not installed")
     return BlenderProgram((3, 4, 1), "installed", (path,), path)
 
 

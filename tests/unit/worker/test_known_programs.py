@@ -35,6 +35,7 @@ def probed_version(path: str) -> tuple[int, ...]:
     return found.version
 
 
+@pytest.mark.posix
 def test_a_blender_is_asked_for_its_version_only_once_until_it_changes(tmp_path: Path) -> None:
     path = program(tmp_path / "blender", "4.2.1")
     assert probed_version(path) == (4, 2, 1)
@@ -48,12 +49,14 @@ def test_a_blender_is_asked_for_its_version_only_once_until_it_changes(tmp_path:
     )
 
 
+@pytest.mark.posix
 def test_a_wrapper_script_is_asked_each_time(tmp_path: Path) -> None:
     path = program(tmp_path / "blender", "4.2.1", size=0)
     assert probed_version(path) == (4, 2, 1)
     assert cached_version(path) is None
 
 
+@pytest.mark.posix
 def test_the_version_of_a_broken_or_missing_blender_is_not_remembered(tmp_path: Path) -> None:
     path = program(tmp_path / "blender", "?")
     assert isinstance(asyncio.run(probe_blender("configured", path)), str)
@@ -62,6 +65,7 @@ def test_the_version_of_a_broken_or_missing_blender_is_not_remembered(tmp_path: 
     assert cached_version(path) is None
 
 
+@pytest.mark.posix
 def test_a_blender_is_found_without_a_cache_folder(tmp_path: Path, cache: Path) -> None:
     cache.write_text("no folder")
     path = program(tmp_path / "blender", "4.2.1")
@@ -69,6 +73,7 @@ def test_a_blender_is_found_without_a_cache_folder(tmp_path: Path, cache: Path) 
     assert cached_version(path) is None
 
 
+@pytest.mark.posix
 def test_an_ffmpeg_is_asked_for_its_encoders_only_once_until_it_changes(tmp_path: Path) -> None:
     def encoders(name: str, size: int) -> frozenset[str]:
         path = tmp_path / "ffmpeg"

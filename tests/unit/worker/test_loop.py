@@ -80,7 +80,8 @@ async def test_a_new_worker_registers_saves_its_secret_and_signs_on(
     saved = await asyncio.to_thread(load_credentials, tmp_path)
     assert saved == Credentials(WORKER, registration["secret"])
     assert len(registration["secret"]) == 64
-    assert stat.S_IMODE((tmp_path / "credentials.json").stat().st_mode) == 0o600
+    if os.name == "posix":
+        assert stat.S_IMODE((tmp_path / "credentials.json").stat().st_mode) == 0o600
     assert sign_on == {
         "name": "anna",
         "supported_task_types": ["blender", "ffmpeg", "file-management", "misc"],
@@ -177,6 +178,7 @@ async def test_a_worker_runs_and_reports_a_task_and_asks_for_the_next_one(
     assert log == 'echo: "hi"\necho: "hi"\n'
 
 
+@pytest.mark.posix
 async def test_a_task_that_may_not_continue_ends_without_a_report(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -191,6 +193,7 @@ async def test_a_task_that_may_not_continue_ends_without_a_report(
     assert farm.statuses() == ["active"]
 
 
+@pytest.mark.posix
 async def test_a_task_continues_when_the_farm_sends_invalid_answers(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -224,6 +227,7 @@ async def test_a_worker_for_one_task_leaves_after_it(farm: FakeManager, tmp_path
     assert (farm.order.count("task"), farm.order[-1]) == (1, "sign-off")
 
 
+@pytest.mark.linux
 async def test_programs_get_the_configured_oom_score(farm: FakeManager, tmp_path: Path) -> None:
     farm.assign_task(_exec("cat", "/proc/self/oom_score_adj"))
     async with at_work(worker(farm, tmp_path, oom_score_adjust=717)):
@@ -246,6 +250,7 @@ async def test_a_sleeping_worker_wakes_up_on_request(farm: FakeManager, tmp_path
         await farm.next_call("task")
 
 
+@pytest.mark.posix
 async def test_a_stopped_worker_ends_its_process_and_signs_off(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -261,6 +266,7 @@ async def test_a_stopped_worker_ends_its_process_and_signs_off(
     assert farm.order[-1] == "sign-off"
 
 
+@pytest.mark.posix
 async def test_programs_of_a_killed_worker_are_ended_after_its_restart(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -277,6 +283,7 @@ async def test_programs_of_a_killed_worker_are_ended_after_its_restart(
             await left.wait()
 
 
+@pytest.mark.posix
 async def test_running_programs_are_recorded_on_disk(farm: FakeManager, tmp_path: Path) -> None:
     farm.assign_task(LONG)
     async with at_work(worker(farm, tmp_path)):

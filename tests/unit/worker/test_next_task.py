@@ -22,6 +22,8 @@ from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 
 LIMIT_S = 60
 
+pytestmark = pytest.mark.posix
+
 
 class SlowFileProvider:
     """Saves the results of the first task only once the next one has begun."""

@@ -10,6 +10,8 @@ from flamenco_p2p.worker import oom_score
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from tests.unit.worker.recording_context import RecordingContext
 
+pytestmark = pytest.mark.linux
+
 OWN = Path("/proc/self/oom_score_adj")
 
 

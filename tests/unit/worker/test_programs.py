@@ -108,6 +108,7 @@ def test_versions_are_parsed(line: str, version: tuple[int, int, int] | None) ->
     assert programs._parse_version(["warning first", line]) == version
 
 
+@pytest.mark.posix
 async def test_the_error_names_a_program_that_is_not_a_blender(tmp_path: Path) -> None:
     impostor = tmp_path / "blender"
     impostor.write_text("#!/bin/sh\necho hello")
@@ -119,6 +120,7 @@ async def test_the_error_names_a_program_that_is_not_a_blender(tmp_path: Path) -
     assert "no such file or directory" in text
 
 
+@pytest.mark.posix
 async def test_a_configured_blender_is_preferred(tmp_path: Path) -> None:
     own = tmp_path / "blender"
     own.write_text("#!/bin/sh\necho Blender 9.1.2")
@@ -129,6 +131,7 @@ async def test_a_configured_blender_is_preferred(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.posix
 def test_blender_is_found_in_the_applications_folder_of_a_mac(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -157,6 +160,7 @@ async def test_the_embedded_blender_is_found_with_its_version() -> None:
     assert embedded.version >= (4, 2, 0)
 
 
+@pytest.mark.skipif(shutil.which("ffmpeg") is None, reason="FFmpeg is not installed")
 async def test_ffmpeg_is_found_in_the_path_or_else_in_its_wheel(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -167,6 +171,7 @@ async def test_ffmpeg_is_found_in_the_path_or_else_in_its_wheel(
     assert await programs.find_ffmpegs() == [embedded]
 
 
+@pytest.mark.posix
 async def test_an_ffmpeg_with_h264_is_preferred(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -189,6 +194,7 @@ async def test_an_ffmpeg_with_h264_is_preferred(
         ("darwin", "Library/Application Support/Steam", "Blender.app/Contents/MacOS/Blender"),
     ],
 )
+@pytest.mark.posix
 def test_blender_is_found_in_all_libraries_of_steam(
     platform: str, steam: str, program: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -211,6 +217,7 @@ async def test_a_path_into_the_microsoft_store_is_explained() -> None:
     assert "Microsoft Store" in await programs.probe_blender("configured", path)
 
 
+@pytest.mark.blender
 async def test_the_microsoft_store_is_explained_where_no_other_blender_fits(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -224,6 +231,7 @@ async def test_the_microsoft_store_is_explained_where_no_other_blender_fits(
     assert "Microsoft Store" in found.choose_blender(BlenderRequirement((9, 0), True)).reason
 
 
+@pytest.mark.posix
 async def test_a_copied_blender_may_wait_while_the_system_checks_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

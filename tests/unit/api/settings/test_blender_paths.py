@@ -119,6 +119,7 @@ async def test_no_program_is_run_for_other_users(node: Node, program: str) -> No
     assert not has_run(program)
 
 
+@pytest.mark.posix
 async def test_this_machines_user_may_check_any_program(node: Node, program: str) -> None:
     node.programs.set_result(FOUND)
     for requested in (program, program.rpartition("/")[0]):
@@ -135,7 +136,7 @@ async def test_this_machines_user_may_check_any_program(node: Node, program: str
         ("/no/such/blender", "input_path", "There is no such program"),
         ("./blender", "input_path", "There is no such program"),
         ("gimp", "path_envvar", "There is no such program"),
-        ("b", "path_envvar", "is not a working Blender"),
+        pytest.param("b", "path_envvar", "is not a working Blender", marks=pytest.mark.posix),
     ],
 )
 async def test_a_program_that_is_not_blender_is_refused_with_a_reason(

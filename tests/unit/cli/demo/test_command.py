@@ -16,7 +16,7 @@ async def programs_for_scene(scene):
 
 async def run_demo(folder, *_, **__):
     (folder / "demo-1").mkdir()
-    print(folder, flush=True)
+    print(folder.name, flush=True)
     await asyncio.sleep(float(sys.argv[1]))
     raise SystemExit
 
@@ -35,7 +35,7 @@ def test_the_next_demo_deletes_the_folders_of_killed_ones_only(tmp_path: Path) -
     with start(60) as running, start(60) as killed:
         assert running.stdout is not None
         assert killed.stdout is not None
-        folders = [Path(demo.stdout.readline().strip()) for demo in (running, killed)]
+        folders = [tmp_path / demo.stdout.readline().strip() for demo in (running, killed)]
         killed.kill()
         killed.wait()
         assert {*tmp_path.iterdir()} == {*folders}

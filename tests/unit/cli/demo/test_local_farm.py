@@ -71,6 +71,7 @@ def test_the_nodes_end_with_a_demo_that_is_killed(tmp_path: Path) -> None:
             started.kill()
 
 
+@pytest.mark.posix
 async def test_a_node_that_does_not_stop_in_time_is_killed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

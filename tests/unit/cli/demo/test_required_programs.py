@@ -34,7 +34,7 @@ def machine(monkeypatch: pytest.MonkeyPatch, *found: Programs, root: bool) -> No
         return next(answers)
 
     monkeypatch.setattr(required_programs, "find_programs", find_programs)
-    monkeypatch.setattr("os.geteuid", lambda: 0 if root else 1000)
+    monkeypatch.setattr("os.geteuid", lambda: 0 if root else 1000, raising=False)
 
 
 @pytest.fixture
@@ -49,6 +49,7 @@ def apt_calls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return calls
 
 
+@pytest.mark.posix
 def test_root_gets_missing_libraries_installed(
     apt_calls: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -60,6 +61,7 @@ def test_root_gets_missing_libraries_installed(
     assert f"apt-get install -y {LIBRARIES_DEBIAN}" in capsys.readouterr().err
 
 
+@pytest.mark.posix
 def test_a_failed_installation_of_libraries_is_reported_with_the_reason(
     apt_calls: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -69,6 +71,7 @@ def test_a_failed_installation_of_libraries_is_reported_with_the_reason(
         asyncio.run(required_programs.programs_for_scene(SCENE))
 
 
+@pytest.mark.posix
 def test_nothing_is_installed_without_root(
     apt_calls: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

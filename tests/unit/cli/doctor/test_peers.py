@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -72,13 +71,11 @@ async def test_another_node_reports_its_clock_and_whether_it_can_connect_back() 
     assert found.other_local_nodes == ("bert",)
 
 
-async def test_a_node_that_does_not_answer_is_reported_as_unreachable() -> None:
-    with socket.socket() as closed_port:
-        closed_port.bind(("127.0.0.1", 0))
-        url = f"http://127.0.0.1:{closed_port.getsockname()[1]}"
-        known = farm(node("anna", f"http://127.0.0.1:{PORT}/"), node("bert", url), node("cleo", ""))
-        found = await probe_peers(known, FACTS, frozenset())
-        assert await query_own_node(url) is None
+async def test_a_node_that_does_not_answer_is_reported_as_unreachable(free_port: int) -> None:
+    url = f"http://127.0.0.1:{free_port}"
+    known = farm(node("anna", f"http://127.0.0.1:{PORT}/"), node("bert", url), node("cleo", ""))
+    found = await probe_peers(known, FACTS, frozenset())
+    assert await query_own_node(url) is None
     bert, cleo = found.other_nodes
     assert (bert.reached, bert.can_call_back, bert.clock_skew_s) == (False, None, None)
     assert bert.unreachable_reason == "connection refused"

@@ -60,6 +60,7 @@ def test_a_new_file_follows_one_that_another_program_has_moved(tmp_path: Path) -
     assert "an event" in path.read_text(encoding="utf-8")
 
 
+@pytest.mark.posix
 def test_a_full_disk_loses_records_without_tracebacks(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -19,6 +19,7 @@ HOME = "/home/b 100% o'x"
         ("venv", [f"{HOME}/venv/bin/python", "-m", "pip", "uninstall", "flamenco-p2p"]),
     ],
 )
+@pytest.mark.posix
 def test_the_last_command_can_be_pasted(
     folder: str, command: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

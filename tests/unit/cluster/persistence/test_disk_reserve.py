@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -23,7 +24,8 @@ def test_the_reserve_takes_up_space_until_it_is_needed(
 ) -> None:
     reserve = DiskReserve(tmp_path)
     assert reserve.fill()
-    assert (tmp_path / NAME).stat().st_blocks * 512 >= SIZE_BYTES
+    file = (tmp_path / NAME).stat()
+    assert (file.st_size if os.name == "nt" else file.st_blocks * 512) >= SIZE_BYTES
     assert reserve.release()
     assert not (tmp_path / NAME).exists()
     assert not reserve.release()

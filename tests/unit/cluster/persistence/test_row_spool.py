@@ -72,6 +72,7 @@ def test_a_new_transfer_replaces_the_rows_of_the_previous_one(
     assert spool.read_chunk(2, 99) is None
 
 
+@pytest.mark.posix
 def test_the_spool_leaves_no_file(farm: FarmOnPaper, spool: RowSpool, tmp_path: Path) -> None:
     spool.fill(1, farm.state.db, 0)
     assert {path.name.partition("-")[0] for path in tmp_path.iterdir()} == {"farm.db"}

@@ -202,6 +202,7 @@ async def fill_with_jobs(member: Member, tried: list[int] | None = None) -> None
         await member.replica.propose(begin_job(number, "x" * 10_000))
 
 
+@pytest.mark.posix
 async def test_proposals_fail_while_the_disk_is_full(
     disk: SmallDisk, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -235,6 +236,7 @@ async def wait_for_free_space(member: Member) -> None:
                 return
 
 
+@pytest.mark.posix
 async def test_writes_that_waited_for_free_space_are_applied(disk: SmallDisk) -> None:
     async with alone(disk.folder / "node") as member:
         disk.fill()
@@ -246,6 +248,7 @@ async def test_writes_that_waited_for_free_space_are_applied(disk: SmallDisk) ->
         await member.replica.propose(jd.CompleteJob(job=job_id(tried[-1]), task_count=0))
 
 
+@pytest.mark.posix
 async def test_decisions_accepted_before_the_disk_was_full_are_kept(disk: SmallDisk) -> None:
     folder = disk.folder / "node"
     accepted = []
@@ -266,6 +269,7 @@ async def test_decisions_accepted_before_the_disk_was_full_are_kept(disk: SmallD
         assert {*accepted, job_id(500)} <= {*await member.jobs()}
 
 
+@pytest.mark.posix
 async def test_a_node_with_a_full_disk_can_restart_without_data_loss(
     disk: SmallDisk,
 ) -> None:
@@ -281,6 +285,7 @@ async def test_a_node_with_a_full_disk_can_restart_without_data_loss(
         assert await member.jobs() == [job_id(1)]
 
 
+@pytest.mark.posix
 async def test_starting_with_a_full_disk_fails_cleanly(
     disk: SmallDisk,
 ) -> None:

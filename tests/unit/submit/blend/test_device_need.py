@@ -87,7 +87,7 @@ bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
 
 
-@pytest.fixture(scope="module", params=["blender", "bpy"])
+@pytest.fixture(scope="module", params=[pytest.param("blender", marks=pytest.mark.blender), "bpy"])
 def file(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a file with scenes for all devices, saved by an older and a newer Blender."""
     folder = tmp_path_factory.mktemp("devices")

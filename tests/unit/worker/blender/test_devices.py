@@ -81,6 +81,7 @@ async def asked(programs: Programs) -> RenderDevices:
         ("AMD beside NVIDIA", "OPTIX", ["NVIDIA RTX A4000"]),
     ],
 )
+@pytest.mark.posix
 async def test_the_best_cards_of_a_machine_are_chosen(
     machine_with: str, types: str, best: list[str], tmp_path: Path
 ) -> None:
@@ -92,6 +93,7 @@ async def test_the_best_cards_of_a_machine_are_chosen(
     assert choice == (types, "\n".join(best), "")
 
 
+@pytest.mark.posix
 async def test_the_memory_of_cards_is_known_from_their_driver(tmp_path: Path) -> None:
     found = await asked(fake_blender(tmp_path, *answer([("OPTIX", "NVIDIA RTX A4000")])))
     card = GraphicsCard(type="OPTIX", name="NVIDIA RTX A4000", memory_mib=16 << 10)
@@ -114,6 +116,7 @@ def test_a_scene_that_did_not_fit_needs_more_than_the_smallest_card_that_was_use
     assert devices.missing_device("It crashed.", programs, need) is None
 
 
+@pytest.mark.posix
 async def test_a_blender_is_asked_again_only_after_a_change(
     tmp_path: Path, machine: dict[str, GraphicsDrivers]
 ) -> None:
@@ -128,6 +131,7 @@ async def test_a_blender_is_asked_again_only_after_a_change(
     assert starts(tmp_path) == 2
 
 
+@pytest.mark.posix
 async def test_a_machine_without_cards_knows_it_without_starting_blender(
     tmp_path: Path, machine: dict[str, GraphicsDrivers]
 ) -> None:
@@ -139,6 +143,7 @@ async def test_a_machine_without_cards_knows_it_without_starting_blender(
     assert not (tmp_path / "starts").exists()
 
 
+@pytest.mark.posix
 async def test_a_driver_that_crashes_blender_counts_as_no_card_until_the_next_start(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,6 +158,7 @@ async def test_a_driver_that_crashes_blender_counts_as_no_card_until_the_next_st
     assert starts(tmp_path) == 2
 
 
+@pytest.mark.posix
 async def test_a_driver_that_hangs_is_given_up(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -168,6 +174,7 @@ async def test_a_driver_that_hangs_is_given_up(
         (["kill -SEGV $$"], "Blender crashed when it drew a test picture."),
     ],
 )
+@pytest.mark.posix
 async def test_cards_stay_known_where_blender_cannot_draw(
     ending: list[str], says: str, tmp_path: Path
 ) -> None:
@@ -185,6 +192,7 @@ async def test_cards_stay_known_where_blender_cannot_draw(
         ("", Drawing.UNKNOWN, ""),  # a Blender that is newer than the script
     ],
 )
+@pytest.mark.posix
 async def test_only_a_blender_that_says_so_cannot_draw(
     drawing: str, expected: Drawing, problem: str, tmp_path: Path
 ) -> None:
@@ -192,6 +200,7 @@ async def test_only_a_blender_that_says_so_cannot_draw(
     assert (found.eevee, found.eevee_problem) == (expected, problem)
 
 
+@pytest.mark.posix
 async def test_an_answer_about_other_features_is_asked_for_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -210,6 +219,7 @@ async def test_an_answer_about_other_features_is_asked_for_again(
         ("embedded_blender", ("AVIF", "AVI_JPEG", "AVI_RAW")),
     ],
 )
+@pytest.mark.linux  # only its drivers draw without a card
 async def test_real_blenders_answer(
     blender: str, missing: tuple[str, ...], request: pytest.FixtureRequest
 ) -> None:

@@ -13,6 +13,8 @@ import pytest
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.open_blender import OpenBlender, Setup
 
+pytestmark = pytest.mark.posix
+
 ARGV = (sys.executable, "-IS", str(Path(__file__).parents[3] / "stand_in_blender.py"))
 USUAL = psutil.Process().nice()
 LOWER = min(USUAL + process.NICE_INCREMENT, process.LOWEST_NICE_INCREMENT)

@@ -59,6 +59,7 @@ def exr(path: Path, *, rows: int = 4, finished: bool = True) -> Path:
         (["-o", "/d/#", "--", "-f", "1"], []),
     ],
 )  # fmt: skip
+@pytest.mark.posix
 def test_the_frames_of_a_command_line_are_predicted(args: list[str], files: list[str]) -> None:
     assert expected_frame_patterns(args, "/job/file.blend") == files
 

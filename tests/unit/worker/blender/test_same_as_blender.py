@@ -7,6 +7,7 @@ scenes; another one gets the job type's arguments for each scene through the wor
 from __future__ import annotations
 
 import asyncio
+import os
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -100,7 +101,11 @@ def test_frames_are_the_same_as_blenders_for_all_settings(
     (shown,) = {scene["settings"]["shown_file"] for scene in scenes} - {""}
     copy = tmp_path / "copy.blend"  # as on machines that downloaded the files
     copy.write_bytes(blendfile.read_bytes())
-    failed = asyncio.run(on_the_farm(Programs((program,)), copy, shown, renders))
+    failed = {}
+    at_once = 25 if os.name == "nt" else len(renders)  # a command line has 32,767 characters there
+    for first in range(0, len(renders), at_once):
+        part = renders[first : first + at_once]
+        failed |= asyncio.run(on_the_farm(Programs((program,)), copy, shown, part))
 
     differing = {
         changed: failed.get(changed, "other pixels or names")

@@ -42,6 +42,7 @@ def render(file: Path, output: str, frames: str, *more: str) -> dict[str, Any]:
     }
 
 
+@pytest.mark.posix
 async def test_frames_saved_after_the_graphics_card_failed_are_not_kept(tmp_path: Path) -> None:
     good, black = tmp_path / "0001.png", tmp_path / "0002.png"
     Image.new("RGB", (1, 1)).save(good)
@@ -56,6 +57,7 @@ async def test_frames_saved_after_the_graphics_card_failed_are_not_kept(tmp_path
     assert not black.exists()  # else the next machine would skip this frame
 
 
+@pytest.mark.posix
 async def test_a_frame_that_blender_saves_while_it_is_being_ended_is_not_kept(
     tmp_path: Path,
 ) -> None:
@@ -123,6 +125,7 @@ async def test_errors_name_wrong_parameters(values: dict[str, Any], says: str) -
     assert not context.lines
 
 
+@pytest.mark.posix
 async def test_another_program_name_is_used_unchanged(tmp_path: Path) -> None:
     context = RecordingContext()
     exe = fake_blender(tmp_path, "echo $@")
@@ -131,6 +134,7 @@ async def test_another_program_name_is_used_unchanged(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("exe", ["blender", "blender.exe"])
+@pytest.mark.posix
 async def test_the_default_name_means_a_suitable_blender(tmp_path: Path, exe: str) -> None:
     path = fake_blender(tmp_path, "echo $@")
     program = BlenderProgram((4, 2, 0), "installed", (path, "first"), path)
@@ -197,11 +201,13 @@ async def test_without_a_suitable_blender_the_error_gives_the_reason() -> None:
         ),
     ],
 )
+@pytest.mark.posix
 async def test_a_failure_of_blender_is_explained(tmp_path: Path, script: str, text: str) -> None:
     values = {"exe": fake_blender(tmp_path, script), "blendfile": ""}
     assert await failure(values, RecordingContext()) == text
 
 
+@pytest.mark.posix
 async def test_a_blender_that_continues_in_the_wrong_scene_is_ended(tmp_path: Path) -> None:
     script = "echo \"Can't find scene: 'X' in file: '/f'\"; exec sleep 1000"
     context = RecordingContext()
@@ -211,6 +217,7 @@ async def test_a_blender_that_continues_in_the_wrong_scene_is_ended(tmp_path: Pa
     assert context.output() == ["Can't find scene: 'X' in file: '/f'"]
 
 
+@pytest.mark.posix
 async def test_missing_linked_files_are_a_remark_not_a_failure(tmp_path: Path) -> None:
     context = RecordingContext()
     lines = "; ".join(f"echo \"Warning: Unable to open '/{n}.blend': No such file\"" for n in "ab")
@@ -221,6 +228,7 @@ async def test_missing_linked_files_are_a_remark_not_a_failure(tmp_path: Path) -
     assert any(line.startswith("note: A linked file is missing: /b") for line in context.lines)
 
 
+@pytest.mark.posix
 async def test_rendering_no_frame_is_a_failure_unless_blender_is_quiet(
     tmp_path: Path,
 ) -> None:
@@ -229,6 +237,7 @@ async def test_rendering_no_frame_is_a_failure_unless_blender_is_quiet(
     await run_command("blender-render", {**values, "argsBefore": ["-q"]}, RecordingContext())
 
 
+@pytest.mark.posix
 async def test_a_frame_that_blender_leaves_out_is_a_failure(tmp_path: Path) -> None:
     lines = ("Saved: '/1.png'", "Error: The engine gave up", "Saved: '/3.png'")
     exe = fake_blender(tmp_path, "\n".join(f'echo "{line}"' for line in lines))
@@ -236,6 +245,7 @@ async def test_a_frame_that_blender_leaves_out_is_a_failure(tmp_path: Path) -> N
     assert text == "Blender rendered only 2 of 3 frames. Blender says: The engine gave up"
 
 
+@pytest.mark.posix
 async def test_a_missing_output_file_is_a_failure(tmp_path: Path) -> None:
     exe = fake_blender(tmp_path, f"echo \"Saved: '{tmp_path}/1.png'\"")
     assert "no such file" in await failure({"exe": exe, "blendfile": ""}, RecordingContext())

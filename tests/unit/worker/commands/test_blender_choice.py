@@ -77,6 +77,7 @@ async def test_a_task_without_another_blender_fails_with_the_cause(
     assert len(context.started) == 1
 
 
+@pytest.mark.posix
 async def test_a_blender_that_a_person_chose_is_not_replaced(
     denoised_scene: Path,
     forked_installed: BlenderProgram,
@@ -90,6 +91,7 @@ async def test_a_blender_that_a_person_chose_is_not_replaced(
         await run_command("blender-render", values, context)
 
 
+@pytest.mark.posix
 async def test_any_suitable_blender_may_make_the_video(tmp_path: Path) -> None:
     poor, rich = (
         fake_blender(tmp_path, "poor", ""),
@@ -112,6 +114,7 @@ async def test_any_suitable_blender_may_make_the_video(tmp_path: Path) -> None:
     assert tried == ["poor", "rich"]
 
 
+@pytest.mark.posix
 async def test_what_only_secondary_scenes_need_is_a_warning_with_the_frame(tmp_path: Path) -> None:
     poor = fake_blender(tmp_path, "poor", 'echo "Error: Build without OpenImageDenoiser"')
     need = DeviceNeed(secondary=("OPENIMAGEDENOISE",))
@@ -152,6 +155,7 @@ NO_ENGINE = (
         NO_ENGINE,
     ],
 )
+@pytest.mark.posix
 async def test_all_that_a_blender_may_lack_leads_to_another_one(
     problem: str, tmp_path: Path
 ) -> None:
@@ -163,6 +167,7 @@ async def test_all_that_a_blender_may_lack_leads_to_another_one(
     assert context.output()[-2:] == ["rich", "rendered"]
 
 
+@pytest.mark.posix
 async def test_an_engine_that_only_another_scene_uses_does_not_matter(tmp_path: Path) -> None:
     here = Programs((fake_blender(tmp_path, "poor", NO_ENGINE), fake_blender(tmp_path, "rich", "")))
     context = RecordingContext(programs=here)
@@ -172,6 +177,7 @@ async def test_an_engine_that_only_another_scene_uses_does_not_matter(tmp_path: 
 
 
 @pytest.mark.parametrize("newer_allowed", [True, False])
+@pytest.mark.posix
 async def test_a_blender_that_is_known_to_lack_something_is_not_started(
     newer_allowed: bool, tmp_path: Path
 ) -> None:

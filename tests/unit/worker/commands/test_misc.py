@@ -63,6 +63,7 @@ def test_values_are_printed_as_in_flamenco(value: object, text: str) -> None:
     assert format_value(value) == text
 
 
+@pytest.mark.posix
 async def test_the_error_contains_the_exit_code() -> None:
     context = RecordingContext()
     text = await failure("exec", {"exe": "sh", "args": ["-c", "exit 3"]}, context)
@@ -70,11 +71,13 @@ async def test_the_error_contains_the_exit_code() -> None:
     assert context.started == context.ended
 
 
+@pytest.mark.posix
 async def test_a_signal_is_reported_as_code_minus_one() -> None:
     text = await failure("exec", {"exe": "sh", "args": ["-c", "kill -9 $$"]})
     assert text == "command exited abnormally with code -1"
 
 
+@pytest.mark.posix
 async def test_exec_logs_its_command_line_and_output_with_the_process_id() -> None:
     context = RecordingContext()
     await run_command("exec", {"exe": "echo", "args": ["a b", 24.0]}, context)
@@ -93,6 +96,7 @@ async def test_exec_names_a_missing_program() -> None:
     assert "executable file not found in $PATH" in text
 
 
+@pytest.mark.posix
 async def test_cancelling_exec_ends_the_program() -> None:
     context = RecordingContext()
     running = asyncio.Task(run_command("exec", {"exe": "sleep", "args": [1000]}, context))
@@ -168,6 +172,7 @@ async def test_sleep_refuses_invalid_durations(value: object, says: str) -> None
     assert says in await failure("sleep", {"duration_in_seconds": value})
 
 
+@pytest.mark.posix
 async def test_programs_of_a_job_with_transferred_files_get_its_command_prefix() -> None:
     folders = TaskFolders(checkout="/in", outputs="/out", programs_begin=("env", "HEEDS=modes"))
     context = RecordingContext(folders=folders)

@@ -111,6 +111,7 @@ async def last_update(
     return farm.updates[-1]
 
 
+@pytest.mark.posix
 async def test_results_are_reported_with_the_end_of_the_task(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -119,6 +120,7 @@ async def test_results_are_reported_with_the_end_of_the_task(
     assert [file["path"] for file in last["files"]] == ["1.png"]
 
 
+@pytest.mark.posix
 async def test_a_task_is_requeued_if_its_files_are_unavailable(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -132,6 +134,7 @@ async def test_a_task_is_requeued_if_its_files_are_unavailable(
     ("error", "cause"),
     [(DiskShareFull(9, 0), ReturnCause.NO_DISK_SPACE), (NotShared("/mnt"), ReturnCause.NOT_SHARED)],
 )
+@pytest.mark.posix
 async def test_the_manager_learns_that_a_task_is_requeued_because_of_the_storage(
     farm: FakeManager, tmp_path: Path, error: FarmError, cause: ReturnCause
 ) -> None:
@@ -141,6 +144,7 @@ async def test_the_manager_learns_that_a_task_is_requeued_because_of_the_storage
     assert parse_task_update(encode(last | {"activity": ""})).return_cause is cause
 
 
+@pytest.mark.posix
 async def test_a_task_fails_if_no_machine_can_use_its_files(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -151,6 +155,7 @@ async def test_a_task_fails_if_no_machine_can_use_its_files(
     assert "The list of files cannot be used." in last["activity"]
 
 
+@pytest.mark.posix
 async def test_a_task_that_fails_on_a_full_disk_is_requeued(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -165,6 +170,7 @@ async def test_a_task_that_fails_on_a_full_disk_is_requeued(
 
 @pytest.mark.parametrize("checks", range(3))
 @pytest.mark.parametrize("script", ["true", "exit 1"])
+@pytest.mark.posix
 async def test_a_task_counts_only_if_its_shared_folder_is_there_before_and_after(
     farm: FakeManager, tmp_path: Path, checks: int, script: str
 ) -> None:
@@ -180,4 +186,4 @@ async def test_a_task_counts_only_if_its_shared_folder_is_there_before_and_after
 def test_messages_name_the_artists_files_instead_of_their_copies() -> None:
     folders = TaskFolders(checkout=str(Path("work", "files")), outputs="out")
     copy = Path(folders.checkout, "home/anna/wood.png")
-    assert with_artists_paths(f"No “{copy}”.", folders) == "No “/home/anna/wood.png”."
+    assert with_artists_paths(f"No “{copy}”.", folders) == f"No “/{Path('home/anna/wood.png')}”."

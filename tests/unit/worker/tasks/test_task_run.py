@@ -174,6 +174,7 @@ async def test_start_steps_and_end_are_reported_in_order(
     assert steps[-1] == 4
 
 
+@pytest.mark.posix
 async def test_times_are_reported_unless_a_program_may_have_rendered_unnoticed(
     farm: FakeManager, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -205,6 +206,7 @@ async def test_memory_and_remarks_are_reported_as_fields_and_in_the_message(
     assert end["activity"] == "Completed with up to 1.23 GB of memory. It is dark. It is silent."
 
 
+@pytest.mark.posix
 async def test_every_log_line_is_reported_once_and_in_order(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -216,6 +218,7 @@ async def test_every_log_line_is_reported_once_and_in_order(
     assert max(map(len, chunks)) < 256 * 1024
 
 
+@pytest.mark.posix
 async def test_a_log_line_is_reported_while_the_program_still_runs(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -229,6 +232,7 @@ async def test_a_log_line_is_reported_while_the_program_still_runs(
     assert farm.statuses() == ["active"]
 
 
+@pytest.mark.posix
 async def test_a_failed_command_fails_the_task_with_its_message(
     farm: FakeManager, tmp_path: Path
 ) -> None:
@@ -242,6 +246,7 @@ async def test_a_failed_command_fails_the_task_with_its_message(
 
 
 @pytest.mark.blender
+@pytest.mark.posix
 async def test_the_error_of_a_killed_blender_contains_its_memory_use(
     farm: FakeManager, tmp_path: Path, installed_blender: BlenderProgram
 ) -> None:
@@ -269,6 +274,7 @@ async def test_the_error_of_a_killed_blender_contains_its_memory_use(
 
 
 @pytest.mark.blender
+@pytest.mark.posix
 async def test_a_task_does_not_count_the_memory_of_a_blender_that_waits(
     farm: FakeManager,
     tmp_path: Path,
@@ -315,6 +321,7 @@ async def test_an_internal_error_fails_the_task_and_is_named(
     assert farm.statuses() == ["active", "failed"]
 
 
+@pytest.mark.posix
 async def test_a_reassigned_task_is_not_started(farm: FakeManager, tmp_path: Path) -> None:
     farm.answers["update"].put_nowait((409, {"message": "not yours"}))
     witness = tmp_path / "witness"
@@ -323,6 +330,7 @@ async def test_a_reassigned_task_is_not_started(farm: FakeManager, tmp_path: Pat
     assert not witness.exists()
 
 
+@pytest.mark.posix
 async def test_reassigning_a_task_ends_its_program(farm: FakeManager, tmp_path: Path) -> None:
     farm.answers["update"].put_nowait((204, None))
     farm.answers["update"].put_nowait((409, {"message": "not yours any more"}))

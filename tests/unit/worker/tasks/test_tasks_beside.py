@@ -75,6 +75,7 @@ async def three_at_work(farm: FakeManager, worker: WorkerLoop, folder: Path) -> 
     return pipes
 
 
+@pytest.mark.posix
 async def test_each_task_is_reported_and_the_next_one_is_asked_for_beside_the_others(
     farm: FakeManager, worker: WorkerLoop, tmp_path: Path
 ) -> None:
@@ -93,6 +94,7 @@ async def test_each_task_is_reported_and_the_next_one_is_asked_for_beside_the_ot
     assert farm.statuses() == ["active"] * 3 + ["completed"] * 3
 
 
+@pytest.mark.posix
 async def test_a_canceled_task_ends_while_the_others_go_on(
     farm: FakeManager, worker: WorkerLoop, tmp_path: Path
 ) -> None:
@@ -104,6 +106,7 @@ async def test_a_canceled_task_ends_while_the_others_go_on(
         await until(lambda: len(worker._runner._children.pids()) == 2)
 
 
+@pytest.mark.posix
 async def test_a_worker_that_stops_ends_all_its_tasks_before_it_signs_off(
     farm: FakeManager, worker: WorkerLoop, tmp_path: Path
 ) -> None:
@@ -116,6 +119,7 @@ async def test_a_worker_that_stops_ends_all_its_tasks_before_it_signs_off(
     assert "completed" not in farm.statuses()
 
 
+@pytest.mark.posix
 async def test_a_worker_sleeps_after_the_end_of_its_present_tasks(
     farm: FakeManager, worker: WorkerLoop, tmp_path: Path
 ) -> None:
