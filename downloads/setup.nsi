@@ -54,7 +54,7 @@ Section
   Delete "$INSTDIR\flamenco-p2p-*-setup.exe"
   CopyFiles /SILENT "$EXEPATH" "$INSTDIR\${NAME}" ; offered to other machines at /get
   WriteUninstaller "$INSTDIR\uninstall.exe"
-  CreateShortCut "$SMPROGRAMS\Render farm.lnk" "$INSTDIR\Render Farm.exe" "" "$INSTDIR\icon.ico"
+  CreateShortCut "$SMPROGRAMS\Render Farm.lnk" "$INSTDIR\Render Farm.exe" "" "$INSTDIR\icon.ico"
   CreateDirectory "$LOCALAPPDATA\Microsoft\WindowsApps"
   FileOpen $0 "${COMMAND}" w
   ; cmd reads the file in another encoding than this writes it, so it must not contain the user's name.
@@ -88,7 +88,7 @@ Section "Uninstall"
   DeleteRegValue HKCU "Software\Microsoft\Windows\CurrentVersion\Run" "flamenco-p2p"
   Delete "$SMSTARTUP\flamenco-p2p.cmd"
   Delete "${COMMAND}"
-  Delete "$SMPROGRAMS\Render farm.lnk"
+  Delete "$SMPROGRAMS\Render Farm.lnk"
   RMDir /r "$INSTDIR"
   done:
 SectionEnd

@@ -21,7 +21,7 @@ jobs:
       matrix:
         system: [ubuntu-24.04, windows-2025, macos-15, macos-15-intel]
     runs-on: ${{ matrix.system }}
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - run: git config --global core.autocrlf false # tests compare files byte by byte
       - uses: actions/checkout@v5

@@ -242,6 +242,7 @@ class _Node:
             SubmissionContext(
                 url=lambda: self.server.url,
                 shared_folders=lambda: self.settings.shared_folders,
+                shared_paths_differ=lambda: self.settings.variables.has_differing_folders(),
                 target=LocalUploadTarget(self.blobs, node, self.transfers.disk_cache),
                 register_output_folder=lambda output: {
                     "home": node,

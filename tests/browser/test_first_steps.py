@@ -35,8 +35,10 @@ def test_an_add_on_that_was_installed_in_another_way_is_noticed(
 def test_the_first_steps_stay_until_the_first_job_is_done(
     page: Page, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def install(*_: object) -> list[str]:
-        return ["Restart Blender if it is open."]
+    async def install(*_: object) -> tuple[int, list[str]]:
+        return outcomes.pop()
+
+    outcomes = [(0, ["Restart Blender if it is open."]), (2, ["No Blender was found."])]
 
     monkeypatch.setattr(machines, "_run_own_program", install)
     page.goto(node.url)
@@ -45,6 +47,9 @@ def test_the_first_steps_stay_until_the_first_job_is_done(
     expect(page.get_by_text("flamenco-p2p submit scene.blend")).to_be_hidden()
     expect(page.get_by_text("no other machine can join")).to_contain_text("without --host")
     assert serious_violations(page) == []
+    main.click()
+    expect(page.get_by_text("No Blender was found.")).to_be_visible()
+    expect(main).to_have_text(["Install the add-on"])
     main.click()
     expect(page.get_by_text("Restart Blender if it is open.")).to_be_visible()
     expect(page.get_by_text("Install the add-on")).to_have_count(0)

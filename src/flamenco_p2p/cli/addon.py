@@ -108,7 +108,8 @@ def _require_blenders(paths: Sequence[str], act: str) -> list[BlenderProgram]:
         )
     raise Refused(
         "No Blender was found on this machine.",
-        remedy=f"Give its path: flamenco-p2p addon {act} --blender PATH.",
+        remedy="Get one from blender.org. If there is one, give its path: "
+        f"flamenco-p2p addon {act} --blender PATH.",
     )
 
 

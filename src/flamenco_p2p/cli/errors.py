@@ -6,8 +6,11 @@ import atexit
 import errno
 import gc
 import io
+import os
+import re
 import sys
 import traceback
+from collections.abc import Iterator
 from typing import Any, Final
 
 import click
@@ -57,6 +60,8 @@ class ErrorReportingGroup(click.Group):
         for stream in (sys.stdout, sys.stderr):
             if isinstance(stream, io.TextIOWrapper):
                 stream.reconfigure(encoding=encoding, errors="replace")
+        if sys.platform == "win32" and not args and "args" not in more:
+            more["args"] = [*_with_paths_expanded(sys.argv[1:])]
         return super().main(*args, **more)
 
     def invoke(self, context: click.Context) -> Any:
@@ -77,6 +82,20 @@ class ErrorReportingGroup(click.Group):
             context.exit(
                 EXIT_WRONG_INPUT if find_farm_error(error) is not None else EXIT_INTERNAL_ERROR
             )
+
+
+def _with_paths_expanded(words: list[str]) -> Iterator[str]:
+    """Expand what the shells of Windows leave to programs. Click would also change other texts."""
+    from glob import glob
+
+    for at, word in enumerate(words):
+        if word == "--":
+            yield from words[at:]
+            return
+        if re.match(r"(~|%\w+%)[\\/]", word):
+            word = os.path.expandvars(os.path.expanduser(word))  # noqa: PTH111 -- it stays a text
+        is_pattern = re.search(r"(?i)[*?].*\.blend$", word)
+        yield from (is_pattern and glob(word, recursive=True)) or [word]  # noqa: PTH207
 
 
 def _report(context: click.Context, error: Exception) -> None:

@@ -6,7 +6,7 @@ import gzip
 import os
 import zlib
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, cast
 
@@ -66,6 +66,16 @@ def check_blend_file(blendfile: Path) -> tuple[Path, tuple[int, int]]:
             raise Refused(f"“{path}” has no content: {why}.", remedy="Fetch or restore the file.")
         raise Refused(f"“{path}” is not a Blender file.", remedy="Give a .blend saved by Blender.")
     return path, version
+
+
+def as_on_disk(path: Path) -> Path:
+    """Return an absolute path in the case of its names on the disk, which Linux needs. Blocks."""
+    if os.name != "nt" or not path.name:
+        return path
+    folder = as_on_disk(path.parent)
+    with suppress(OSError):
+        return next((one for one in folder.iterdir() if one == path), folder / path.name)
+    return folder / path.name
 
 
 def require_utf8_path(path: Path) -> None:

@@ -17,7 +17,10 @@ import msgspec
 
 from flamenco_p2p.disk import read_json, write_atomically
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.system_tools import runs_on
 
+_BATCH_FILES: Final = (".bat", ".cmd")
+_WINDOWS_PROGRAMS: Final = (".exe", ".com", *_BATCH_FILES)
 _SHELL: Final = re.compile(r"(ba|da|k|z)?sh")
 _PYTHON: Final = re.compile(r"python[\d.]*")
 _PLAIN_OPTION: Final = re.compile(r"-[eux]+")  # after others, the next word may be no script
@@ -49,7 +52,14 @@ def load_command(data_dir: Path, hook: str) -> HookCommand | None:
 
 def find_program(name: str) -> str:
     """Return the absolute path of a program that the system can start. Raises `Refused`."""
-    if (found := shutil.which(name)) is None:
+    found = shutil.which(name)
+    is_file = found or os.path.isfile(name)  # noqa: PTH113 -- it may be too long for a name
+    if runs_on("win32") and is_file and not (found or name).lower().endswith(_WINDOWS_PROGRAMS):
+        raise Refused(
+            f"Windows cannot start “{name}”.",
+            remedy="Write its interpreter before it, such as `python` or `powershell -File`.",
+        )
+    if found is None:
         raise _not_found(name)
     if sys.platform != "win32":
         _check_script(found)
@@ -58,6 +68,8 @@ def find_program(name: str) -> str:
 
 def check_interpreted_script(argv: Sequence[str]) -> None:
     """Raise `Refused` if a command gives a shell or Python a script that it cannot run."""
+    if runs_on("win32") and (shutil.which(argv[0]) or "").lower().endswith(_BATCH_FILES):
+        _check_batch_arguments(argv[1:])
     program = Path(argv[0]).name.removesuffix(".exe")
     is_shell = bool(_SHELL.fullmatch(program)) and sys.platform != "win32"
     script = next((word for word in argv[1:] if not _PLAIN_OPTION.fullmatch(word)), "-")
@@ -70,6 +82,15 @@ def check_interpreted_script(argv: Sequence[str]) -> None:
         )
     if is_shell and (_start_of(script) or b"").partition(b"\n")[0].endswith(b"\r"):
         raise _windows_line_ends(script)
+
+
+def _check_batch_arguments(words: Sequence[str]) -> None:
+    for word in words:
+        if re.search('"' if " " in word else '["&|<>^]', word):  # one with spaces gets quotes
+            raise Refused(
+                f"Windows would read the argument “{word}” of a batch file as commands.",
+                remedy="Write it into the batch file instead.",
+            )
 
 
 def _start_of(path: str) -> bytes | None:

@@ -16,7 +16,7 @@ from flamenco_p2p.disk import real_path
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import Overrides
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.files.blend_file import check_blend_file, require_utf8_path
+from flamenco_p2p.files.blend_file import as_on_disk, check_blend_file, require_utf8_path
 from flamenco_p2p.library.announcement import announce_submission
 from flamenco_p2p.library.scene_output import existing_frames, skipped_text, without_frames
 from flamenco_p2p.library.target import TargetNode
@@ -91,7 +91,10 @@ def check_request(request: JobRequest) -> Scene | None:
         raise Refused(f"Blender's last frame is {LAST_FRAME}.", remedy="Check the frames.")
     if request.scene_output and request.file is None:
         raise Refused("Without a .blend, there is no scene.", remedy="Name a folder.")
-    return None if request.file is None else Scene(*check_blend_file(request.file))
+    if request.file is None:
+        return None
+    path, saved_by = check_blend_file(request.file)
+    return Scene(as_on_disk(path), saved_by)
 
 
 def image_job_type(chosen: str, *, test: bool) -> str:

@@ -44,6 +44,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
 
     url: Callable[[], str]
     shared_folders: Callable[[], Iterable[str]]
+    shared_paths_differ: Callable[[], bool] = lambda: False  # from system to system
     target: UploadTarget
     register_output_folder: Callable[[Path], Mapping[str, str]]
     digests: DigestCache

@@ -213,14 +213,14 @@ class FileUpload:
         """Store a file; return its version and blob, or None if it changed meanwhile."""
         path = Path(os.fsdecode(file.path))
         self._progress.begin_file(file.path)
-        before = _current_content(path, content.edits)
+        before = _current_content(content)
         if not file.edits:
             blob = self._put(path, file)
         elif before != content:
             raise _blend_changed(path)
         else:
             blob = self._put_edited(path, file)
-        if blob is None or before != _current_content(path, content.edits):
+        if blob is None or before != _current_content(content):
             return None
         return before, blob
 
@@ -278,13 +278,16 @@ def _content(file: NeededFile) -> FileVersion:
     return FileVersion(file.path, edits, file.size, file.mtime_ns, file.inode)
 
 
-def _current_content(path: Path, edits: bytes) -> FileVersion:
+def _current_content(earlier: FileVersion) -> FileVersion:
+    path = Path(os.fsdecode(earlier.path))  # on Windows, it has other slashes than the version
     try:
         status = path.stat()
     except OSError as error:
         why = error.strerror or error
         raise Refused(f"“{path}” can no longer be read: {why}.", remedy="Submit again.") from error
-    return FileVersion(os.fsencode(path), edits, status.st_size, status.st_mtime_ns, status.st_ino)
+    return FileVersion(
+        earlier.path, earlier.edits, status.st_size, status.st_mtime_ns, status.st_ino
+    )
 
 
 def _blend_changed(path: Path) -> BlendChanged:

@@ -36,10 +36,14 @@ def output_folder_problem(folder: str) -> Problem | None:
     """Return why files cannot be saved in a folder, which need not exist yet. Blocks."""
     if is_path_of_other_system(folder):
         return problems.unwritable(folder, "it is a path of Windows")
+    if sys.platform == "win32" and '"' in folder:
+        why = "it contains a quotation mark (in a terminal, leave out a backslash before one)"
+        return problems.unwritable(folder, why)
     path = Path(os.path.abspath(folder))  # noqa: PTH100 -- symlinks stay as the artist knows them
     try:
         parents = (one for one in (path, *path.parents) if os.path.lexists(one))
-        existing = next(parents, Path(path.anchor))  # a drive of Windows may be missing
+        if (existing := next(parents, None)) is None:
+            return problems.unwritable(folder, f"“{path.drive}” is not connected")
         if not existing.is_dir():
             return problems.unwritable(folder, f"“{existing}” is not a folder")
         _test_write(existing, path.relative_to(existing))

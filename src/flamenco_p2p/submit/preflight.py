@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -39,8 +40,9 @@ async def preflight(request: PreflightWanted, context: SubmissionContext) -> Pre
     copies_files = choice.mode == "peer"
     async with temporary_folder(context.folder) as folder:
         await complete_scan(
-            scan, request.output, request.profile, folder, copies_files=copies_files
-        )
+            scan, request.output, request.profile, folder, copies_files=copies_files,
+            paths_differ=context.shared_paths_differ(),
+        )  # fmt: skip
     if copies_files:
         try:
             await context.file_upload(Progress()).make_room(scan.files)
@@ -86,12 +88,16 @@ def _is_image(request: SubmissionWanted) -> bool:
 
 
 async def complete_scan(
-    scan: ScanResult, output: str, profile: BlenderProfile, folder: Path, *, copies_files: bool
-) -> None:
+    scan: ScanResult, output: str, profile: BlenderProfile, folder: Path, *, copies_files: bool,
+    paths_differ: bool,
+) -> None:  # fmt: skip
     """Add to a scan the problems of the output folder, and what the artist's Blender brings."""
     scan.problems += await output_problems(output, copies_files=copies_files)
     if not copies_files:
         scan.problems += profile_problems(profile, copies_files=False)
+        if paths_differ:  # only copies get their edits
+            unedited = (os.fsdecode(file.path) for file in scan.files if file.edits)
+            scan.problems += map(problems.absolute_paths, unedited)
         return
     found = await asyncio.to_thread(profile_files, profile, folder)
     scan.files += found.files

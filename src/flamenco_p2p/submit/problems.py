@@ -118,6 +118,16 @@ def not_shared(folder: str, count: int, used_by: str) -> Problem:
     return _problem("unshared", folder, used_by, sentence, remedy)
 
 
+def absolute_paths(path: str) -> Problem:
+    """Report paths that other systems cannot follow in a shared folder."""
+    sentence = f"“{path}” has absolute paths, so machines of other systems miss these files."
+    remedy = (
+        "Use File > External Data > Make Paths Relative, or have the job's files copied "
+        "(--way peer)."
+    )
+    return _problem("fixed", path, "scene", sentence, remedy)
+
+
 def large_file(path: str, size_bytes: int, used_by: str) -> Problem:
     """Report a file that takes long to copy."""
     sentence = f"“{path}” has {size_text(size_bytes)}; the {used_by} uses it."

@@ -215,7 +215,7 @@ class SubmissionRun:
         await self._start_blender(self._scan_result.device)
         await complete_scan(
             self._scan_result, self._output, self._request.profile, self._folder,
-            copies_files=shared is None,
+            copies_files=shared is None, paths_differ=self._context.shared_paths_differ(),
         )  # fmt: skip
         if self._scan_result.blocking_problems and not self._request.missing_ok:
             first, *others = self._scan_result.blocking_problems

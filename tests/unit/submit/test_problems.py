@@ -18,7 +18,11 @@ from flamenco_p2p.submit.blend.data_blocks import TextSlot
 from flamenco_p2p.submit.blend.dependencies import LARGE_BYTES, DependencyTracer, ResolvedReference
 from flamenco_p2p.submit.blend.file_references import READERS
 from flamenco_p2p.submit.blend.findings import FileReference, ReferenceKind
+from flamenco_p2p.submit.blend.scan import ScanResult
 from flamenco_p2p.submit.blend.scan_child import PathRewriting, folder_problems
+from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile
+from flamenco_p2p.submit.preflight import complete_scan
+from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
 from flamenco_p2p.wire.jobs.submissions import Problem
 
 
@@ -164,3 +168,15 @@ def test_only_files_that_a_built_path_may_mean_are_copied(tmp_path: Path, text: 
     found = {"//": 4, "//wood_{frame}.png": 2}
     assert len(shot.tracer.files) == found.get(text, 0)
     assert [one.kind for one in shot.tracer.problems] == (["built"] if text == "//" else [])
+
+
+@pytest.mark.parametrize("paths_differ", [True, False])
+async def test_absolute_paths_are_reported_if_a_shared_folder_has_other_paths_elsewhere(
+    tmp_path: Path, paths_differ: bool
+) -> None:
+    edits, scan = (ByteEdit(0, 8, b"//a.png"),), ScanResult()
+    scan.files += [NeededFile(path=b"S:/a", place="a", size=1, mtime_ns=0, inode=0, edits=edits)]
+    await complete_scan(
+        scan, "", BlenderProfile(), tmp_path, copies_files=False, paths_differ=paths_differ
+    )
+    assert [problems.is_lasting(one) for one in scan.problems] == [True] * paths_differ

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from pathlib import Path
 from typing import Any
 
@@ -70,7 +69,7 @@ async def test_a_fetched_file_is_closed_before_it_is_read(
     """Windows does not open a temporary file a second time."""
 
     def put(folder: Path, path: str, blob: Blob, source: str, *more: Any) -> DeliveredFile:
-        assert source not in {os.path.realpath(one) for one in Path("/proc/self/fd").iterdir()}
+        assert source not in {str(one.resolve()) for one in Path("/proc/self/fd").iterdir()}
         return deliver_file(folder, path, blob, source, *more)
 
     monkeypatch.setattr(results, "deliver_file", put)

@@ -7,6 +7,7 @@ import json
 import subprocess
 import sys
 import urllib.request
+import wave
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -41,6 +42,7 @@ tree = cube.active_material.node_tree
 texture = tree.nodes.new("ShaderNodeTexImage")
 texture.image = bpy.data.images.load(f"{folder}/Texturen ä/木目.png")
 tree.links.new(texture.outputs[0], tree.nodes["Principled BSDF"].inputs[0])
+scene.sequence_editor_create().strips.new_sound("tone", f"{folder}/tone.wav", 1, 1)
 bpy.ops.wm.save_as_mainfile(filepath=f"{folder}/shot.blend")
 bpy.ops.file.make_paths_relative()
 bpy.context.preferences.filepaths.save_version = 0
@@ -64,12 +66,15 @@ bpy.ops.wm.save_as_mainfile(filepath=f"{folder}/gated.blend", compress=True)
 
 
 class Shot:
-    """A project with a texture, and the frames that Blender alone renders of it on Linux."""
+    """A project with a texture and sound, and the frames that Blender alone renders of it on Linux."""
 
     def __init__(self, folder: Path) -> None:
         self.project = folder / "project"
         (self.project / "Texturen ä").mkdir(parents=True)
         Image.new("RGB", (8, 8), "green").save(self.project / "Texturen ä" / "木目.png")
+        with wave.open(str(self.project / "tone.wav"), "wb") as sound:
+            sound.setparams((1, 1, 8000, 0, "NONE", ""))
+            sound.writeframes(bytes(range(0, 256, 8)) * 250)
         blender = (sys.executable, EMBEDDED_SCRIPT, "-b", "--factory-startup", "--python-expr")
         subprocess.run([*blender, _SCENES, "--", self.project, GATE], check=True, timeout=LIMIT_S)
         self._reference = sorted((folder / "reference").iterdir())
@@ -83,7 +88,7 @@ class Shot:
                 assert one.size == other.size
                 assert max(ImageChops.difference(one, other).tobytes()) <= 2, frame
         (video,) = folder.rglob("*.mp4")
-        assert b"moov" in video.read_bytes()
+        assert all(box in video.read_bytes() for box in (b"moov", b"avc1", b"mp4a"))
 
 
 class Machine:

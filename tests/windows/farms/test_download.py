@@ -20,7 +20,7 @@ from tests.windows.wine import LIMIT_S, PYTHON, on_drive_z
 
 INSTALLED = rf"{HOME}\AppData\Local\Programs\flamenco-p2p"
 COMMAND = rf"{HOME}\AppData\Local\Microsoft\WindowsApps\flamenco-p2p.cmd"
-MENU_ENTRY = rf"{HOME}\AppData\Roaming\Microsoft\Windows\Start Menu\Programs\Render farm.lnk"
+MENU_ENTRY = rf"{HOME}\AppData\Roaming\Microsoft\Windows\Start Menu\Programs\Render Farm.lnk"
 NODE = "flamenco_p2p.cli"
 ECHO = ("submit", "--type", "echo-sleep-test", "--set", "message=hello", "--wait")
 BROWSER = "import sys, uuid; open(f'C:/pages/{uuid.uuid4()}', 'w').write(sys.argv[1])"

@@ -16,6 +16,11 @@ from tests.windows.wine import LIMIT_S, PYTHON, on_drive_z
 SCRIPTS = rf"{HOME}\.flamenco-p2p\Scripts"
 PROJECT = rf"{HOME}\Mes scènes"
 BLENDER = "embedded_blender"
+SAVE_WITH_ABSOLUTE_PATHS = (
+    "import bpy, os, sys; bpy.ops.wm.open_mainfile(filepath=sys.argv[1]); "
+    "bpy.ops.file.make_paths_absolute(); "
+    "bpy.ops.wm.save_as_mainfile(filepath='C:/absolute.blend'); os._exit(0)"
+)
 HOLD = "import sys, time; held = [*map(open, sys.argv[1:])]; print(1, flush=True); time.sleep(600)"
 
 
@@ -140,7 +145,8 @@ def test_linux_renders_for_windows_in_a_locked_farm(pc, linux, windows, shot) ->
     linux.start("--name", "box", "--join", pc.url.removeprefix("http://"))
     pc.run("lock", "--yes")
     linux.run("worker", "pc", "sleep")
-    said = pc.run("submit", rf"{PROJECT}\shot.blend", "--output", r"C:\from box", "--wait")
+    run(windows.start, PYTHON, "-c", SAVE_WITH_ABSOLUTE_PATHS, rf"{PROJECT}\shot.blend")
+    said = pc.run("submit", r"C:\absolute.blend", "--output", r"C:\from box", "--wait")
     shot.check(windows.file("C:/from box"))
     tasks = linux.run("tasks", "last").split()
     assert ("box" in tasks, "pc" in tasks) == (True, False), said

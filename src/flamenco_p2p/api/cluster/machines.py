@@ -104,7 +104,7 @@ async def run_doctor(request: web.Request) -> web.Response:
     if (url := node_url(request)) is not None:
         return await forward_to_node(request, url)
     try:
-        output = await _run_own_program(request.app, "doctor", "--json", "--farm-only")
+        _, output = await _run_own_program(request.app, "doctor", "--json", "--farm-only")
         examination = msgspec.json.decode("".join(output), type=Examination)
     except (process.CannotStart, TimeoutError, msgspec.DecodeError) as error:
         raise InternalError(
@@ -122,17 +122,17 @@ async def install_addon(request: web.Request) -> Said:
             remedy="Open the page of that machine's own node there.",
         )
     try:
-        output = await _run_own_program(request.app, "addon", "install")
+        status, output = await _run_own_program(request.app, "addon", "install")
     except (process.CannotStart, TimeoutError) as error:
         raise InternalError(
             "The add-on could not be installed.",
             remedy="Install it in a terminal: flamenco-p2p addon install",
         ) from error
-    return Said(said=output)
+    return Said(said=output, has_failed=status != 0)
 
 
-async def _run_own_program(app: web.Application, *arguments: str) -> list[str]:
-    """Run a command of this program as this machine's user; return the lines it prints."""
+async def _run_own_program(app: web.Application, *arguments: str) -> tuple[int, list[str]]:
+    """Run a command of this program as this machine's user; return its status and its lines."""
     folder = app[FARM].files.root.parent
     program = await asyncio.to_thread(read_start_command, folder)
     output: list[str] = []
@@ -143,8 +143,7 @@ async def _run_own_program(app: web.Application, *arguments: str) -> list[str]:
     argv = (*program, "--data-dir", str(folder), *arguments)
     async with app[COMMAND_LOCK], asyncio.timeout(COMMAND_TIMEOUT_S):
         # Such a short process needs no record.
-        await process.run(argv, on_line=append_line)
-    return output
+        return await process.run(argv, on_line=append_line), output
 
 
 async def _remote_machine(app: web.Application, url: str, *, past: bool) -> Machine | None:

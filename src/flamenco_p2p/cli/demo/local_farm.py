@@ -28,7 +28,7 @@ from flamenco_p2p.installation import program_command
 from flamenco_p2p.node_search import ADDRESS_FILE, read_address
 
 NODE_COUNT: Final = 3
-START_TIMEOUT_S: Final = 30.0
+START_TIMEOUT_S: Final = 120.0  # a virus scanner may read each module first
 FORMATION_TIMEOUT_S: Final = 30.0
 ALL_VOTERS_TIMEOUT_S: Final = (
     8.0  # until all three vote; two voters survive the loss of a third node

@@ -6,6 +6,7 @@ and need no root.
 
 from __future__ import annotations
 
+import os
 import platform
 import shutil
 from collections.abc import Sequence
@@ -15,6 +16,8 @@ from flamenco_p2p import networks
 from flamenco_p2p.cli.doctor.broadcast_probe import probe_broadcast, probe_multicast
 from flamenco_p2p.cli.doctor.firewalls import active_firewalls
 from flamenco_p2p.cluster.discovery.discovery import UDP_PORT
+from flamenco_p2p.config import load_config
+from flamenco_p2p.data_folder import read_start_options
 from flamenco_p2p.disk import mounts, real_path
 from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces
 from flamenco_p2p.rules.doctor.facts import DataDisk, DoctorFacts
@@ -27,7 +30,7 @@ def inspect_machine(
 ) -> tuple[DoctorFacts, frozenset[str]]:
     """Return the facts, and the addresses of nodes that answer by mDNS; takes a few seconds.
 
-    `asks_network`: contact machines outside the farm.
+    `asks_network`: contact machines outside the farm, unless the node is set not to.
     """
     try:
         interfaces = networks.interfaces()
@@ -35,11 +38,14 @@ def inspect_machine(
         interfaces = ()
     farm_interfaces = select_interfaces(interfaces, "")
     routes = networks.parse_default_routes(text_of("/proc/net/route").splitlines())  # only Linux
+    searches = _searches(data_dir)
+    asks_network &= searches
     asked = farm_interfaces if asks_network else ()
     multicast, responders = probe_multicast(asked) if asked else ((), frozenset())
     return DoctorFacts(
         all_interfaces=interfaces,
         farm_interfaces=farm_interfaces,
+        searches=searches,
         default_interface=routes[0].interface if routes else "",
         gateway_answers=_gateway_answers(routes) if asks_network else None,
         multicast=multicast,
@@ -49,6 +55,15 @@ def inspect_machine(
         tcp_port=tcp_port,
         udp_port=UDP_PORT,
     ), responders
+
+
+def _searches(data_dir: Path) -> bool:
+    """Return whether settings and options let the node look for others on the network."""
+    config = load_config(data_dir, os.environ, {}).config
+    options = dict(one.partition("=")[::2] for one in read_start_options(data_dir))
+    host = options.get("--host", config.host)
+    is_local = host in ("localhost", "::1") or host.startswith("127.")
+    return config.discovery and "--no-discovery" not in options and not is_local
 
 
 def may_stay_awake() -> bool | None:

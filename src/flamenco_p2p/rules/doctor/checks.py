@@ -144,7 +144,12 @@ def _check_single_node(facts: DoctorFacts) -> Iterator[Finding]:
 
 def _check_interfaces(facts: DoctorFacts) -> Iterator[Finding]:
     outside = [each for each in facts.farm_interfaces if not each.loopback]
-    if outside:
+    if outside and not facts.searches:
+        yield Finding(
+            "network", "warning", "This machine is set not to search for others.",
+            "Unless that is wanted, remove --host and --no-discovery, or these settings.",
+        )  # fmt: skip
+    elif outside:
         yield Finding(
             "network", "ok", f"Other machines are searched for on {_list_interfaces(outside)}."
         )

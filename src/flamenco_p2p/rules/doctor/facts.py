@@ -108,10 +108,12 @@ class DoctorFacts:
     `default_interface`: the interface to the internet, or "". `gateway_answers`, `firewalls`: None:
     unknown. `other_local_nodes`: names of further nodes on this machine. `may_stay_awake`: whether
     logind lets the node prevent sleep; None: there is no logind. `macos`: its version, else 0.
+    `searches`: whether the node is set to look for others on the network.
     """
 
     all_interfaces: tuple[Interface, ...]
     farm_interfaces: tuple[Interface, ...]
+    searches: bool = True
     default_interface: str = ""
     gateway_answers: bool | None = None
     multicast: tuple[BroadcastEcho, ...] = ()

@@ -179,6 +179,11 @@ class VariableTable:
         """Return whether a variable has no value for workers on a platform."""
         return len(self.values_for("workers", platform)) < len(self._names)
 
+    def has_differing_folders(self) -> bool:
+        """Return whether a shared folder has more than one path."""
+        folders = (one.values for one in self._variables if one.is_twoway)
+        return any(len({each.value for each in values}) > 1 for values in folders)
+
     def replace_folder(self, text: str, *, platform: str) -> str:
         """Return `text` with the shared folder at its beginning replaced by `{name}`, if any.
 

@@ -71,8 +71,9 @@ class FirstSteps extends Component {
     Object.assign(installation, { busy: true, said: [] });
     this.redraw();
     try {
-      installation.said = (await request('POST', '/api/p2p/v1/node/addon')).said;
-      addonInstalled();
+      const answer = await request('POST', '/api/p2p/v1/node/addon');
+      installation.said = answer.said;
+      if (!answer.has_failed) addonInstalled();
     } catch (error) {
       installation.said = [/** @type {Error} */ (error).message];
     }

@@ -119,6 +119,7 @@ class Said(Struct, frozen=True, kw_only=True):
     """The output of a command on a machine, line by line."""
 
     said: list[str]
+    has_failed: bool = False
 
 
 class Machines(Struct, frozen=True, kw_only=True):

@@ -6,6 +6,7 @@ The worker's node does the work, in `transfers/local_task_files`.
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -149,7 +150,9 @@ def with_artists_paths(sentence: str, folders: TaskFolders | None) -> str:
     """Return a sentence that names the artist's files instead of their copies here."""
     if folders is None:
         return sentence
-    return real_names(sentence.replace(folders.checkout + os.sep, "/"))
+    start = folders.checkout + os.sep
+    sentence = re.sub(rf"{re.escape(start)}([A-Z])(?=[/\\])", r"\1:", sentence)  # a drive
+    return real_names(sentence.replace(start, "/"))
 
 
 def real_names(text: str) -> str:

@@ -26,3 +26,14 @@ def test_the_network_is_left_alone_if_only_the_farm_may_be_contacted(
     machine, _ = inspect_machine(tmp_path, 8080, asks_network=False)
     assert machine.farm_interfaces
     assert (machine.multicast, machine.broadcast, machine.gateway_answers) == ((), (), None)
+
+
+@pytest.mark.parametrize(("name", "value"), [("HOST", "127.0.0.1"), ("DISCOVERY", "false")])
+def test_the_network_is_not_asked_if_the_node_would_not(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, value: str
+) -> None:
+    monkeypatch.setenv(f"FLAMENCO_P2P_{name}", value)
+    for probe in ("probe_multicast", "probe_broadcast", "_gateway_answers"):
+        monkeypatch.delattr(machine_facts, probe)
+    machine, _ = inspect_machine(tmp_path, 8080)
+    assert not machine.searches

@@ -186,4 +186,6 @@ async def test_a_task_counts_only_if_its_shared_folder_is_there_before_and_after
 def test_messages_name_the_artists_files_instead_of_their_copies() -> None:
     folders = TaskFolders(checkout=str(Path("work", "files")), outputs="out")
     copy = Path(folders.checkout, "home/anna/wood.png")
+    on_drive = str(Path(folders.checkout, "D", "wood.png"))
+    assert with_artists_paths(on_drive, folders) == str(Path("D:/wood.png"))
     assert with_artists_paths(f"No “{copy}”.", folders) == f"No “/{Path('home/anna/wood.png')}”."

@@ -57,8 +57,9 @@ class _NoDrawnPictures(_NoPictures):
 
 def _evaluate(engine: Any, scene: Any) -> None:
     """Evaluate the times that a picture with motion blur consists of."""
-    sys.stdout.write(f"Progress: earlier frame {scene.frame_current}\n")  # silence is a stall
-    sys.stdout.flush()
+    # Silence counts as a stall, and the standard output is dropped meanwhile.
+    sys.stderr.write(f"Progress: earlier frame {scene.frame_current}\n")
+    sys.stderr.flush()
     if scene.render.use_motion_blur:
         frame, half = scene.frame_current, scene.render.motion_blur_shutter / 2
         for time in (frame - half, frame + half):

@@ -204,8 +204,8 @@ def save_video(scene: Any, frames: Sequence[str], sound: str, request: dict[str,
     if request["video"] != "scene":
         render.fps = math.ceil(request["per_second"] - 0.0001)
         render.fps_base = render.fps / request["per_second"]
-        if not sound:
-            render.ffmpeg.audio_codec = "NONE"
+        if not sound or render.image_settings.file_format not in MOVIES:
+            render.ffmpeg.audio_codec = "AAC" if sound else "NONE"
     copy.sequence_editor_clear()
     editor = copy.sequence_editor_create()
     strips = editor.strips if hasattr(editor, "strips") else editor.sequences
