@@ -50,7 +50,7 @@ def test_the_first_steps_stay_until_the_first_job_is_done(
     main.click()
     expect(page.get_by_text("No Blender was found.")).to_be_visible()
     expect(main).to_have_text(["Install the add-on"])
-    main.click()
+    main.press("Enter")  # a click this soon would count as a double click
     expect(page.get_by_text("Restart Blender if it is open.")).to_be_visible()
     expect(page.get_by_text("Install the add-on")).to_have_count(0)
     farm = Farm(node.url)

@@ -279,7 +279,7 @@ def _content(file: NeededFile) -> FileVersion:
 
 
 def _current_content(earlier: FileVersion) -> FileVersion:
-    path = Path(os.fsdecode(earlier.path))  # on Windows, it has other slashes than the version
+    path = Path(os.fsdecode(earlier.path))  # with other slashes on Windows
     try:
         status = path.stat()
     except OSError as error:

@@ -43,7 +43,7 @@ def output_folder_problem(folder: str) -> Problem | None:
     try:
         parents = (one for one in (path, *path.parents) if os.path.lexists(one))
         if (existing := next(parents, None)) is None:
-            return problems.unwritable(folder, f"“{path.drive}” is not connected")
+            return problems.unwritable(folder, f"“{path.anchor}” is not connected")
         if not existing.is_dir():
             return problems.unwritable(folder, f"“{existing}” is not a folder")
         _test_write(existing, path.relative_to(existing))

@@ -41,7 +41,7 @@ def test_a_missing_drive_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Path, "is_dir", lambda _: False)
     problem = output_folder_problem("/render")
     assert problem is not None
-    assert f"“{Path.cwd().anchor}” is not a folder" in problem.sentence
+    assert f"“{Path.cwd().anchor}” is not connected" in problem.sentence
 
 
 @pytest.mark.linux

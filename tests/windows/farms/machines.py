@@ -66,7 +66,7 @@ bpy.ops.wm.save_as_mainfile(filepath=f"{folder}/gated.blend", compress=True)
 
 
 class Shot:
-    """A project with a texture and sound, and the frames that Blender alone renders of it on Linux."""
+    """A project with a texture and sound, and the frames of Blender alone on Linux."""
 
     def __init__(self, folder: Path) -> None:
         self.project = folder / "project"
