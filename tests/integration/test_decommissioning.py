@@ -35,6 +35,12 @@ def test_a_node_is_stopped_by_command(started: Farm) -> None:
     assert "You run no node on this machine" in started.run("stop", expect=2).stderr
 
 
+def test_a_signal_ends_a_node_that_restarts_after_leaving(started: Farm) -> None:
+    started.run("leave", "--yes")
+    started.node.terminate()
+    assert started.node.wait(30) == 0
+
+
 OLD_NODE = """
 import fcntl, http.server, pathlib, signal, sys
 class Old(http.server.BaseHTTPRequestHandler):

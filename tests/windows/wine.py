@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -28,6 +29,7 @@ _VARIABLES = {
     # Microsoft's own C runtime, which lies beside Python, as Wine's forgives more.
     "WINEDLLOVERRIDES": "mscoree,mshtml,winemenubuilder.exe,winedbg.exe=d;ucrtbase=n,b",
 }  # fmt: skip
+_NOISE = re.compile(rb"wine: Read access denied for device .*\n")
 _INHERITED = ("PATH", "CI", "TMPDIR", "XDG_RUNTIME_DIR")
 
 
@@ -136,7 +138,7 @@ class Program(subprocess.Popen):
     def _copy(self, output: IO[bytes]) -> None:
         with self.stdout:
             while data := self.stdout.read1():
-                output.write(data)
+                output.write(_NOISE.sub(b"", data))
                 output.flush()
 
 

@@ -27,7 +27,7 @@ from flamenco_p2p.cli.node import supervisor
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
 from flamenco_p2p.cli.node.farm_line import farm_line
 from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
-from flamenco_p2p.cli.node.signals import stop_on_signals
+from flamenco_p2p.cli.node.signals import StopSignals
 from flamenco_p2p.cli.node.temporary_start import check_temporary
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
@@ -192,12 +192,15 @@ def _run_with_restarts(
         with node_log(data_dir, config.log_level) as log_file:
             for warning in warnings:
                 log.info("%s", warning)  # a service has no terminal
-            starts = RestartLimit(clock.steady_s())
+            starts, signals = RestartLimit(clock.steady_s()), StopSignals()
             while isinstance(
-                end := _run_until_exit(config, folder, log_file, open_page=open_page), FarmError
+                end := _run_until_exit(config, folder, log_file, signals, open_page=open_page),
+                FarmError,
             ):
                 open_page, config = False, replace(config, returns=False)
                 print_note(str(end))
+                if signals.has_come:
+                    return 0
                 if not starts.allows_restart(clock.steady_s()):
                     raise end
                 print_note("The node restarts.")
@@ -235,11 +238,11 @@ def _unusable(data_dir: Path, error: OSError) -> Refused:
 
 
 def _run_until_exit(
-    config: Config, folder: DataFolder, log_file: Path, *, open_page: bool
+    config: Config, folder: DataFolder, log_file: Path, signals: StopSignals, *, open_page: bool
 ) -> FarmError | _Update | int:
     """Run the node; return its exit status, or the error after which it has to restart."""
     try:
-        return asyncio.run(_run_node(config, folder, log_file, open_page=open_page))
+        return asyncio.run(_run_node(config, folder, log_file, signals, open_page=open_page))
     except Exception as error:
         if not isinstance(cause := find_farm_error(error), NodeRestarting):
             raise
@@ -247,13 +250,12 @@ def _run_until_exit(
 
 
 async def _run_node(
-    config: Config, folder: DataFolder, log_file: Path, *, open_page: bool
+    config: Config, folder: DataFolder, log_file: Path, signals: StopSignals, *, open_page: bool
 ) -> FarmError | _Update | int:
     """Run the node; return its exit status, or its fatal error."""
     from flamenco_p2p.node import running_node  # slow to import, and only needed here
 
-    stop = asyncio.Event()
-    stop_on_signals(stop)
+    stop = signals.listen()
     await asyncio.to_thread(_complete_installation)  # before any hint names its command
     async with running_node(config, folder) as node:
         for line in _startup_lines(config, node, folder.path, log_file):

@@ -16,18 +16,30 @@ import psutil
 from flamenco_p2p.cli import EXIT_INTERRUPTED
 
 
-def stop_on_signals(stop: asyncio.Event) -> None:
-    """Stop the node on the first SIGINT or SIGTERM, and kill it on the second; SIGHUP stops it."""
-    loop = asyncio.get_running_loop()
+class StopSignals:
+    """Stops the node on the first SIGINT or SIGTERM, and kills it on the second; SIGHUP stops it.
 
-    def on_signal(*_: object) -> None:
-        if stop.is_set():
-            _force_exit()
-        loop.call_soon_threadsafe(stop.set)
+    `has_come` outlasts the node's event loop, as a signal may come while the node restarts.
+    """
 
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, on_signal)
-    on_closed_terminal(lambda _: loop.is_closed() or loop.call_soon_threadsafe(stop.set))
+    def __init__(self) -> None:
+        self.has_come = False
+
+    def listen(self) -> asyncio.Event:
+        """Return an event of the running loop that is set when the node should stop."""
+        loop, stop = asyncio.get_running_loop(), asyncio.Event()
+
+        def request_stop(*_: object) -> None:
+            self.has_come = True
+            if not loop.is_closed():
+                loop.call_soon_threadsafe(stop.set)
+
+        for number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, lambda *_: _force_exit() if stop.is_set() else request_stop())
+        on_closed_terminal(request_stop)
+        if self.has_come:
+            stop.set()
+        return stop
 
 
 def on_closed_terminal(stop: Callable[[int], object]) -> None:
