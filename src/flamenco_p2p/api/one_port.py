@@ -107,8 +107,8 @@ class _NewConnection(asyncio.Protocol):
         self._runner.undecided.discard(self)
 
     def data_received(self, data: bytes) -> None:
-        self._received += data  # Windows may read once more after the pause
-        if self._handshake is not None:
+        self._received += data  # Windows may read once more after the pause, or after the abort
+        if self._handshake is not None or self._transport.is_closing():
             return
         if data[0] == _TLS_HANDSHAKE:
             self._transport.pause_reading()

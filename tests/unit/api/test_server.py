@@ -11,6 +11,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
+from flamenco_p2p.api.one_port import OnePortRunner
 from flamenco_p2p.api.server import HttpServer
 
 
@@ -68,3 +69,17 @@ async def test_a_server_may_have_more_connections_than_launchd_allows() -> None:
             assert resource.getrlimit(resource.RLIMIT_NOFILE)[0] >= 1024
     finally:
         resource.setrlimit(resource.RLIMIT_NOFILE, before)
+
+
+async def test_a_request_that_windows_delivers_after_the_abort_is_dropped() -> None:
+    runner = OnePortRunner(web.Application(), ssl.create_default_context)
+    await runner.setup()
+    ours, theirs = socket.socketpair()
+    with theirs:
+        loop = asyncio.get_running_loop()
+        _, connection = await loop.connect_accepted_socket(runner.server, ours)
+        connection.abort()
+        connection.data_received(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+        served = runner.http().connections
+        await runner.cleanup()
+    assert not served
