@@ -22,6 +22,7 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile, encode_manifest
 from tests.forked_nodes import start_process
 from tests.integration.running import ROOT
+from tests.waiting import gave_up
 
 HOSTILE: Final = "<img src=x onerror=alert(1)> {{7*7}}"
 """A name that contains markup."""
@@ -47,8 +48,8 @@ SCENE: Final = bundled_folder("examples") / "orrery.blend"
 def eventually(condition: Callable[[], object], within_s: float = LIMIT_S) -> None:
     """Wait until a condition is true."""
     deadline = time.monotonic() + within_s
-    while not condition():
-        assert time.monotonic() < deadline, "the condition did not become true"
+    while not (value := condition()):
+        assert time.monotonic() < deadline, gave_up(condition, value, within_s)
         time.sleep(0.1)
 
 

@@ -24,6 +24,7 @@ from flamenco_p2p.raft import voter_selection
 from flamenco_p2p.software.coordinator import Coordinator
 from flamenco_p2p.software.updater import Updater
 from flamenco_p2p.store.database import level_of
+from tests.integration.api import requests
 from tests.integration.nodes import node
 from tests.unit.store.newer_program import A_COLUMN, NEWEST, knows
 
@@ -114,9 +115,7 @@ async def until_level(folder: Path, name: str, level: int) -> None:
 
 async def eventually(condition: Callable[[], object]) -> None:
     """Wait until a condition on files holds."""
-    async with asyncio.timeout(WITHIN_S):
-        while not await asyncio.to_thread(condition):  # noqa: ASYNC110 -- no node reports it
-            await asyncio.sleep(0.1)
+    await asyncio.to_thread(requests.eventually, condition, WITHIN_S)
 
 
 async def test_the_tables_are_migrated_once_every_voter_has_the_new_version(

@@ -17,6 +17,8 @@ from email.message import Message
 from typing import Any, Self
 from urllib.parse import urlsplit
 
+from tests.waiting import gave_up
+
 TIMEOUT_S = 60.0
 V3 = "/api/v3"
 FRESH = {"Cache-Control": "no-cache"}
@@ -320,7 +322,7 @@ def basic(name: str, password: str) -> str:
 def eventually(condition: Callable[[], object], within_s: float = 60.0) -> None:
     """Wait until a condition is true."""
     began_s = time.monotonic()
-    while not condition():
+    while not (value := condition()):
         waited_s = time.monotonic() - began_s
-        assert waited_s < within_s, "it did not happen"
+        assert waited_s < within_s, gave_up(condition, value, within_s)
         time.sleep(0.02 if waited_s < 1 else 0.1)  # asking takes time from what is awaited
