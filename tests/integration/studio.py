@@ -21,6 +21,7 @@ from flamenco_p2p.worker.blender import early_blender
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
 from tests.integration.terminal import LIMIT_S
+from tests.waiting import gave_up
 
 SCENE = """
 import bpy
@@ -101,8 +102,8 @@ def studio_in(folder: Path, **settings: Any) -> Iterator[Studio]:
 def patiently(condition: Callable[[], object], within_s: float = LIMIT_S) -> None:
     """Wait for a condition that stays true, and ask ever less often: Blender needs the cores."""
     deadline, pause_s = time.monotonic() + within_s, 0.02
-    while not condition():
-        assert time.monotonic() < deadline, "it did not happen"
+    while not (value := condition()):
+        assert time.monotonic() < deadline, gave_up(condition, value, within_s)
         time.sleep(pause_s)
         pause_s = min(1.5 * pause_s, 0.5)
 
