@@ -35,6 +35,7 @@ from flamenco_p2p.system_tools import runs_on, text_of
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 REFRESH_S: Final = 10.0
+REFRESH_FOR_STRANGER_S: Final = 1.0  # this machine may have just moved to its network
 NAME_SERVER_S: Final = 1.0
 _UP_AND_GATEWAY: Final = 0x3  # flags of a route
 _COMPLETE: Final = 0x2  # flag of a neighbour
@@ -53,18 +54,18 @@ class Networks:
 
     def has(self, address: str) -> bool:
         """Return whether an address belongs to this machine or to one of its networks."""
-        self._refresh()
+        self._refresh(REFRESH_S if self._answers.get(address) else REFRESH_FOR_STRANGER_S)
         if (is_near := self._answers.get(address)) is None:
             is_near = self._answers[address] = self._is_near(address)
         return is_near
 
     def is_own(self, address: str) -> bool:
         """Return whether an IP address belongs to this machine."""
-        self._refresh()
+        self._refresh(REFRESH_S)
         return address in self._own
 
-    def _refresh(self) -> None:
-        if (now_s := clock.steady_s()) - self._looked_s > REFRESH_S:
+    def _refresh(self, after_s: float) -> None:
+        if (now_s := clock.steady_s()) - self._looked_s > after_s:
             self._networks, self._answers, self._looked_s = own_networks(), {}, now_s
             self._own = frozenset(text.partition("%")[0] for _, text, _ in _ip_addresses())
 

@@ -218,6 +218,8 @@ class _Node:
         )  # fmt: skip
         await self.stack.enter_async_context(self.transfers)
         self.transfers.listen(self.bus)
+        self.cluster.on_reconnected = self.transfers.delivery.check_soon
+        self.transfers.location_reporter.missed_waits = lambda: self.cluster.replica.missed_waits
         manager.shaman.find_needed_blobs = self.transfers.disk_cache.retention.find
 
     async def open_software(self) -> None:

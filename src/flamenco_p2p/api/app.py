@@ -53,9 +53,9 @@ def make_app(farm: Farm) -> web.Application:
         middlewares=[
             pretty_json_middleware,
             error_middleware,
+            addressee_middleware,  # ids are no secret: nodes announce them
             gate.middleware,
             access_middleware,
-            addressee_middleware,
             options_middleware,
             visitors.middleware,
             forwarding.middleware,

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+import socket
 from collections.abc import AsyncIterator, Iterator, Mapping
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from http import HTTPStatus
 from typing import Any, Final
+from weakref import WeakKeyDictionary
 
 import aiohttp
 from yarl import URL
@@ -61,6 +63,7 @@ class Lines:
         self.own = own
         self.admitted: frozenset[bytes] | None = None
         self._keys: dict[tuple[str, int], bytes] = {}
+        self._sockets: WeakKeyDictionary[socket.socket, tuple[str, int]] = WeakKeyDictionary()
 
     @property
     def locked(self) -> bool:
@@ -98,6 +101,23 @@ class Lines:
     def forget(self, url: URL) -> None:
         """Find out again who has an address, because a line to it has failed."""
         self._keys.pop(_place(url), None)
+
+    def new_socket(self, to: aiohttp.AddrInfoType) -> socket.socket:
+        """Return a socket for aiohttp that `cut` can end."""
+        created = socket.socket(*to[:3])
+        self._sockets[created] = to[4][:2]
+        return created
+
+    def cut(self, url: URL) -> None:
+        """End all requests and idle connections to an address.
+
+        When either machine has a new address they only fall silent, and each would time out.
+        """
+        self.forget(url)
+        for opened, place in [*self._sockets.items()]:
+            if place == _place(url):
+                with suppress(OSError):  # it is closed
+                    opened.shutdown(socket.SHUT_RDWR)
 
     def options(self, url: URL, key: bytes, headers: Mapping[str, str] | None) -> dict[str, Any]:
         """Return aiohttp's arguments for a request that only the node with this key can read."""
@@ -144,6 +164,14 @@ class Lines:
         self, session: aiohttp.ClientSession, url: URL, **more: Any
     ) -> tuple[aiohttp.ClientWebSocketResponse, bytes]:
         """Open a WebSocket; return it and the other node's key. Raises as `request` does."""
+        if _place(url) in self._keys:
+            with suppress(NotAMember):  # another member may have the address by now
+                return await self._connect(session, url, **more)
+        return await self._connect(session, url, **more)
+
+    async def _connect(
+        self, session: aiohttp.ClientSession, url: URL, **more: Any
+    ) -> tuple[aiohttp.ClientWebSocketResponse, bytes]:
         with self._forgetting_on_error(url):
             key = await self.key_at(url)
             while True:

@@ -33,7 +33,7 @@ class PeerSession:
         self._session = aiohttp.ClientSession(
             headers={NODE_HEADER: format_id(self._node), "Accept-Encoding": "identity"},
             timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_S, sock_read=SILENCE_S),
-            connector=aiohttp.TCPConnector(limit=0),
+            connector=aiohttp.TCPConnector(limit=0, socket_factory=lines_of(self._node).new_socket),
             cookie_jar=aiohttp.DummyCookieJar(),
             read_bufsize=READ_BYTES,
         )

@@ -163,6 +163,7 @@ class ClusterService:
         self._life = secrets.token_bytes(LIFE_BYTES)
         self._manager_role: ManagerRole
         self._receive_ephemeral_state: Callable[[bytes], None]
+        self.on_reconnected: Callable[[], None] = lambda: None  # with a node, or the farm's data
         self.failure: asyncio.Future[FarmError]
 
     # --- start and stop
@@ -203,7 +204,7 @@ class ClusterService:
         self.transport.relay.own_address = Address(host, self._port())
         self.status.url = f"http://{host}:{self._port()}"
         for node in self._address_book.nodes():
-            for address in self._address_book.addresses(node):
+            for address in reversed(self._address_book.addresses(node)):  # the last comes first
                 self.transport.add_address(node, *address)
         parts = (
             self.replica, self.transport, self._upkeep, self._address_book, self.lock,
@@ -283,6 +284,7 @@ class ClusterService:
         self.replica.step(e.ConnectionChanged(peer.node, connected=up))
         if up:
             self.maintenance.wake()
+            self.on_reconnected()
         self.status.notify_changed()
 
     def on_duplicate_id(self, node: NodeId) -> None:
@@ -334,6 +336,7 @@ class ClusterService:
         await self.membership.load()
         await self.lock.load()
         await self._manager_role.reload()
+        self.on_reconnected()
 
     async def repair_or_restart(self, damage: str) -> bool:
         """Rebuild damaged tables, or else restart the node; return whether the rebuild worked."""

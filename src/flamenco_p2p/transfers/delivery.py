@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.farm.events import ResultsUndelivered
+from flamenco_p2p.farm.events import AttemptsMerged, ResultsUndelivered
 from flamenco_p2p.farm.files import Blob, Checkout, FileLocation, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id
 from flamenco_p2p.files.output_folder import (
@@ -39,6 +39,7 @@ from flamenco_p2p.transfers.file_locations import NoSource
 log = logging.getLogger(__name__)
 
 CHECK_EVERY_S: Final = 10.0
+CHECK_SOON_S: Final = 0.5  # several machines return together
 AT_ONCE: Final = 4
 TOGETHER: Final = 50  # tasks
 IDLE_TIMEOUT_S: Final = 5.0
@@ -141,11 +142,19 @@ class Delivery(TransferPart):
         await asyncio.to_thread(self._output_folders.forget_lost_folder, job)
         self._lost_folders = {one: at for one, at in self._lost_folders.items() if one != job}
 
-    def on_event(self, event: ResultsUndelivered) -> None:
+    def on_event(self, event: ResultsUndelivered | AttemptsMerged) -> None:
         """Wake up when results for this machine are ready."""
-        if event.checkout.submitting_node == self._node:
+        if isinstance(event, AttemptsMerged):
+            self.check_soon()
+        elif event.checkout.submitting_node == self._node:
             self._finished.add(event.task)
             self._wake_up.set()
+
+    def check_soon(self) -> None:
+        """Look for results again, as a machine or a part of the farm is back."""
+        self._backoffs = {task: one for task, one in self._backoffs.items() if one.problem}
+        self._check_all_at_s = min(self._check_all_at_s, clock.steady_s() + CHECK_SOON_S)
+        self._wake_up.set()
 
     async def run(self) -> None:
         """Deliver until cancelled."""

@@ -117,6 +117,7 @@ class Lan:
 
     def __init__(self, size: int, *, kind: Kind = "bridge") -> None:
         self.size = size
+        self._addresses = {number: f"10.77.0.{number + 1}" for number in range(size)}
         names = namespaces.make(["hub", *map(str, range(size))])
         self._hub, self.namespaces = names[0], names[1:]
         self._ways: dict[Pair, Way] = {}
@@ -156,7 +157,15 @@ class Lan:
 
     def address(self, machine: int) -> str:
         """Return a machine's IPv4 address."""
-        return f"10.77.0.{machine + 1}"
+        return self._addresses[machine]
+
+    def readdress(self, addresses: Iterable[str]) -> None:
+        """Give the machines these addresses, as a router does after its restart."""
+        changed = {at: new for at, new in enumerate(addresses) if new != self.address(at)}
+        for number, address in changed.items():
+            steps = ["addr flush dev eth0 scope global", f"addr add {address}/24 brd + dev eth0"]
+            run("ip", "-n", self.namespaces[number], "-batch", "-", stdin=steps)
+        self._addresses |= changed
 
     def connect(self, machine: int, host: str, port: int, within_s: float) -> socket.socket:
         """Return a TCP connection from a machine to an address. Raises `OSError`."""

@@ -93,12 +93,12 @@ class Command:
         """Whether the command is still running."""
         return self._program.poll() is None
 
-    def wait_output(self, within_s: float = COMMAND_WITHIN_S) -> str:
-        """Wait for the end of the command; return its output. Fails if the command fails."""
-        status = self._program.wait(within_s)
+    def wait_output(self, within_s: float = COMMAND_WITHIN_S, status: int = 0) -> str:
+        """Wait for the end of the command; return its output. Fails with another exit status."""
+        ended = self._program.wait(within_s)
         self._output.seek(0)
         text = self._output.read().decode()
-        assert status == 0, text
+        assert ended == status, text
         return text
 
 
@@ -111,7 +111,6 @@ class Machine:
     def __init__(self, lan: Lan, number: int, folder: Path, name: str) -> None:
         self.number = number
         self.name = name
-        self.address = lan.address(number)
         self.folder = folder / name
         self.log = folder / f"{name}.log"
         self._lan = lan
@@ -121,6 +120,11 @@ class Machine:
         self.hidden: list[Path] = []
         self.environ: dict[str, str] = {}  # further variables for its programs
         self.time_lapse: TimeLapse | None = None  # for its node
+
+    @property
+    def address(self) -> str:
+        """Its IPv4 address."""
+        return self._lan.address(self.number)
 
     # --- its node
 

@@ -82,7 +82,10 @@ async def monitoring_context(app: web.Application) -> AsyncIterator[None]:
     app[COMMAND_LOCK] = asyncio.Lock()
     app[LOAD_HISTORY] = LoadHistory(app[FARM].files.root.parent)
     async with (
-        aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as app[NODE_CLIENT],
+        aiohttp.ClientSession(
+            connector=aiohttp.TCPConnector(socket_factory=app[FARM].lock.lines.new_socket),
+            cookie_jar=aiohttp.DummyCookieJar(),
+        ) as app[NODE_CLIENT],
         background(app[LOAD_HISTORY].run()),
     ):
         yield

@@ -9,8 +9,10 @@ from aiohttp import hdrs, web
 
 from flamenco_p2p.api.cluster.load_history import NODE_CLIENT
 from flamenco_p2p.api.request_context import FARM, read_body
-from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
+from flamenco_p2p.client.lines import NotAMember
+from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown, WrongNode
 from flamenco_p2p.farm.ids import parse_id
+from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 
 CONNECT_TIMEOUT_S: Final = 2.0
 COMMAND_TIMEOUT_S: Final = 150.0
@@ -34,10 +36,14 @@ async def forward_to_node(request: web.Request, url: str) -> web.Response:
     target = url.rstrip("/") + request.path
     body = await read_body(request) if request.body_exists else None
     headers: dict[str, str] = {hdrs.CONTENT_TYPE: request.content_type} if body else {}
+    # Another node at its address would forward the request again, to itself.
+    headers[ADDRESSEE_HEADER] = request.match_info["node_id"]
     try:
         async with request.app[FARM].lock.lines.request(
             session, request.method, target, data=body, headers=headers, timeout=timeout
         ) as response:
+            if response.status == WrongNode.status:
+                raise NotAMember
             body = await response.read()
             return web.Response(
                 body=body, status=response.status, content_type=response.content_type

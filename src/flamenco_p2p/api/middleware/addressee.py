@@ -7,7 +7,7 @@ from aiohttp.typedefs import Handler
 
 from flamenco_p2p.api.request_context import FARM
 from flamenco_p2p.farm.errors import WrongNode
-from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 
 
@@ -15,6 +15,6 @@ from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 async def addressee_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Raise `WrongNode` if the request names another node as its addressee."""
     addressee = request.headers.get(ADDRESSEE_HEADER)
-    if addressee not in (None, format_id(request.app[FARM].node_id)):
+    if addressee is not None and parse_id(addressee) != request.app[FARM].node_id:
         raise WrongNode("Another node has this address.", remedy="Start the one that you mean.")
     return await handler(request)

@@ -42,6 +42,7 @@ from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.farm.cluster import Manager
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.wire.access import CALLER_HEADER, format_caller
+from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 
 NOT_MANAGER: Final = "X-Flamenco-Not-Manager"
 APPLIED_INDEX: Final = "X-Farm-Index"
@@ -88,7 +89,7 @@ class ManagerClient:
         """Hold a client for other nodes while the application runs."""
         async with (
             aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(limit=0, socket_factory=_reset_on_close_socket),
+                connector=aiohttp.TCPConnector(limit=0, socket_factory=self._new_socket),
                 timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
                 cookie_jar=aiohttp.DummyCookieJar(),
                 auto_decompress=False,
@@ -100,7 +101,7 @@ class ManagerClient:
     async def send(self, manager: Manager, request: web.Request) -> web.StreamResponse | None:
         """Return another node's response; None if it does not answer or is not the manager."""
         url = URL(manager.url.rstrip("/") + request.rel_url.raw_path_qs, encoded=True)
-        headers = self._request_headers(request)
+        headers = self._request_headers(request) | {ADDRESSEE_HEADER: format_id(manager.id)}
         body: bytes | AsyncIterator[bytes] | None = None
         if _has_streamed_body(request):
             body = iter_body(request)
@@ -129,7 +130,7 @@ class ManagerClient:
     async def _relay_response(
         self, forwarded: _ForwardedRequest, answer: aiohttp.ClientResponse
     ) -> web.StreamResponse | None:
-        if answer.status == 421 and NOT_MANAGER in answer.headers:
+        if answer.status == 421:  # it is not the manager, or another node has its address
             return None
         if _is_short_response(answer):
             short = web.Response(body=await answer.read(), status=answer.status)
@@ -183,17 +184,16 @@ class ManagerClient:
                     self._forwarded.discard(forwarded)
                     forwarded.timeout.reschedule(asyncio.get_running_loop().time())
 
+    def _new_socket(self, address: AddrInfoType) -> socket.socket:
+        """Return a socket that sends nothing more after it is closed.
 
-def _reset_on_close_socket(address: AddrInfoType) -> socket.socket:
-    """Return a socket that sends nothing more after it is closed.
-
-    Otherwise the system keeps trying. When a broken cable is repaired, the manager would get a
-    change that was made here long ago, and take it for the latest one.
-    """
-    created = socket.socket(*address[:3])
-    no_linger = struct.pack("hh" if sys.platform == "win32" else "ii", 1, 0)
-    created.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, no_linger)
-    return created
+        Otherwise the system keeps trying. When a broken cable is repaired, the manager would get a
+        change that was made here long ago, and take it for the latest one.
+        """
+        created = self._lines.new_socket(address)
+        no_linger = struct.pack("hh" if sys.platform == "win32" else "ii", 1, 0)
+        created.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, no_linger)
+        return created
 
 
 def _has_streamed_body(request: web.Request) -> bool:

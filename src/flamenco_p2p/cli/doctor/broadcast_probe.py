@@ -6,6 +6,7 @@ mDNS query as any other.
 
 from __future__ import annotations
 
+import re
 import secrets
 import select
 import socket
@@ -18,6 +19,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.cluster.discovery.discovery import UDP_PORT
 from flamenco_p2p.cluster.discovery.mdns import SERVICE
 from flamenco_p2p.datagrams import udp_socket
+from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.facts import MDNS_PORT, BroadcastEcho
 from flamenco_p2p.system_errors import connection_error_text
@@ -28,16 +30,17 @@ _AS_RESPONDERS: Final[list[tuple[int, int, int]]] = []
 if sys.platform == "linux":
     _AS_RESPONDERS.append((socket.SOL_SOCKET, socket.SO_REUSEPORT, 1))
 _MAX_DATAGRAM_BYTES: Final = 9000
+_ID_LABEL: Final = rb"\x20([0-9a-f]{32})"  # a label begins with its length
 _RESPONSE_FLAG: Final = 0x80  # in the third byte of an mDNS message
 
 
 def probe_multicast(
     interfaces: Sequence[Interface],
-) -> tuple[tuple[BroadcastEcho, ...], frozenset[str]]:
-    """Query all networks for nodes by mDNS; return what came back, and the hosts that answered."""
+) -> tuple[tuple[BroadcastEcho, ...], dict[NodeId, str]]:
+    """Query all networks for nodes by mDNS; return what came back, and where nodes answered."""
     tokens = {secrets.token_bytes(2): each for each in interfaces if not each.is_ipv6}
     received: set[bytes] = set()
-    responders: set[str] = set()
+    responders: dict[NodeId, str] = {}
     errors: dict[Interface, str] = {}
     with ExitStack() as stack:
         sockets = []
@@ -60,12 +63,13 @@ def probe_multicast(
                 and data[2] & _RESPONSE_FLAG
                 and SERVICE.split(".")[0].encode() in data
             ):
-                responders.add(host)
+                for label in re.findall(_ID_LABEL, data):
+                    responders[NodeId(bytes.fromhex(label.decode()))] = host
     echoes = tuple(
         BroadcastEcho(interface=interface, heard=token in received, error=errors.get(interface, ""))
         for token, interface in tokens.items()
     )
-    return echoes, frozenset(responders)
+    return echoes, responders
 
 
 def probe_broadcast(interfaces: Sequence[Interface]) -> tuple[BroadcastEcho, ...]:

@@ -19,6 +19,7 @@ from flamenco_p2p.cluster.discovery.discovery import UDP_PORT
 from flamenco_p2p.config import load_config
 from flamenco_p2p.data_folder import read_start_options
 from flamenco_p2p.disk import mounts, real_path
+from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces
 from flamenco_p2p.rules.doctor.facts import DataDisk, DoctorFacts
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
@@ -27,7 +28,7 @@ from flamenco_p2p.system_tools import output_of, text_of
 
 def inspect_machine(
     data_dir: Path, tcp_port: int, *, asks_network: bool = True
-) -> tuple[DoctorFacts, frozenset[str]]:
+) -> tuple[DoctorFacts, dict[NodeId, str]]:
     """Return the facts, and the addresses of nodes that answer by mDNS; takes a few seconds.
 
     `asks_network`: contact machines outside the farm, unless the node is set not to.
@@ -41,7 +42,7 @@ def inspect_machine(
     searches = _searches(data_dir)
     asks_network &= searches
     asked = farm_interfaces if asks_network else ()
-    multicast, responders = probe_multicast(asked) if asked else ((), frozenset())
+    multicast, responders = probe_multicast(asked) if asked else ((), {})
     return DoctorFacts(
         all_interfaces=interfaces,
         farm_interfaces=farm_interfaces,

@@ -7,7 +7,7 @@ error.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from typing import Final, NamedTuple, TypeVar
@@ -19,7 +19,9 @@ from flamenco_p2p import clock
 from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, Locked
+from flamenco_p2p.cluster.membership.upkeep import FULL_MESH_BELOW_NODES
+from flamenco_p2p.farm.errors import FarmError, Locked, WrongNode
+from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.facts import DoctorFacts, OtherNode, OwnNode
 from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, Reach
@@ -33,7 +35,7 @@ T = TypeVar("T")
 
 class _NoAnswer(NamedTuple):
     why: str
-    is_locked: bool = False
+    status: int = 0
 
 
 def port_of(url: str) -> int:
@@ -52,23 +54,23 @@ async def query_own_node(url: str) -> Cluster | None:
 
 
 async def probe_peers(
-    cluster: Cluster, facts: DoctorFacts, responders: frozenset[str]
+    cluster: Cluster, facts: DoctorFacts, responders: Mapping[NodeId, str]
 ) -> DoctorFacts:
     """Call the farm's nodes, and ask them to connect back; add that to this machine's facts.
 
-    `responders`: addresses that answered by mDNS.
+    `responders`: from where nodes answered by mDNS.
     """
     port, addresses = facts.tcp_port, {each.address for each in facts.all_interfaces if each.up}
-    own = next(
-        (n for n in cluster.nodes if port_of(n.url) == port and _is_local(n, addresses)), None
-    )
+    heard_at = {format_id(node): host for node, host in responders.items()}
+    online = (node for node in cluster.nodes if node.online)  # another may have had this address
+    own = next((n for n in online if port_of(n.url) == port and _is_local(n, addresses)), None)
     others = [node for node in cluster.nodes if node is not own]
     local = [node.name for node in others if _is_local(node, addresses) and node.online]
     limit = asyncio.Semaphore(MAX_CONCURRENT)
 
     async def probe(node: ClusterNode) -> OtherNode:
         async with limit:
-            other = await _probe_peer(node, port, responders)
+            other = await _probe_peer(node, port, heard_at.get(node.id, ""))
         is_relayed = cluster.locked and node.online and not node.url
         return replace(other, reached=True, unreachable_reason="") if is_relayed else other
 
@@ -85,30 +87,36 @@ async def probe_peers(
             manager_known=cluster.manager is not None,
             unreachable_addresses=unreachable.result(),
             notes=cluster.notes,
+            connects_to_all=len(cluster.nodes) < FULL_MESH_BELOW_NODES
+            or (own is not None and own.role == "leader"),
         ),
         other_nodes=tuple(task.result() for task in tasks),
         other_local_nodes=tuple(dict.fromkeys([*local, *strangers])),
     )
 
 
-async def _probe_peer(node: ClusterNode, port: int, responders: frozenset[str]) -> OtherNode:
+async def _probe_peer(node: ClusterNode, port: int, heard_at: str) -> OtherNode:
     """Call one node, compare the clocks, and ask it to connect back."""
+    if heard_at and not node.online:  # the known address may be outdated
+        its_port = port_of(node.url) if node.url else port
+        node = msgspec.structs.replace(node, url=f"http://{heard_at}:{its_port}")
     host = _host(node.url)
     known = OtherNode(
         name=node.name, host=host, port=port_of(node.url), online=node.online, seen_s=node.seen_s,
-        version=node.version, multicast=host in responders,
+        version=node.version, multicast=bool(heard_at),
         unreachable_reason="" if node.url else "its address is not known",
     )  # fmt: skip
     if not node.url:
         return known
-    async with FarmClient(node.url) as farm:
+    async with FarmClient(node.url, addressee=node.id) as farm:
         started_s = clock.steady_s()
         answer = await _answer_or_error(farm.cluster)
         took_s = clock.steady_s() - started_s
         if isinstance(answer, _NoAnswer):
-            if answer.is_locked:  # it tells only other nodes more
+            if answer.status == Locked.status:  # it tells only other nodes more
                 return replace(known, reached=True)
-            return replace(known, unreachable_reason=answer.why)
+            has_moved = answer.status == WrongNode.status
+            return replace(known, unreachable_reason=answer.why, has_moved=has_moved)
         known = replace(known, reached=True, clock_skew_s=_clock_skew_s(answer, took_s))
         reach_answer = await _answer_or_error(lambda: farm.reach(port))
     try:
@@ -148,8 +156,9 @@ async def _answer_or_error(request: Callable[[], Awaitable[T]]) -> T | _NoAnswer
     except FarmUnreachable as error:
         return _NoAnswer(error.why)
     except FarmError as error:
-        is_locked = isinstance(error, FarmSaid) and error.answered == Locked.status
-        return _NoAnswer(str(error), is_locked)
+        status = error.answered if isinstance(error, FarmSaid) else 0
+        why = "another machine has this address" if status == WrongNode.status else str(error)
+        return _NoAnswer(why, status)
 
 
 def _is_local(node: ClusterNode, addresses: set[str]) -> bool:

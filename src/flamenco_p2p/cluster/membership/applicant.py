@@ -172,10 +172,12 @@ class Applicant:
                 f"This machine is in the locked farm “{self._membership.farm_name}” already.",
                 remedy="Enter the code on the new machine. To change farms, `leave` first.",
             )
-        for at in (await self._candidates(named))[:MAX_TRIED]:
+        tried = 0
+        for at in await self._candidates(named):
             try:
                 answer = await self._send_code(at, code, link)
             except (aiohttp.ClientError, OSError):
+                self._locked_nodes.pop(at, None)  # its machine is off, or has another address
                 continue
             if answer.invitation is not None:
                 await self._accept(answer.invitation, at)
@@ -187,6 +189,8 @@ class Applicant:
                     remedy="Enter the code again in a moment.",
                 )
             refusal = answer.message or refusal
+            if (tried := tried + 1) == MAX_TRIED:
+                break
         if refusal:
             raise Refused(refusal)
         if named is not None:

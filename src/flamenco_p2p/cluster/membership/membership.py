@@ -246,13 +246,18 @@ class Membership:
             self._refused.pop(peer.node, None)
             self.incompatible_nodes.pop(peer.node, None)
             if peer.url and not self.is_temporary(peer.node):
-                if peer.port:  # a router may forward another one than its greeting names
-                    address = Address(peer.address, peer.port)
-                    self._address_book.record_reached(peer.node, peer.name, address)
+                self._record_address(peer)
                 self._address_book.record_cards(peer.node, self.greetings[peer.node].cards)
+
+    def _record_address(self, peer: PeerInfo) -> None:
+        if peer.port:  # a router may forward another one than its greeting names
+            address = Address(peer.address, peer.port)
+            self._address_book.record_reached(peer.node, peer.name, address)
 
     def on_whole_greeting(self, greeting: Greeting) -> None:
         """Record what a node tells only after it has found that this one is no stranger."""
+        if not greeting.temporary and (peer := self.transport.peer(greeting.node)) is not None:
+            self._record_address(peer)  # it may be back from a new one before it was missed
         self._address_book.record_cards(greeting.node, greeting.cards)
 
     def on_foreign_node(self, greeting: Greeting, url: str) -> None:
@@ -326,7 +331,7 @@ class Membership:
         self._address_book.record_announced(
             sighting.node, sighting.name, Address(sighting.host, sighting.port)
         )
-        self.transport.add_address(sighting.node, sighting.host, sighting.port)
+        self.transport.add_address(sighting.node, sighting.host, sighting.port, heard=True)
 
     # --- regular tasks
 

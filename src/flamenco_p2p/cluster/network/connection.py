@@ -18,6 +18,7 @@ from aiohttp import web
 
 from flamenco_p2p import clock
 from flamenco_p2p.background import background
+from flamenco_p2p.cluster.network.ip_addresses import normalize_ip
 from flamenco_p2p.wire.cluster.peer_protocol import (
     Address,
     CloseCode,
@@ -63,6 +64,9 @@ class Connection:
         self.relayed = False  # it passes through a member
         self.url = ""  # of the peer's API, if that is not at `address`
         self.address = address
+        self.own_host = ""
+        with suppress(AttributeError, TypeError):  # it is closed already
+            self.own_host = normalize_ip(websocket.get_extra_info("sockname")[0]) or ""
         self.since_s = self.heard_s = self.sent_s = self.heartbeat_s = now_s
         self.rtt_s: float | None = None
         self.applied = 0

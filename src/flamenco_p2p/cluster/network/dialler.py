@@ -31,6 +31,7 @@ from flamenco_p2p.wire.cluster.peer_protocol import (
 log = logging.getLogger(__name__)
 
 _ERRORS = (aiohttp.ClientError, OSError, ValueError)
+_REJECTIONS = (CloseCode.OTHER_FARM, CloseCode.INCOMPATIBLE_VERSION)
 
 
 class Dialler:
@@ -57,14 +58,17 @@ class Dialler:
     async def dial(self, session: aiohttp.ClientSession, target: DialTarget) -> Connection | None:
         """Return a connection whose handshake is done; None if no address worked."""
         rejected, is_locked_out, refused_by = False, False, None
-        for address in target.addresses_by_success():
+        for address in target.attempts():
+            # A stranger at a former address says nothing about this node.
+            is_likeliest = target.likeliest_first()[:1] in ([], [address])
             for at in await resolve(address):
                 try:
                     websocket, key = await self._open_socket(session, at)
                 except _ERRORS as error:
                     await self._note_failure(session, target, at, error)
                     is_locked_out |= isinstance(error, LockedOut)
-                    rejected |= isinstance(error, NotAMember if self._lines.locked else LockedOut)
+                    refuses = isinstance(error, NotAMember if self._lines.locked else LockedOut)
+                    rejected |= is_likeliest and refuses
                     continue
                 self.refusals.forget(at)
                 result = await self._admission.admit(websocket, key, *at, target.node)
@@ -73,7 +77,7 @@ class Dialler:
                     return _connection(websocket, result, at, key)
                 if result.code == CloseCode.SELF_CONNECTION:
                     self._targets.on_own_address(target, address, at)
-                rejected |= result.code in (CloseCode.OTHER_FARM, CloseCode.INCOMPATIBLE_VERSION)
+                rejected |= is_likeliest and result.code in _REJECTIONS
                 if result.code == CloseCode.OTHER_FARM and target.node is None:
                     refused_by = result.peer_greeting
         if self._relay.is_needed and not is_locked_out and target.node is not None:
@@ -117,8 +121,8 @@ class Dialler:
             self.on_locked_out(node, at)
         if node is None:
             await self.refusals.on_failed(session, _url(at), at, error)
-        # At any other address, a firewall may refuse, or the gossip may be outdated.
-        elif _is_connection_refused(error) and node not in self._peers and target.addresses.get(at):
+        # At any other address, a firewall or another machine may refuse.
+        elif _is_connection_refused(error) and node not in self._peers and at == target.reached:
             self._membership.on_connection_refused(node)
 
 

@@ -1,9 +1,11 @@
-"""IP addresses as text: normalize, resolve and show them."""
+"""IP addresses as text: normalize, check, resolve and show them."""
 
 from __future__ import annotations
 
 import asyncio
+import errno
 import ipaddress
+import socket
 from typing import Final
 
 from flamenco_p2p.wire.cluster.peer_protocol import Address
@@ -20,6 +22,18 @@ def normalize_ip(text: str) -> str | None:
     if isinstance(ip, ipaddress.IPv6Address) and ip.ipv4_mapped is not None:
         ip = ip.ipv4_mapped
     return None if ip.is_unspecified or ip.is_multicast else str(ip)
+
+
+def is_lost(ip: str) -> bool:
+    """Return whether this machine no longer has an address. Listing them all is much slower."""
+    if ip.startswith("fe80:"):  # it cannot be bound without its interface
+        return False
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET) as probe:
+            probe.bind((ip, 0))
+    except OSError as error:
+        return error.errno == errno.EADDRNOTAVAIL
+    return False
 
 
 def url_of(address: Address) -> str:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Final
 
 import aiohttp
+from yarl import URL
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.lines import lines_of
@@ -17,7 +18,7 @@ from flamenco_p2p.cluster.network.admission import PeerAdmission
 from flamenco_p2p.cluster.network.connection import Connection, WebSocket, close_socket
 from flamenco_p2p.cluster.network.dial_targets import DialTarget, DialTargets
 from flamenco_p2p.cluster.network.dialler import Dialler
-from flamenco_p2p.cluster.network.ip_addresses import normalize_ip, url_of
+from flamenco_p2p.cluster.network.ip_addresses import is_lost, normalize_ip, url_of
 from flamenco_p2p.cluster.network.peers import (
     MembershipPolicy,
     PeerConnections,
@@ -76,7 +77,7 @@ class Transport:
         self._applied = applied
         self._disk_full = disk_full
         self._listener = listener
-        self._targets = DialTargets(rng)
+        self._targets = DialTargets(node, rng)
         self._peers = PeerConnections(node, listener)
         self.connected, self.peer = self._peers.nodes, self._peers.info
         self.admission = PeerAdmission(node, membership, listener, self._peers, self._targets)
@@ -120,14 +121,18 @@ class Transport:
         self._wanted = nodes
         self._wake.set()
 
-    def add_address(self, node: NodeId, host: str, port: int) -> None:
-        """Add an address where a node may be. Only IP addresses are accepted."""
+    def add_address(self, node: NodeId, host: str, port: int, *, heard: bool = False) -> None:
+        """Add an IP address where a node may be. `heard`: it has just announced itself there."""
         if not 0 < port < 65536 or (ip := normalize_ip(host)) is None:
             return
         if self._targets.add_address(node, Address(ip, port)):
             if node != self._node:
                 self._new_addresses[node] = KnownNode(node, ip, port)
             self._wake.set()
+        if heard:
+            self._targets.on_heard(node, Address(ip, port), clock.steady_s())
+            if self._should_dial(node):
+                self._wake.set()
 
     def connect_to(self, host: str, port: int) -> None:
         """Connect with the node at an address; `host` may be a name."""
@@ -206,19 +211,21 @@ class Transport:
         connection.key, connection.relayed = key, relayed
         if relayed or greeting.node in self.relay.outside:
             connection.url = url_of(await self.relay.address_of(greeting.node))
+        self._lines.forget(URL(url_of(address)))  # another member may have had it
         await self._serve(connection)
 
     async def _maintain_connections(
         self, session: aiohttp.ClientSession, group: asyncio.TaskGroup
     ) -> None:
-        due_s = gossiped_s = clock.steady_s()
+        due_s = tick_s = clock.steady_s()
         while True:
             now_s = clock.steady_s()
             late_s = max(now_s - due_s, 0.0)
             for connection in self._peers.all_connections():
                 self._check_connection(connection, now_s, late_s)
-            if now_s - gossiped_s >= CHECK_INTERVAL_S:
-                gossiped_s = now_s
+            if now_s >= tick_s:
+                tick_s = clock.aligned_end_s(CHECK_INTERVAL_S)
+                self._check_own_addresses()
                 self._gossip_new_addresses()
             for target in self._targets.due(now_s, self._should_dial)[
                 : MAX_CONCURRENT_DIALS - self._dials
@@ -241,10 +248,24 @@ class Transport:
         # Frames that came while this process stood still are unread, so that time is no silence.
         connection.heard_s += min(late_s, now_s - connection.heard_s)
         if now_s - connection.heard_s > PEER_TIMEOUT_S:
-            connection.abort()
+            self._abandon(connection)
         quiet_s = now_s - max(connection.sent_s, connection.heartbeat_s)
         if quiet_s >= HEARTBEAT_S or now_s - connection.heartbeat_s >= RTT_INTERVAL_S:
             self._send_heartbeat(connection, now_s)
+
+    def _check_own_addresses(self) -> None:
+        """End connections from an address that this machine has lost; Linux keeps them open."""
+        connections = self._peers.all_connections()
+        for lost in filter(is_lost, {connection.own_host for connection in connections}):
+            self._targets.on_own_address_lost(Address(lost, self.relay.own_address.port))
+            for connection in connections:
+                if connection.own_host == lost:
+                    self._abandon(connection)
+
+    def _abandon(self, connection: Connection) -> None:
+        """End a connection that leads nowhere, and the requests that take the same way."""
+        connection.abort()
+        self._lines.cut(URL(connection.url or url_of(connection.address)))
 
     def _send_heartbeat(self, connection: Connection, now_s: float) -> None:
         connection.send_heartbeat(
@@ -253,7 +274,11 @@ class Transport:
         )  # fmt: skip
 
     def _gossip_new_addresses(self) -> None:
-        known = tuple(self._new_addresses.values())
+        # An address that has proved wrong meanwhile would go round for ever.
+        new = self._new_addresses.values()
+        known = tuple(
+            one for one in new if self._targets.has(one.node, Address(one.host, one.port))
+        )
         self._new_addresses.clear()
         for start in range(0, len(known), MAX_GOSSIP):
             self._peers.send_to_all(encode_gossip(known[start : start + MAX_GOSSIP]))
@@ -277,7 +302,7 @@ class Transport:
         try:
             connected = await self.dialler.dial(session, target)
         except Exception:  # one peer must not end the connections to all others
-            log.exception("dialling %s failed", target.addresses_by_success())
+            log.exception("dialling %s failed", target.likeliest_first())
             self._targets.on_failed(target, clock.steady_s())
         finally:
             target.dialling = False
@@ -321,7 +346,10 @@ class Transport:
             self._listener.on_duplicate_id(self._node)
         if self._peers.remove(connection):
             lasted = now_s - connection.since_s > MIN_STABLE_CONNECTION_S
-            self._targets.on_disconnected(connection.peer_greeting.node, now_s, at_once=lasted)
+            self._targets.on_disconnected(
+                connection.peer_greeting.node, connection.address, connection.heard_s, now_s,
+                at_once=lasted,
+            )  # fmt: skip
             if connection.peer_greeting.temporary:
                 self._targets.forget(connection.peer_greeting.node)
         self._wake.set()

@@ -85,6 +85,7 @@ class Replica:
             spawn=self._spawn,
         )
         self._pending_reads = PendingReads()
+        self.missed_waits = 0  # how often `wait_applied` has failed
         self.tables = AppliedTables(bus, self._spawn)
         self.ticker = Ticker(self._tick)
         self._leader_observer = LeaderObserver()
@@ -185,8 +186,11 @@ class Replica:
     async def wait_applied(self, index: int, timeout_s: float) -> bool:
         """Wait until an index is applied here; return False after the time-out."""
         if self._is_observer:
-            return self.applied_index >= index
-        return await self.tables.wait(index, timeout_s)
+            is_applied = self.applied_index >= index
+        else:
+            is_applied = await self.tables.wait(index, timeout_s)
+        self.missed_waits += not is_applied
+        return is_applied
 
     async def wait_caught_up(self) -> bool:
         """Wait until all committed entries are applied; return False if this node stops leading."""

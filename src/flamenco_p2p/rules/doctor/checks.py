@@ -283,11 +283,24 @@ def _check_client_isolation(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _check_outgoing_connections(facts: DoctorFacts) -> Iterator[Finding]:
+    connects_to_all = facts.own_node is not None and facts.own_node.connects_to_all
     for other in facts.other_nodes:
         address = f"{other.host}:{other.port}" if other.host else "an unknown address"
-        if other.reached:
+        if other.reached and not other.online and connects_to_all:
+            yield Finding(
+                "reaching", "problem",
+                f"{other.name} answers at {address}, but is not connected with this machine.",
+                f"If this lasts longer than half a minute, run the doctor on {other.name}.",
+            )  # fmt: skip
+        elif other.reached:
             yield Finding("reaching", "ok", f"{other.name} answers at {address}.")
-        elif other.online or _was_seen_recently(other):
+        elif other.has_moved:
+            yield Finding(
+                "reaching", "warning",
+                f"{other.name} is not found; another machine now has its address, {address}.",
+                "It is probably off or asleep. If not, name its new address with --join HOST.",
+            )  # fmt: skip
+        elif other.online or other.multicast or _was_seen_recently(other):
             yield Finding(
                 "reaching", "problem", f"{other.name} is running, but does not answer at {address} "
                 f"({other.unreachable_reason}).",
@@ -358,7 +371,7 @@ def _is_on_local_network(other: OtherNode, facts: DoctorFacts) -> bool:
 
 
 def _is_silent(other: OtherNode) -> bool:
-    return not other.reached and not other.multicast and not other.online
+    return not (other.reached or other.multicast or other.online or other.has_moved)
 
 
 def _was_seen_recently(other: OtherNode) -> bool:

@@ -59,7 +59,10 @@ class BlenderDevices:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OwnNode:
-    """This machine's node. `notes`: its warnings about the farm."""
+    """This machine's node. `notes`: its warnings about the farm.
+
+    `connects_to_all`: false for most nodes of a large farm.
+    """
 
     name: str
     port: int
@@ -67,6 +70,7 @@ class OwnNode:
     manager_known: bool
     unreachable_addresses: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    connects_to_all: bool = True
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,7 +79,8 @@ class OtherNode:
 
     `online`: our own node is connected to it. `seen_s`: how long ago it was last seen. `reached`:
     it answers here. `can_call_back`: it can connect to our node; None: not tested. `clock_skew_s`:
-    its clock minus ours. `multicast`: its mDNS answers arrive here.
+    its clock minus ours. `multicast`: its mDNS answers arrive here. `has_moved`: another node
+    answers at its address.
     """
 
     name: str
@@ -90,6 +95,7 @@ class OtherNode:
     call_back_error: str = ""
     clock_skew_s: float | None = None
     multicast: bool = False
+    has_moved: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

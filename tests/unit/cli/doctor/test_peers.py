@@ -11,6 +11,7 @@ from aiohttp import web
 
 from flamenco_p2p import clock
 from flamenco_p2p.cli.doctor.peers import probe_peers, query_own_node
+from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.facts import DoctorFacts
 from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, ManagerNode
@@ -24,8 +25,8 @@ FACTS = DoctorFacts(all_interfaces=(LOOP,), farm_interfaces=(LOOP,), tcp_port=PO
 
 def node(name: str, url: str, **known: Any) -> ClusterNode:
     return ClusterNode(
-        id=name, name=name, url=url, role="voter", online=True, applied=1, lag=0, version="1",
-        **known,
+        id=format_id(name.encode() * 4), name=name, url=url, role="voter", online=True, applied=1,
+        lag=0, version="1", **known,
     )  # fmt: skip
 
 
@@ -59,7 +60,7 @@ async def test_another_node_reports_its_clock_and_whether_it_can_connect_back() 
     answer = {"address": "127.0.0.1", "reached": False, "why": "no answer"}
     async with other_node(600, answer) as url:
         known = farm(node("anna", f"http://127.0.0.1:{PORT}/"), node("bert", url))
-        found = await probe_peers(known, FACTS, frozenset({"127.0.0.1"}))
+        found = await probe_peers(known, FACTS, {b"bert" * 4: "127.0.0.1"})
     assert found.own_node is not None
     own = found.own_node
     assert (own.name, own.manager_known, own.notes) == ("anna", True, ("Alas.",))
@@ -74,7 +75,7 @@ async def test_another_node_reports_its_clock_and_whether_it_can_connect_back() 
 async def test_a_node_that_does_not_answer_is_reported_as_unreachable(free_port: int) -> None:
     url = f"http://127.0.0.1:{free_port}"
     known = farm(node("anna", f"http://127.0.0.1:{PORT}/"), node("bert", url), node("cleo", ""))
-    found = await probe_peers(known, FACTS, frozenset())
+    found = await probe_peers(known, FACTS, {})
     assert await query_own_node(url) is None
     bert, cleo = found.other_nodes
     assert (bert.reached, bert.can_call_back, bert.clock_skew_s) == (False, None, None)
@@ -85,8 +86,6 @@ async def test_a_node_that_does_not_answer_is_reported_as_unreachable(free_port:
 async def test_an_older_node_leaves_unknown_whether_it_can_connect_back() -> None:
     async with other_node(0, {"strange": True}) as url:
         known = farm(node("anna", f"http://127.0.0.1:{PORT}/"), node("bert", url))
-        (bert,) = (
-            await probe_peers(known, replace(FACTS, farm_interfaces=()), frozenset())
-        ).other_nodes
+        (bert,) = (await probe_peers(known, replace(FACTS, farm_interfaces=()), {})).other_nodes
     assert bert.reached
     assert bert.can_call_back is None

@@ -228,3 +228,10 @@ def test_machines_that_fail_what_others_complete_are_named_with_the_command_that
     (finding,) = concerning("failures", replace(WELL, failing_workers=(bert,)))
     assert (finding.verdict, finding.finding) == ("warning", "bert: It failed 3 tasks.")
     assert finding.remedy.splitlines()[1:] == [wake]
+
+
+@pytest.mark.parametrize(("connects_to_all", "verdict"), [(True, "problem"), (False, "ok")])
+def test_a_node_that_answers_must_be_connected_unless_the_farm_is_large(connects_to_all, verdict):
+    own = replace(OWN, connects_to_all=connects_to_all)
+    facts = replace(WELL, own_node=own, other_nodes=(replace(BERT, online=False),))
+    assert [finding.verdict for finding in concerning("reaching", facts)] == [verdict]
