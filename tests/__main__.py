@@ -12,13 +12,15 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+import time
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
-from tempfile import TemporaryDirectory, TemporaryFile
+from tempfile import NamedTemporaryFile, TemporaryDirectory, TemporaryFile
 from typing import IO
 
 from downloads.debian import install
@@ -32,14 +34,7 @@ CHECKS = (
     ("mypy", "--no-error-summary"),
     ("lint-imports", "--no-logo"),
 )
-THOROUGH_CHECKS = (
-    *(
-        ("mypy", "--no-error-summary", "--platform", system, "--cache-dir", f".mypy_cache/{system}")
-        for system in ("linux", "win32", "darwin")
-        if system != sys.platform
-    ),
-    ("python", "-m", "tests.linters"),
-)
+THOROUGH_CHECKS = (("python", "-m", "tests.linters"),)
 QUICK = ("tests/simulation", "tests/explorer", "tests/unit", "tests/jobtypes", "tests/addon/core")
 if sys.platform == "win32":
     QUICK += ("tests/windows/native",)
@@ -89,7 +84,13 @@ def main() -> int:
 
 def run_everything(arguments: Sequence[str], variables: dict[str, str]) -> int:
     """Run checks and tests side by side; return 0 if all succeed."""
-    with TemporaryFile() as network_output, ThreadPoolExecutor() as executor:
+    began_s = time.monotonic()
+    with (
+        TemporaryFile() as network_output,
+        NamedTemporaryFile("r", encoding="ascii") as outcomes,
+        ThreadPoolExecutor() as executor,
+    ):
+        arguments = [*arguments, f"--outcomes={outcomes.name}"]
         checks = executor.submit(run_checks, CHECKS + THOROUGH_CHECKS, "nice", "-n", "19")
         alone = run_pytest([*arguments, ALONE], {})
         # The network tests mostly wait. Their output is shown after that of the others.
@@ -99,9 +100,11 @@ def run_everything(arguments: Sequence[str], variables: dict[str, str]) -> int:
         network_output.seek(0)
         shutil.copyfileobj(network_output, sys.stdout.buffer)
         sys.stdout.flush()
-        if checks.result():
-            print("A check has failed; see above.")  # noqa: T201 -- this is a command
-        return int(any((checks.result(), alone, others, network.result())))
+        failed = any((checks.result(), alone, others, network.result()))
+        counts = ", ".join(f"{n} {kind}" for kind, n in Counter(outcomes.read().split()).items())
+        verdict = "; a check or test has FAILED, see above" if failed else ""
+        print(f"All parts: {counts} in {time.monotonic() - began_s:.0f}s{verdict}")  # noqa: T201 -- this is a command
+        return int(failed)
 
 
 @contextmanager

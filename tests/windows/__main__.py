@@ -20,12 +20,16 @@ from typing import IO
 
 from downloads.debian import install
 from downloads.program import build_wheel
-from tests.__main__ import packages_missing, run_pytest
+from tests.__main__ import packages_missing, run_checks, run_pytest
 from tests.network.lab.namespaces import leave_the_machines_network
 from tests.windows import selection, wine
 
 PACKAGES = {"wine": "wine", "wineserver": "wine64", "makensis": "nsis", "ip": "iproute2"}
 FROM_LINUX = ("tests/windows/farms", "tests/windows/test_dependencies.py")
+CHECKS = [
+    ("mypy", "--no-error-summary", "--platform", system, "--cache-dir", f".mypy_cache/{system}")
+    for system in ("win32", "darwin")
+]
 NO_WINE = (
     "The Windows lane has not run. It needs Linux on an Intel or AMD processor, and the packages "
     f"{', '.join(PACKAGES.values())}."
@@ -47,10 +51,11 @@ def main(arguments: Sequence[str]) -> int:
         variables = {"TESTS_WHEEL": str(build_wheel(Path(folder)))}
         if arguments:
             return run_pytest(["--processes=2", *arguments], variables)
+        checks = executor.submit(run_checks, CHECKS, "nice", "-n", "19")
         unit = executor.submit(run_unit_tests, ["-q", *selection.ALL], output := BytesIO())
         farms = run_pytest(["--processes=2", *FROM_LINUX], variables)
     sys.stdout.buffer.write(output.getvalue())
-    return int(any((farms, unit.result())))
+    return int(any((farms, unit.result(), checks.result())))
 
 
 def has_wine() -> bool:
