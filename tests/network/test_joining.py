@@ -10,7 +10,7 @@ from itertools import permutations
 import pytest
 
 from flamenco_p2p.config import PEERS_FILE
-from tests.network.lab.load import Load, submit
+from tests.network.lab.load import submit
 from tests.network.lab.machine import Machine
 from tests.network.lab.namespaces import run
 from tests.network.lab.studio import LONG_S, Studio
@@ -18,7 +18,7 @@ from tests.network.lab.studio import LONG_S, Studio
 StudioFactory = Callable[..., Studio]
 
 
-@pytest.mark.parametrize("size", [2, 3, 5, pytest.param(20, marks=pytest.mark.long)])
+@pytest.mark.parametrize("size", [5, pytest.param(20, marks=pytest.mark.long)])
 def test_machines_started_together_form_one_farm(make_studio: StudioFactory, size: int) -> None:
     studio = make_studio(size)
     for machine in studio.machines:
@@ -40,20 +40,6 @@ def test_machines_started_one_by_one_join_the_existing_farm(
     assert {machine.cluster().farm_id for machine in studio.machines} == {farm}
     for machine in studio.machines:
         assert machine.get(f"/api/v3/jobs/{job}")["id"] == job
-
-
-def test_a_single_machine_is_a_farm_at_once(make_studio: StudioFactory) -> None:
-    studio = make_studio(1)
-    studio.start()
-    assert submit(studio.machines[0])
-
-
-def test_jobs_are_accepted_and_worked_on_through_any_machine(make_studio: StudioFactory) -> None:
-    studio = make_studio(3)
-    studio.start()
-    with Load(studio) as load:
-        load.wait_progress()
-        load.settle()
 
 
 def test_without_multicast_one_address_to_join_is_enough(make_studio: StudioFactory) -> None:

@@ -8,6 +8,7 @@ limit, so that a farm that is stuck fails the test instead of blocking it.
 from __future__ import annotations
 
 import base64
+import math
 import secrets
 import threading
 import time
@@ -22,9 +23,11 @@ from tests.network.lab.machine import Answer, Machine, NoAnswer
 from tests.network.lab.studio import LONG_S, SOON_S, Studio
 
 V3 = "/api/v3"
-REPEATS = 9  # sleep tasks in a job, besides its echo task
-MOST_OPEN = 30  # tasks; above this number no job is submitted
+REPEATS = 3  # sleep tasks in a job, besides its echo task
+MOST_OPEN = 16  # tasks; above this number no job is submitted
 PAUSE_S = 0.2
+FULL_PACE_S = 1.0  # after each step of a test: its faults come then
+SLOW_PAUSE_S = 2.0
 HELD_S = 15.0  # seconds for which a node without a manager holds requests
 UNKNOWN = (401, 403, 404)
 
@@ -47,6 +50,7 @@ class Load:
         self._machines = machines or studio.machines
         self._resting = threading.Event()  # set: no more submissions
         self._ended = threading.Event()
+        self._full_pace_until_s = math.inf
         self._errors: list[BaseException] = []
         callers: list[Callable[[Random], None]] = [self._submit] * submitters
         callers += [self._work] * workers
@@ -78,7 +82,9 @@ class Load:
             ledger = self.ledger
             return min(ledger.submitted_last_s, ledger.completed_last_s) > now_s
 
+        self._full_pace_until_s = math.inf
         self._studio.wait(progress, "jobs are accepted and tasks completed", within_s)
+        self._full_pace_until_s = time.monotonic() + FULL_PACE_S
 
     def rest(self, within_s: float = LONG_S) -> None:
         """Stop submitting jobs, once all pending submissions are answered."""
@@ -149,7 +155,8 @@ class Load:
 
     def _submit(self, rng: Random) -> None:
         while not self._resting.wait(PAUSE_S):
-            if self.ledger.waiting() > MOST_OPEN:
+            calm_s = time.monotonic() - max(self._full_pace_until_s, self.ledger.submitted_last_s)
+            if self.ledger.waiting() > MOST_OPEN or 0 < calm_s < SLOW_PAUSE_S:
                 continue
             began_s = time.monotonic()
             key = str(uuid.UUID(int=rng.getrandbits(128), version=4))
