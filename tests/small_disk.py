@@ -6,6 +6,7 @@ As root, this is a small tmpfs; otherwise a limit on the size of this process's 
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -38,6 +39,11 @@ class SmallDisk:
                         pass
                 except OSError:
                     continue
+
+    def leave_free(self, size: int) -> None:
+        """Resize a mounted disk so that this many bytes are free."""
+        total = shutil.disk_usage(self.folder).used + size
+        subprocess.run(["mount", "-o", f"remount,size={total}", str(self.folder)], check=True)
 
     def free(self) -> None:
         """Free the space again."""

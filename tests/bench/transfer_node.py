@@ -88,7 +88,7 @@ class ProjectNode(Node):
         self.disk_cache = DiskCache(
             self.blobs, self.workspaces,
             RetentionFinder(self.id, cast("FileReads", None), self.blobs, tuple),
-            LocationReporter(self.id, str), percent=100, jobs=folder / "jobs",
+            LocationReporter(self.id, str), self.fetching, percent=100, jobs=folder / "jobs",
         )  # fmt: skip
         self.head_start = HeadStart(
             self.blobs, self.fetching, self.disk_cache, self.peers, self.members

@@ -56,7 +56,7 @@ class UploadTarget(Protocol):
 
     node: str
 
-    def keep_incoming(self) -> AbstractContextManager[None]:
+    def keep_incoming(self) -> AbstractContextManager[object]:
         """Keep all blobs that are stored or found while this context is open."""
 
     async def spare_bytes(self) -> int:

@@ -3,6 +3,9 @@
 If space is needed, idle work folders are deleted first, then unneeded blobs, longest unused first.
 Then come files that enough other nodes have, once the farm knows that this node gives them up.
 Needed files (`retention`) stay: a node without space for a task's files does not take the task.
+
+A need is urgent if a task or a person waits for it. Then recently used files and second copies go,
+too. Replicas and downloads in advance are not urgent, or they would displace each other in turns.
 """
 
 from __future__ import annotations
@@ -10,14 +13,15 @@ from __future__ import annotations
 import asyncio
 import logging
 import shutil
-from collections.abc import Collection, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Collection, Sequence
+from contextlib import asynccontextmanager, suppress
+from itertools import filterfalse
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.background import repeat
-from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
+from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.task_file_provider import BATCH_SUFFIX, ReturnCause, StorageUnfit
@@ -26,7 +30,9 @@ from flamenco_p2p.files.blobs.partial_blobs import delete_old_partials
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.rules.file_sizes import size_text
-from flamenco_p2p.rules.files.disk_quota import DiskQuota, disk_quota
+from flamenco_p2p.rules.files.disk_quota import DISK_FULL_BYTES, DiskQuota, disk_quota
+from flamenco_p2p.rules.files.replica_placement import REPLICAS
+from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.location_reports import LocationReporter
 from flamenco_p2p.transfers.retention import JobRetention, RetainedBlobs, RetentionFinder
 
@@ -38,13 +44,18 @@ RECENT_S: Final = 600.0  # a task may begin again in the same folders
 KNOWN_AFTER_S: Final = 60.0  # until this node's copy of the farm's data names new results
 RETENTION_CACHE_S: Final = 5.0
 CLEANUP_RETRY_S: Final = 60.0  # a failed cleanup would soon fail again
+URGENT_RETRY_S: Final = 1.0  # a thousand results may fail alike
 LEFTOVER_AGE_S: Final = 3600.0  # attempts and transfers may continue after a restart
 
 
 class DiskShareFull(StorageUnfit):
-    """Files do not fit on this node. `spare_bytes`: how much would fit after a cleanup."""
+    """Files do not fit on this node. `spare_bytes`: how much would fit after a cleanup.
+
+    `may_pass`: they may fit once the present tasks and transfers have ended.
+    """
 
     cause = ReturnCause.NO_DISK_SPACE
+    may_pass = False
 
     def __init__(self, needed_bytes: int, spare_bytes: int, machine: str = "This machine") -> None:
         super().__init__(
@@ -71,6 +82,13 @@ class _CachedBlob(NamedTuple):
     blob: Blob
 
 
+class _Room(NamedTuple):
+    """How much fits after a cleanup; and how much at most if no blob were in use."""
+
+    now_bytes: int
+    later_bytes: int
+
+
 class DiskCache:
     """Limits the blobs and work folders of this node to `percent` of the disk.
 
@@ -83,6 +101,7 @@ class DiskCache:
         workspaces: Workspaces,
         retention: RetentionFinder,
         reporter: LocationReporter,
+        downloader: Downloader,
         *,
         percent: int,
         jobs: Path,
@@ -90,7 +109,10 @@ class DiskCache:
         self._blobs = blobs
         self._workspaces = workspaces
         self.retention = retention
-        self.keep_incoming = retention.keep_incoming
+        self.keep_incoming = blobs.holds.hold
+        self._downloader = downloader
+        self._promised: list[Collection[Blob]] = []  # downloads that have got room
+        self._promise_lock = asyncio.Lock()
         self._reporter = reporter
         self._percent = percent
         self._jobs = str(jobs)
@@ -99,6 +121,7 @@ class DiskCache:
         self._counted_s = float("-inf")
         # When a cleanup has failed, and how much space it could have made at most.
         self._failed_cleanup = float("-inf"), 0
+        self._next_urgent_s = float("-inf")
         self._retention_lock = asyncio.Lock()
         self._retained_jobs: Collection[JobRetention] = ()
         self._next_retention_check_s = float("-inf")
@@ -146,14 +169,45 @@ class DiskCache:
 
         With `may_exceed_share`, only the space on the disk is the limit. A size of 0 always fits.
         """
-        if not size:
+        if not size or await self.spare_bytes() >= size:
             return
-        if (most_bytes := await self.spare_bytes()) < size:
-            most_bytes = await self.free_space(size)
+        most_bytes, _ = await self._free_space(size, is_urgent=not may_exceed_share)
+        if may_exceed_share:
+            lacking = size - (await self.share()).usable_free_bytes
+            if lacking > 0 and clock.steady_s() >= self._next_urgent_s:
+                await self._free_space(await self.spare_bytes() + lacking)
+                if (await self.share()).usable_free_bytes < size:
+                    self._next_urgent_s = clock.steady_s() + URGENT_RETRY_S
+            most_bytes = (await self.share()).usable_free_bytes
+        if most_bytes < size:
+            raise DiskShareFull(size, most_bytes)
+
+    @asynccontextmanager
+    async def room_for(self, missing: Collection[Blob], *, is_urgent: bool) -> AsyncIterator[None]:
+        """Make room for a download, and keep others from counting on it. Raises `DiskShareFull`."""
+        if size := sum(blob.size for blob in missing):
+            async with self._promise_lock:
+                promised = list(self._promised)
+                total = await asyncio.to_thread(self._missing_bytes, missing, *promised)
+                if total and await self.spare_bytes() < total:
+                    room = await self._free_space(total, is_urgent=is_urgent)
+                    if room.now_bytes < total:
+                        error = DiskShareFull(size, room.now_bytes + size - total)
+                        error.may_pass = bool(promised) or room.later_bytes >= total
+                        raise error
+        self._promised.append(missing)
+        try:
+            yield
+        finally:
+            self._promised.remove(missing)
+
+    def _missing_bytes(self, *groups: Collection[Blob]) -> int:
+        return sum(blob.size for blob in filterfalse(self._blobs.has, set[Blob]().union(*groups)))
+
+    async def free_disk(self, size: int) -> None:
+        """Delete files, if that lets a task write `size` bytes without filling the disk."""
         now = await self.share()
-        spare_bytes = now.usable_free_bytes if may_exceed_share else now.available_bytes
-        if spare_bytes < size:
-            raise DiskShareFull(size, max(spare_bytes, most_bytes))
+        await self._free_space(now.available_bytes + size + DISK_FULL_BYTES - now.free_bytes)
 
     async def require_free_disk(self, *, tidied: bool = True) -> None:
         """Raise `DiskFull` if tasks may fail here because the disk is full.
@@ -162,7 +216,7 @@ class DiskCache:
         """
         share = await self.share()
         if tidied and share.is_disk_full:
-            await self.free_space(0)
+            await self._free_space(0)
             share = await self.share()
         if share.is_disk_full:
             raise DiskFull(share.free_bytes)
@@ -176,7 +230,7 @@ class DiskCache:
     async def _clean_up(self) -> None:
         await asyncio.to_thread(self._delete_leftovers, LEFTOVER_AGE_S)
         if await self.spare_bytes() < 0:
-            await self.free_space(0)
+            await self._free_space(0)
         now = await self.share()
         self.problem = str(DiskFull(now.free_bytes)) if now.is_disk_full else ""
 
@@ -189,40 +243,58 @@ class DiskCache:
             if attempt.name.endswith(BATCH_SUFFIX) or attempt.used_s < now_s - LEFTOVER_AGE_S:
                 self._workspaces.delete_outputs(attempt.name)
 
-    async def free_space(self, size: int) -> int:
-        """Delete files until `size` more bytes fit; return how much fits at most.
+    async def _free_space(self, size: int, *, is_urgent: bool = True) -> _Room:
+        """Delete files until `size` more bytes fit.
 
         If that cannot be reached, only delete what exceeds the share: the rest may be needed again.
         """
         async with self._cleanup_lock:
             failed_s, most_bytes = self._failed_cleanup
-            if clock.steady_s() - failed_s < CLEANUP_RETRY_S and size > most_bytes:
-                return most_bytes
+            if (
+                not is_urgent
+                and clock.steady_s() - failed_s < CLEANUP_RETRY_S
+                and size > most_bytes
+            ):
+                return _Room(most_bytes, most_bytes)
             self._counted_s = float("-inf")
             if (spare_bytes := await self.spare_bytes()) >= size:
-                return spare_bytes
-            await asyncio.to_thread(self._delete_idle_inputs)
-            retained = await self.retention.find()
-            used = await asyncio.to_thread(self._used_blobs)
-            deletable = await asyncio.to_thread(self._deletable, retained, used)
-            most_bytes = await self.spare_bytes() + sum(one.blob.size for one in deletable)
-            is_enough = most_bytes >= size
-            await self._delete_until_free(deletable, retained, size if is_enough else 0)
-            if (spare_bytes := await self.spare_bytes()) < size:
-                # other nodes gave up the same files
-                most_bytes = spare_bytes if is_enough else most_bytes
-                self._failed_cleanup = clock.steady_s(), most_bytes
-            return most_bytes
+                return _Room(spare_bytes, spare_bytes)
+            # A hold may end after the farm's data was read, which then lacks its result or job.
+            with self._blobs.holds.hold(inherits=True):
+                room = await self._evict(size, is_urgent=is_urgent)
+                if room.now_bytes < size and is_urgent and await self._delete_partials():
+                    room = await self._evict(size, is_urgent=True)
+            if room.now_bytes < size:
+                self._failed_cleanup = clock.steady_s(), room.now_bytes
+            return room
 
-    async def _delete_until_free(
-        self, deletable: Sequence[_CachedBlob], retained: RetainedBlobs, size: int
-    ) -> None:
-        await self._delete(deletable, retained, size)
-        for job in retained.releasable_jobs():
-            if await self.spare_bytes() >= size:
-                return
-            if await self._release_job(job, retained):
-                await self._delete(deletable, retained, size)
+    async def _evict(self, size: int, *, is_urgent: bool) -> _Room:
+        before_s, known_s = self.retention.keep_since_s(), clock.now_ms() / 1000 - KNOWN_AFTER_S
+        wants_recent = is_urgent and await asyncio.to_thread(self._any_used_since, known_s)
+        if not (wants_recent and await self._reporter.sync()):
+            before_s = min(before_s, known_s)
+        replicas = 1 if is_urgent else REPLICAS
+        await asyncio.to_thread(self._delete_idle_inputs)
+        retained = await self.retention.find(replicas)
+        deletable, held_bytes = await asyncio.to_thread(self._deletable, retained, before_s)
+        most_bytes = await self.spare_bytes() + sum(one.blob.size for one in deletable)
+        goal = size if most_bytes >= size else 0
+        spare_bytes = await self._delete(deletable, retained, goal)
+        blobs = (one.blob for one in deletable)
+        for job in await asyncio.to_thread(retained.releasable_jobs, blobs):
+            if spare_bytes < goal and await self._release_job(job, retained, replicas):
+                spare_bytes = await self._delete(deletable, retained, goal)
+        return _Room(spare_bytes if goal == size else most_bytes, most_bytes + held_bytes)
+
+    def _any_used_since(self, since_s: float) -> bool:
+        return not all(self._blobs.is_old(blob, since_s) for blob in iterate_blobs(self._blobs))
+
+    async def _delete_partials(self) -> bool:
+        """Delete interrupted downloads; return whether that has made room."""
+        spare_bytes = await self.spare_bytes()
+        if not self._downloader.multi_source.incoming:
+            await asyncio.to_thread(delete_old_partials, self._blobs.root, clock.now_ms() / 1000)
+        return await self.spare_bytes() > spare_bytes
 
     def _delete_idle_inputs(self) -> None:
         self._delete_leftovers(RECENT_S)
@@ -234,51 +306,61 @@ class DiskCache:
             return find_used_blobs(self._jobs)
         return UsedBlobs(set(), set())
 
-    def _deletable(self, retained: RetainedBlobs, used: UsedBlobs) -> list[_CachedBlob]:
-        """Return the blobs that may be deleted, longest unused first."""
-        before_s = min(clock.now_ms() / 1000 - KNOWN_AFTER_S, self.retention.keep_since_s())
-        blobs = [
-            _CachedBlob(used_s, blob)
-            for blob in iterate_blobs(self._blobs)
-            if (used_s := self._blobs.last_used_s(blob)) is not None
-            and used_s < before_s
-            and not used.has(blob)
-            and not retained.is_pinned(blob)
-        ]
-        return sorted(blobs)
+    def _deletable(self, retained: RetainedBlobs, before_s: float) -> tuple[list[_CachedBlob], int]:
+        """Return the blobs that may be deleted, longest unused first, and the size of held ones."""
+        used, blobs, held_bytes = self._used_blobs(), [], 0
+        for blob in iterate_blobs(self._blobs):
+            used_s = self._blobs.last_used_s(blob)
+            if used_s is None or used.has(blob) or retained.is_pinned(blob):
+                continue
+            if used_s >= before_s or self._blobs.path(blob) in self._blobs.holds:
+                held_bytes += blob.size
+            else:
+                blobs.append(_CachedBlob(used_s, blob))
+        return sorted(blobs), held_bytes
 
     async def _delete(
         self, deletable: Sequence[_CachedBlob], retained: RetainedBlobs, size: int
-    ) -> None:
-        """Delete blobs until `size` more bytes fit."""
-        missing_bytes = size - await self.spare_bytes()
+    ) -> int:
+        """Delete blobs until `size` more bytes fit; return how many fit."""
+        left = iter(deletable)
 
-        def delete() -> tuple[int, int]:
+        def delete(missing_bytes: int) -> tuple[int, int]:
             count = freed = 0
-            for used_s, blob in deletable:
-                if freed >= missing_bytes:
-                    break
+            for used_s, blob in left:
                 if blob not in retained and self._blobs.delete(blob, used_s + 1):
                     count, freed = count + 1, freed + blob.size
+                    self._before_bytes -= blob.size  # also if the caller is cancelled
+                if freed >= missing_bytes:
+                    break
             return count, freed
 
-        count, freed = await asyncio.to_thread(delete)
-        self._before_bytes -= freed
-        if count:
+        while (spare_bytes := await self.spare_bytes()) < size:  # other programs write, too
+            count, freed = await asyncio.to_thread(delete, size - spare_bytes)
+            if not count:
+                break
             log.info("deleted %d unused files (%s)", count, size_text(freed))
+        return spare_bytes
 
-    async def _release_job(self, job: JobId, retained: RetainedBlobs) -> bool:
-        """Report that this node gives up a job's files; return whether it may delete them."""
-        gone = FileLocation(job, JOB_INPUTS, 0, ReplicaState.GONE)
-        try:
-            await self._reporter.report_now([gone])
-        except FarmError as error:
-            log.info("keeping a job's files, as the farm cannot be informed: %s", error)
+    async def _release_job(self, job: JobId, retained: RetainedBlobs, replicas: int) -> bool:
+        """Give up a job's files if so many other nodes keep them; return whether that is so.
+
+        The report comes before the last check. So of two nodes that count on each other, at least
+        the later one learns of the other.
+        """
+        retention = self.retention
+        blobs = await asyncio.to_thread(list, retention.manifest_blobs(retained.manifests[job]))
+        holders = await self._downloader.nodes_with_all(blobs, await retention.other_holders(job))
+        if len(holders) < replicas:
             return False
-        if await self.retention.has_enough_replicas(job):
-            retained.release(job)
-            return True
-        # Other nodes gave up the files at the same time, so this one keeps them.
-        self._reporter.report(FileLocation(job, JOB_INPUTS, 0, ReplicaState.HELD))
-        retained.pin_job(job)
-        return False
+        self._reporter.report(FileLocation(job, JOB_INPUTS, 0, ReplicaState.GONE))
+        is_released = False
+        try:
+            if await self._reporter.sync():
+                is_released = len(holders & await retention.other_holders(job)) >= replicas
+        finally:
+            if is_released:
+                retained.release(job)
+            else:
+                self._reporter.report(FileLocation(job, JOB_INPUTS, 0, ReplicaState.HELD))
+        return is_released

@@ -113,6 +113,16 @@ class Downloader:
             self.locations.forget(blob)
         return nowhere
 
+    async def nodes_with_all(self, blobs: Sequence[Blob], nodes: set[NodeId]) -> set[NodeId]:
+        """Return those of some nodes that say now that they have all these blobs."""
+        for start in range(0, len(blobs), MAX_ASKED):
+            await self.locations.query(asked := blobs[start : start + MAX_ASKED])
+            for blob in asked:
+                sources = self.locations.available_from(blob)
+                nodes = nodes & {peer.id for peer, parts in sources if parts is True}
+                self.locations.forget(blob)
+        return nodes
+
     def _missing(self, wanted: Iterable[Blob]) -> list[Blob]:
         return sorted(self._blobs.missing(wanted), key=self._download_order)
 

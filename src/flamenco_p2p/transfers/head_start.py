@@ -145,5 +145,5 @@ class HeadStart:
             missing = await asyncio.to_thread(
                 lambda: [blob for blob in set(blobs) if not self._blobs.touch(blob)]
             )
-            await self._disk_cache.make_room(sum(blob.size for blob in missing))
-            await self._downloader.fetch(missing, idle_timeout_s=IDLE_TIMEOUT_S)
+            async with self._disk_cache.room_for(missing, is_urgent=False):
+                await self._downloader.fetch(missing, idle_timeout_s=IDLE_TIMEOUT_S)

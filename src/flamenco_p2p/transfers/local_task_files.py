@@ -7,15 +7,15 @@ and its results are checked and stored before they are reported.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 from uuid import NAMESPACE_OID, uuid5
 
 from flamenco_p2p.background import background
-from flamenco_p2p.farm.errors import Refused, single_error
+from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable, single_error
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, FileLocation, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.task_file_provider import ReportProgress, TaskFilesRequest, TaskFolders
@@ -23,17 +23,22 @@ from flamenco_p2p.files.blobs.consistent_copy import FileChanged
 from flamenco_p2p.files.blobs.manifests import check_manifest, manifest_files
 from flamenco_p2p.files.blobs.workspaces import InputMissing, Workspaces
 from flamenco_p2p.files.image_check import ImageState, check_image
-from flamenco_p2p.files.storage_errors import StorageError
+from flamenco_p2p.files.storage_errors import StorageError, StorageFull
 from flamenco_p2p.rules.file_sizes import size_text
 from flamenco_p2p.rules.files.checkout_paths import validate_file_path
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.transfers.awaited_results import TaskInputs, add_awaited_results
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
+from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.transfers.shared_storage import SharedStorage
+
+T = TypeVar("T")
 
 FIRST_REPORT_S: Final = 2.0
 RANGE_TIMEOUT_S: Final = 5.0
 REPORT_EVERY_S: Final = 20.0
+ROOM_WITHIN_S: Final = 20.0  # then the task is left to other machines
+OPEN_TRIES: Final = 5
 SAVES_AT_ONCE: Final = 4
 SMALL_BYTES: Final = 32 * 1024 * 1024  # of all results; below, threads cost more than they save
 TRIES: Final = 3
@@ -77,17 +82,50 @@ class LocalTaskFiles(TransferPart):
         self.require_shared = shared_storage.require_shared
         self._workspaces = workspaces
         self._earlier_results: dict[str, dict[str, Blob]] = {}  # by attempt: results of other tasks
-        self._unreported: dict[str, ExitStack] = {}  # by attempt: keeps the results
+        self._holds: dict[str, ExitStack] = {}  # by attempt: keep its inputs and results
         self._chunks: dict[str, str] = {}  # by attempt: a name for all that its frames depend on
 
     async def open(self, request: TaskFilesRequest, report_progress: ReportProgress) -> TaskFolders:
         """Download the files of a task and lay them out."""
         await self._disk_cache.require_free_disk()
-        with self._disk_cache.keep_incoming():
-            for _ in range(TRIES - 1):
+        deadline = None
+        for _ in range(OPEN_TRIES - 1):
+            try:
                 with suppress(InputMissing):  # a file was damaged, or deleted just then
-                    return await self._open(request, report_progress)
-            return await self._open(request, report_progress)
+                    return await self._open_and_hold(request, report_progress)
+            except DiskShareFull as error:
+                if not error.may_pass:
+                    raise
+                deadline = deadline or asyncio.get_running_loop().time() + ROOM_WITHIN_S
+                await self._wait_for_room(deadline)
+        return await self._open_and_hold(request, report_progress)
+
+    async def _wait_for_room(self, deadline: float) -> None:
+        try:
+            async with asyncio.timeout_at(deadline):
+                await self._blobs.holds.until_ended()
+        except TimeoutError:
+            raise TemporarilyUnavailable(
+                "Other tasks or transfers use this machine's share of the disk.",
+                remedy="It tries again later.",
+            ) from None
+
+    async def _open_and_hold(
+        self, request: TaskFilesRequest, report_progress: ReportProgress
+    ) -> TaskFolders:
+        with ExitStack() as stack:
+            hold = stack.enter_context(self._disk_cache.keep_incoming())
+            folders = await self._open(request, report_progress)
+            hold.is_growing = False
+            self._holds.setdefault(request.attempt, ExitStack()).push(stack.pop_all())
+        return folders
+
+    async def _write(self, action: Callable[[], T], sizes: Callable[[], Iterable[int]]) -> T:
+        """Run work that copies files unless the disk can link them; if it is full, make room."""
+        with suppress(StorageFull):
+            return await self._blobs.in_thread(action)
+        await self._disk_cache.free_disk(await self._blobs.in_thread(lambda: sum(sizes())))
+        return await self._blobs.in_thread(action)
 
     async def programs_begin(self) -> tuple[str, ...]:
         """See `TaskFileProvider`."""
@@ -111,8 +149,10 @@ class LocalTaskFiles(TransferPart):
             facts = ascii((request.chunk, inputs.manifest, earlier_results))
             name = self._chunks[request.attempt] = str(uuid5(NAMESPACE_OID, facts))
             await self._blobs.in_thread(self._workspaces.move_outputs, name, request.attempt)
-        folders = await self._blobs.in_thread(
-            self._lay_out, request.attempt, inputs, earlier_results
+        blobs = self._disk_cache.retention.manifest_blobs(inputs.manifest)
+        folders = await self._write(
+            lambda: self._lay_out(request.attempt, inputs, earlier_results),
+            lambda: (blob.size for blob in (*blobs, *earlier_results.values())),
         )
         if self._node not in await self._files.locations(request.task.job):
             self._report(FileLocation(request.task.job, JOB_INPUTS, 0, ReplicaState.HELD))
@@ -155,10 +195,12 @@ class LocalTaskFiles(TransferPart):
         if not missing:
             return
         size = sum(blob.size for blob in missing)
-        await self._disk_cache.make_room(size)
         progress = _Progress(size, report_progress)
         with single_error():
-            async with background(progress.report()):
+            async with (
+                self._disk_cache.room_for(missing, is_urgent=True),
+                background(progress.report()),
+            ):
                 if are_ranges:
                     await self._downloader.fetch_available(
                         missing, progress.add, idle_timeout_s=RANGE_TIMEOUT_S
@@ -185,13 +227,19 @@ class LocalTaskFiles(TransferPart):
         self, request: TaskFilesRequest, only: Collection[str] | None = None
     ) -> tuple[OutputFile, ...]:
         """Store the results of a task durably, or `only` some paths; return them."""
-        keeping = self._unreported.setdefault(request.attempt, ExitStack())
+        keeping = self._holds.setdefault(request.attempt, ExitStack())
         keeping.enter_context(self._disk_cache.keep_incoming())
-        return tuple(await self._blobs.in_thread(self._save_all, request.attempt, only))
+        saved = await self._write(
+            lambda: self._save_all(self._outputs(request.attempt, only)),
+            lambda: (Path(one).stat().st_size for _, one in self._outputs(request.attempt, only)),
+        )
+        return tuple(saved)
 
-    def _save_all(self, attempt: str, only: Collection[str] | None) -> list[OutputFile]:
+    def _outputs(self, attempt: str, only: Collection[str] | None) -> list[tuple[str, str]]:
         made = self._workspaces.new_outputs(attempt, self._earlier_results[attempt])
-        outputs = [one for one in made if only is None or one[0] in only]
+        return [one for one in made if only is None or one[0] in only]
+
+    def _save_all(self, outputs: list[tuple[str, str]]) -> list[OutputFile]:
         if len(outputs) < 2:  # as most tasks have
             return [*map(self._save, outputs)]
         if sum(Path(source).stat().st_size for _, source in outputs) < SMALL_BYTES:
@@ -214,9 +262,11 @@ class LocalTaskFiles(TransferPart):
     async def close(self, request: TaskFilesRequest, *, is_interrupted: bool = False) -> None:
         """Delete the folders of an attempt; `disk_cache` deletes those of interrupted chunks."""
         self._earlier_results.pop(request.attempt, None)
-        self._unreported.pop(request.attempt, ExitStack()).close()
         chunk = self._chunks.pop(request.attempt, "")
-        await self._blobs.in_thread(self._leave, request.attempt, chunk if is_interrupted else "")
+        with self._holds.pop(request.attempt, ExitStack()):  # its folders link to the blobs
+            await self._blobs.in_thread(
+                self._leave, request.attempt, chunk if is_interrupted else ""
+            )
 
     def _leave(self, attempt: str, kept_as: str) -> None:
         self._workspaces.leave(attempt)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from itertools import islice
 from typing import Final
 
@@ -22,6 +22,7 @@ from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, Holdings, ren
 log = logging.getLogger(__name__)
 
 PAUSE_S: Final = 1.0
+SYNC_WITHIN_S: Final = 5.0
 GATHER_S: Final = 0.1  # between two reports, as each one is a decision
 
 
@@ -37,6 +38,9 @@ class LocationReporter:
         self._farm: FarmClient | None = None  # stays open while this runs
         self._pending: dict[tuple[bytes, int], FileLocation] = {}
         self._wake_up = asyncio.Event()
+        self._in_order = asyncio.Lock()
+        self.missed_waits: Callable[[], int] = int
+        """How often this node has answered a request before its own tables had the change."""
 
     def report(self, location: FileLocation) -> None:
         """Queue a report."""
@@ -45,10 +49,23 @@ class LocationReporter:
 
     async def report_now(self, locations: Sequence[FileLocation]) -> None:
         """Send reports, and return when the farm has saved them. Raises `FarmError`."""
-        async with nullcontext(self._farm) if self._farm else FarmClient(self._url()) as farm:
-            for start in range(0, len(locations), MAX_AT_ONCE):
+        async with (
+            self._in_order,
+            nullcontext(self._farm) if self._farm else FarmClient(self._url()) as farm,
+        ):
+            for start in range(0, len(locations) or 1, MAX_AT_ONCE):
                 batch = [render_held(each) for each in locations[start : start + MAX_AT_ONCE]]
                 await farm.tell_holdings(Holdings(node=format_id(self._node), held=batch))
+
+    async def sync(self) -> bool:
+        """Send queued reports; return whether this node's tables then have all decisions so far."""
+        with suppress(FarmError, TimeoutError):
+            async with asyncio.timeout(SYNC_WITHIN_S):
+                await self.send_pending()
+                missed = self.missed_waits()
+                await self.report_now([])  # the answer waits until it is applied here
+                return self.missed_waits() == missed
+        return False
 
     async def run(self) -> None:
         """Send queued reports until cancelled."""

@@ -199,8 +199,8 @@ class Replicator(TransferPart):
         try:
             # The others are marked as used just now, so that they are kept.
             missing = await asyncio.to_thread(list, filterfalse(self._blobs.touch, set(blobs)))
-            await self._disk_cache.make_room(sum(blob.size for blob in missing))
-            await self._downloader.fetch(blobs, idle_timeout_s=IDLE_TIMEOUT_S)
+            async with self._disk_cache.room_for(missing, is_urgent=False):
+                await self._downloader.fetch(blobs, idle_timeout_s=IDLE_TIMEOUT_S)
         except FarmError as error:
             log.debug("cannot make a replica here: %s", error)
             return False

@@ -2,15 +2,15 @@
 
 It keeps the input files of active jobs that were submitted here or that few other nodes have,
 undelivered results, and the results that active jobs which were submitted here have made or read,
-since later tasks build on them. While files of a job or result are arriving, everything that was
-used since is kept. `disk_cache` does the deleting.
+since later tasks build on them, and uploads whose job does not exist yet. `files/blobs/holds` keeps
+what tasks and transfers use. `disk_cache` does the deleting.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Collection, Iterable
+from contextlib import suppress
 from typing import Final
 
 from msgspec import Struct, field
@@ -31,7 +31,7 @@ CLOCK_TOLERANCE_S: Final = 60.0  # between disks and clocks
 
 
 class JobRetention(Struct):
-    """What this node keeps for a job. `is_releasable`: other nodes have the files, too."""
+    """What this node keeps for a job. `is_releasable`: enough other nodes have the files."""
 
     job: JobId
     inputs_bytes: int = 0
@@ -43,6 +43,7 @@ class RetainedBlobs(Struct):
     """All blobs that this node keeps, as short digests: there may be a million."""
 
     of_jobs: dict[JobId, JobRetention] = field(default_factory=dict)
+    manifests: dict[JobId, Blob] = field(default_factory=dict)  # of releasable jobs
     _pinned: set[bytes] = field(default_factory=set)
     _releasable: dict[JobId, set[bytes]] = field(default_factory=dict)
 
@@ -69,18 +70,16 @@ class RetainedBlobs(Struct):
         """Return whether a blob must stay even if all jobs are released."""
         return _short_digest(blob) in self._pinned
 
-    def releasable_jobs(self) -> list[JobId]:
-        """Return the jobs whose files may be deleted once the farm knows."""
-        return list(self._releasable)
+    def releasable_jobs(self, blobs: Iterable[Blob]) -> list[JobId]:
+        """Return the jobs that keep some of these blobs until released; second copies last."""
+        wanted = set(map(_short_digest, blobs))
+        jobs = (job for job, digests in self._releasable.items() if not digests.isdisjoint(wanted))
+        return sorted(jobs, key=lambda job: not self.of_jobs[job].is_releasable)
 
     def release(self, job: JobId) -> None:
         """Stop keeping the files of a job, as the farm knows that they are deleted here."""
         del self._releasable[job]
         del self.of_jobs[job]
-
-    def pin_job(self, job: JobId) -> None:
-        """Keep the files of a job after all, as other nodes have given them up."""
-        self._pinned |= self._releasable.pop(job)
 
 
 def _short_digest(blob: Blob) -> bytes:
@@ -105,20 +104,35 @@ class RetentionFinder:
         self._files = files
         self._blobs = blobs
         self._up = up
-        self._under_way: dict[object, float] = {}
+        self._started_s = clock.steady_s()
+        self._offered_ms: dict[Blob, int] = {}
+        self._last_offer_s = 0.0
+        self._finding = asyncio.Lock()
         self._expected_uploads: dict[float, float] = {}
         self.unreported_since_s: Callable[[], float] = lambda: float("inf")
         """Since when this machine's worker has results of which the farm does not know yet."""
 
-    @contextmanager
-    def keep_incoming(self) -> Iterator[None]:
-        """Keep all blobs that are stored or used while this context is open."""
-        token = object()
-        self._under_way[token] = clock.now_ms() / 1000
-        try:
-            yield
-        finally:
-            del self._under_way[token]
+    def keep_offered(self, blobs: Collection[Blob], for_s: float = 0.0) -> None:
+        """Keep blobs of an upload that began `for_s` seconds ago, until its job has them."""
+        self._forget_old_offers()
+        self._last_offer_s = clock.steady_s()
+        self._offered_ms |= dict.fromkeys(blobs, clock.now_ms())
+        if blobs and self._last_offer_s - for_s < self._started_s:  # its first blobs are unknown
+            self.expect_upload(for_s)
+
+    def _forget_old_offers(self) -> None:
+        if clock.steady_s() - self._last_offer_s > UPLOAD_GRACE_S:
+            self._offered_ms.clear()
+
+    async def _end_upload(self, job: JobWithFiles) -> None:
+        """Forget the offers that led to a job. The last one is that of its manifest."""
+        last_ms = self._offered_ms.get(manifest := job.checkout.manifest)
+        if last_ms is None or last_ms > job.created_ms:
+            return
+        if job.ended or self._node in await self._files.locations(job.job):
+            for blob in await asyncio.to_thread(list, self.manifest_blobs(manifest)):
+                if self._offered_ms.get(blob, 0) <= last_ms:
+                    self._offered_ms.pop(blob, None)
 
     def expect_upload(self, for_s: float = 0.0, grace_s: float = UPLOAD_GRACE_S) -> None:
         """Keep the files of an upload that began `for_s` seconds ago, until its job can exist."""
@@ -131,8 +145,7 @@ class RetentionFinder:
         self._expected_uploads = {
             since: until for since, until in self._expected_uploads.items() if until > now_s
         }
-        kept_since_s = (*self._under_way.values(), *self._expected_uploads)
-        return min((self.unreported_since_s(), *kept_since_s)) - CLOCK_TOLERANCE_S
+        return min((self.unreported_since_s(), *self._expected_uploads)) - CLOCK_TOLERANCE_S
 
     def manifest_blobs(self, manifest: Blob) -> Iterable[Blob]:
         """Yield a manifest and the blobs it lists, as far as it can be read. Blocks."""
@@ -141,17 +154,24 @@ class RetentionFinder:
             for file in manifest_files(self._blobs.path(manifest)):
                 yield file.blob
 
-    async def has_enough_replicas(self, job: JobId) -> bool:
-        """Return whether enough other reachable nodes have a job's input files."""
+    async def other_holders(self, job: JobId) -> set[NodeId]:
+        """Return the other reachable nodes that have reported a job's input files."""
         holders = await self._files.locations(job)
-        return len((holders.keys() & set(self._up())) - {self._node}) >= REPLICAS
+        return (holders.keys() & set(self._up())) - {self._node}
 
-    async def find(self) -> RetainedBlobs:
-        """Return the blobs that must be kept here now."""
+    async def find(self, replicas: int = REPLICAS) -> RetainedBlobs:
+        """Return the blobs to keep now. Inputs that `replicas` other nodes have are releasable."""
+        async with self._finding:  # another call may end an upload whose job this one has missed
+            return await self._find(replicas)
+
+    async def _find(self, replicas: int) -> RetainedBlobs:
         retained = RetainedBlobs()
+        self._forget_old_offers()
         for job in await self._files.jobs_with_files():
+            await self._end_upload(job)
             if not job.ended:
-                await self._add_inputs(job, retained)
+                await self._add_inputs(job, retained, replicas)
+        await asyncio.to_thread(retained.pin, list(self._offered_ms))
         async for page in self._files.undelivered_pages():
             for results in page:
                 if self._node in results.holders:
@@ -169,13 +189,17 @@ class RetentionFinder:
                 named.pin(each.file.blob for each in page)
         return named
 
-    async def _add_inputs(self, job: JobWithFiles, retained: RetainedBlobs) -> None:
+    async def _add_inputs(self, job: JobWithFiles, retained: RetainedBlobs, replicas: int) -> None:
         is_submitted_here = job.checkout.submitting_node == self._node
+        manifest, others = job.checkout.manifest, len(await self.other_holders(job.job))
         if not is_submitted_here and self._node not in await self._files.locations(job.job):
-            return
-        blobs, retention = self.manifest_blobs(job.checkout.manifest), retained.for_job(job.job)
-        if not is_submitted_here and await self.has_enough_replicas(job.job):
-            retention.is_releasable = True
+            are_here = map(self._blobs.has, self.manifest_blobs(manifest))
+            if others or not await asyncio.to_thread(all, are_here):
+                return  # else this is the only copy, although it is not reported
+        blobs, retention = self.manifest_blobs(manifest), retained.for_job(job.job)
+        if not is_submitted_here and others >= replicas:
+            retention.is_releasable = others >= REPLICAS
+            retained.manifests[job.job] = manifest
             retention.inputs_bytes = await asyncio.to_thread(
                 retained.mark_releasable, job.job, blobs
             )

@@ -84,7 +84,7 @@ class TransferService:
         workspaces = Workspaces(settings.folder, blobs, settings.platform)
         retention = RetentionFinder(node, files, blobs, lambda: up() - temporary())
         self.disk_cache = DiskCache(
-            blobs, workspaces, retention, self.location_reporter,
+            blobs, workspaces, retention, self.location_reporter, self.downloader,
             percent=settings.percent, jobs=settings.jobs,
         )  # fmt: skip
         self.head_start = HeadStart(blobs, self.downloader, self.disk_cache, self.peers, members)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -11,11 +12,18 @@ import pytest
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.job_decisions import RemoveJob
 from flamenco_p2p.files.blobs.garbage_collection import iterate_blobs
-from flamenco_p2p.rules.files.disk_quota import DISK_FULL_BYTES, DiskQuota
-from flamenco_p2p.transfers import disk_cache
+from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
+from flamenco_p2p.rules.files.disk_quota import (
+    DISK_FULL_BYTES,
+    RESERVED_FREE_BYTES,
+    DiskQuota,
+    disk_quota,
+)
+from flamenco_p2p.transfers import disk_cache, local_task_files
 from flamenco_p2p.transfers.disk_cache import DiskFull, DiskShareFull
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.transfers.farm_with_transfers import SCENE, Member, ignore_progress
@@ -35,7 +43,6 @@ def disk(monkeypatch: pytest.MonkeyPatch) -> Disk:
         return DiskQuota(used_bytes, QUOTA, free[0])
 
     monkeypatch.setattr(disk_cache, "disk_quota", small)
-    monkeypatch.setattr(disk_cache, "CLEANUP_RETRY_S", 0.0)
     return lambda left: free.__setitem__(0, left)
 
 
@@ -71,6 +78,16 @@ async def age_all(member: Member) -> list[Blob]:
     return await asyncio.to_thread(act)
 
 
+async def make_room_for_replica(member: Member, size: int) -> None:
+    async with member.transfers.disk_cache.room_for([Blob("ab" * 32, size)], is_urgent=False):
+        pass
+
+
+def large_scene() -> dict[str, bytes]:
+    """Return the files of a job that fills most of a node's share."""
+    return {"scene.blend": os.urandom(6000)}
+
+
 async def test_the_longest_unused_blobs_are_deleted_first(
     trio: list[Member],
 ) -> None:
@@ -89,11 +106,8 @@ async def test_nothing_is_deleted_for_a_job_that_cannot_fit(trio: list[Member]) 
     assert await has(anna, *blobs) == [True, True]
 
 
-async def test_files_of_a_running_submission_stay(
-    trio: list[Member], monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_files_of_a_running_submission_stay(trio: list[Member]) -> None:
     anna, *_ = trio
-    monkeypatch.setattr(disk_cache, "KNOWN_AFTER_S", -100.0)  # otherwise it protects them, too
     with anna.transfers.disk_cache.keep_incoming():
         blob = await store_old(anna, 9000, days_ago=0)
         with pytest.raises(DiskShareFull):
@@ -183,11 +197,11 @@ async def test_a_third_replica_is_deleted_after_the_farm_knows(
     assert {*await farm.manager.files.locations(job)} == {anna.id, bert.id, carl.id}
     for member in (bert, carl):
         await age_all(member)
-    await bert.transfers.disk_cache.make_room(QUOTA)
+    await make_room_for_replica(bert, QUOTA)
     assert {*await farm.manager.files.locations(job)} == {anna.id, carl.id}
     assert await bert.count_blobs() == 0
     with pytest.raises(DiskShareFull):
-        await carl.transfers.disk_cache.make_room(QUOTA)
+        await make_room_for_replica(carl, QUOTA)
     assert await carl.count_blobs() == len(SCENE) + 1, "otherwise only one node has them"
 
 
@@ -248,3 +262,135 @@ async def test_the_batch_of_a_killed_node_is_deleted_at_once(trio: list[Member])
         await asyncio.to_thread((outputs / name).mkdir, parents=True)
     await asyncio.to_thread(cache._delete_leftovers, 3600)
     assert await asyncio.to_thread(os.listdir, outputs) == ["attempt"]  # a restart continues it
+
+
+async def test_a_second_copy_makes_room_for_a_task_and_is_fetched_again(
+    farm: SmallFarm, trio: list[Member]
+) -> None:
+    anna, bert, _ = trio
+    first = await anna.submit(Task(), Task(), files=large_scene())
+    await bert.render(one=b"1")
+    await anna.submit(files=large_scene(), priority=90)
+    assert (await bert.render(two=b"2")).job != first
+    assert {*await farm.manager.files.locations(first)} == {anna.id}
+    await bert.render(three=b"3")
+    await anna.run_background_tasks()
+    assert sorted(anna.output_files().values()) == [b"1", b"2", b"3"]
+
+
+@pytest.mark.parametrize("trouble", ["offline", "emptied", "tables lag"])
+async def test_a_copy_stays_unless_the_other_one_is_certain(
+    farm: SmallFarm, trio: list[Member], trouble: str
+) -> None:
+    anna, bert, _ = trio
+    job = await anna.submit(Task(), Task(), files=large_scene())
+    await bert.render()
+    files = await age_all(bert)
+    if trouble == "offline":
+        anna.go_offline()
+    elif trouble == "emptied":
+        await asyncio.to_thread(shutil.move, anna.blobs.stored_folder, anna.folder / "bin")
+    else:
+        bert.transfers.location_reporter.missed_waits = iter(range(100)).__next__
+    with pytest.raises(DiskShareFull):
+        await bert.transfers.disk_cache.make_room(6000)
+    assert all(await has(bert, *files))
+    await bert.transfers.location_reporter.send_pending()
+    assert bert.id in await farm.manager.files.locations(job)
+
+
+async def test_two_nodes_that_count_on_each_other_keep_a_copy(
+    farm: SmallFarm, trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, *tight = trio
+    job = await anna.submit(Task(), Task(), Task(), files=large_scene())
+    both_have_asked = asyncio.Barrier(2)
+    for member in tight:
+        await member.render()
+
+        async def ask_together(*question, ask=member.transfers.downloader.nodes_with_all):
+            holders = await ask(*question)
+            assert holders
+            await both_have_asked.wait()
+            return holders
+
+        monkeypatch.setattr(member.transfers.downloader, "nodes_with_all", ask_together)
+    anna.go_offline()
+    tries = (member.transfers.disk_cache.make_room(QUOTA) for member in tight)
+    assert DiskShareFull in map(type, await asyncio.gather(*tries, return_exceptions=True))
+    for member in tight:
+        await member.transfers.location_reporter.send_pending()
+    holders = {member.id for member in tight if await member.count_blobs() == 2}
+    assert holders
+    assert {*await farm.manager.files.locations(job)} == {anna.id, *holders}
+
+
+async def test_a_task_waits_for_the_room_that_a_running_one_uses(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, bert, carl = trio
+    files, requests = bert.transfers.task_files, []
+    for member in (bert, carl):
+        await anna.submit(files=large_scene())
+        requests.append((await member.start_task())[1])
+    await files.open(requests[0], ignore_progress)
+    in_use = await age_all(bert)
+    with monkeypatch.context() as patch:
+        patch.setattr(local_task_files, "ROOM_WITHIN_S", 0.0)
+        with pytest.raises(TemporarilyUnavailable, match="Other tasks or transfers"):
+            await files.open(requests[1], ignore_progress)
+    assert all(await has(bert, *in_use))
+    until_ended = bert.blobs.holds.until_ended
+    monkeypatch.setattr(
+        bert.blobs.holds,
+        "until_ended",
+        lambda: asyncio.gather(until_ended(), files.close(requests[0])),
+    )
+    await files.open(requests[1], ignore_progress)
+
+
+async def test_two_downloads_do_not_get_the_same_room(trio: list[Member]) -> None:
+    async with trio[0].transfers.disk_cache.room_for([Blob("cd" * 32, 6000)], is_urgent=True):
+        with pytest.raises(DiskShareFull):
+            await make_room_for_replica(trio[0], 6000)
+    await make_room_for_replica(trio[0], 6000)
+
+
+async def test_an_upload_without_a_node_stays_only_until_its_job_has_ended(
+    trio: list[Member],
+) -> None:
+    anna, bert, _ = trio
+    scene, following = large_scene(), [Blob("ab" * 32, 6000)]
+    await anna.submit(files=scene)  # an earlier job with the same files
+    async with FarmClient(anna.url) as client:
+        await bert.render()
+        await client.needed_files(await age_all(anna))
+        with pytest.raises(FarmSaid, match="no room"):
+            await client.needed_files(following)
+        await anna.submit(files=scene)
+        await bert.render()
+        await client.needed_files(following)
+
+
+async def test_a_delivery_beyond_the_share_frees_the_disk(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def tight(*, used_bytes: int, **_: int) -> DiskQuota:
+        return DiskQuota(used_bytes, QUOTA, RESERVED_FREE_BYTES + 2 * QUOTA - used_bytes)
+
+    monkeypatch.setattr(disk_cache, "disk_quota", tight)
+    await store_old(trio[0], 9000, days_ago=0)
+    await trio[0].transfers.disk_cache.make_room(2 * QUOTA, may_exceed_share=True)
+
+
+async def test_an_interrupted_download_makes_room(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    partial = await asyncio.to_thread(PartialBlob, trio[0].blobs.staging, Blob("ab" * 32, 9000))
+    await asyncio.to_thread(partial.close)
+    cache = trio[0].transfers.disk_cache
+    monkeypatch.setattr(disk_cache, "disk_quota", disk_quota)
+    monkeypatch.setattr(
+        cache, "_disk", lambda: (PLENTY, PLENTY * (not Path(partial.path).exists()))
+    )
+    await cache.make_room(9000)

@@ -11,7 +11,6 @@ from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.transfers import replication
-from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from tests.unit.manager.small_farm import SmallFarm
 from tests.unit.transfers.farm_with_transfers import SCENE, Member
 
@@ -52,12 +51,8 @@ async def test_the_next_node_makes_the_replica_if_the_first_one_is_full(
     farm: SmallFarm, trio: list[Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     anna, bert, carl = trio
-
-    async def has_none(size: int) -> None:
-        raise DiskShareFull(size, 0)
-
     monkeypatch.setattr(replication, "TURN_S", 0.0)
-    monkeypatch.setattr(bert.transfers.disk_cache, "make_room", has_none)
+    monkeypatch.setattr(bert.transfers.disk_cache, "_percent", 0)
     job = await anna.submit()
     for member in (bert, carl):
         await member.run_background_tasks()

@@ -24,10 +24,9 @@ async def list_missing_files(request: web.Request) -> NeededFiles:
     farm = request.app[FARM]
     offer = await read_record(request, GivenFiles, "list of files")
     blobs = to_blobs(offer)
+    farm.transfers.disk_cache.retention.keep_offered(blobs, offer.for_s)
     missing = await asyncio.to_thread(lambda: [*filterfalse(farm.blobs.touch_intact, blobs)])
-    if blobs:
-        farm.transfers.disk_cache.retention.expect_upload(offer.for_s)
-        await _make_room(farm.transfers.disk_cache, missing, farm.node_name)
+    await _make_room(farm.transfers.disk_cache, missing, farm.node_name)
     return NeededFiles(node=format_id(farm.node_id), files=to_file_records(missing))
 
 
@@ -41,4 +40,6 @@ async def _make_room(disk_cache: DiskCache, missing: list[Blob], node_name: str)
 
 async def upload_file(request: web.Request) -> None:
     """POST /api/p2p/v1/files/{sha}/{size}"""
-    await request.app[FARM].blobs.put(blob_in_path(request), iter_body(request))
+    farm, blob = request.app[FARM], blob_in_path(request)
+    farm.transfers.disk_cache.retention.keep_offered([blob])
+    await farm.blobs.put(blob, iter_body(request))

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from flamenco_p2p.disk import delete_file, flush, replace, write_all
+from flamenco_p2p.files.blobs.holds import Holds
 from flamenco_p2p.files.blobs.integrity_mark import set_integrity_mark
 from flamenco_p2p.files.storage_errors import storage_full
 
@@ -36,6 +37,7 @@ class StagingArea:
         self.owner = owner
         self.folder = str(root / "uploading")
         self.lock = threading.Lock()  # between using and deleting a file
+        self.holds = Holds()
         self.reserved_bytes = 0  # still to be written by files in progress
         self.committed_bytes = 0  # committed since this program started
         self._open = 0
@@ -59,6 +61,7 @@ class StagingArea:
     def _give_name(self, source: str, path: str, size: int) -> bool:
         set_integrity_mark(source)
         with self.lock:
+            self.holds.add(path)
             if os.path.isfile(path) and os.path.getsize(path) == size:
                 return False
             os.makedirs(os.path.dirname(path), exist_ok=True)

@@ -65,6 +65,7 @@ class BlobStore:
         self.root = root
         self.stored_folder = str(root / "stored")
         self.staging = StagingArea(root, owner)
+        self.holds = self.staging.holds
         self.incoming: Counter[Blob] = Counter()
         self._threads = threads
 
@@ -106,7 +107,8 @@ class BlobStore:
         with self.staging.lock:
             if (status := self._stat(blob)) is None:
                 return False
-            mark_used(self.path(blob), status)
+            mark_used(path := self.path(blob), status)
+            self.holds.add(path)
             return True
 
     def touch_intact(self, blob: Blob) -> bool:
@@ -267,10 +269,10 @@ class BlobStore:
     # --- deleting
 
     def delete(self, blob: Blob, before_s: float) -> bool:
-        """Delete a blob, unless it was used since an instant (seconds since 1970)."""
+        """Delete a blob, unless it is held or was used since an instant (seconds since 1970)."""
         path = self.path(blob)
         with self.staging.lock:  # prevents use meanwhile
-            if not self.is_old(blob, before_s):
+            if path in self.holds or not self.is_old(blob, before_s):
                 return False
             try:
                 delete_file(path)
