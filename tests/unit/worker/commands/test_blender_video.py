@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import shutil
 import subprocess
+from array import array
 from pathlib import Path
 from typing import Any
 
@@ -119,6 +121,30 @@ async def test_a_video_whose_codec_or_container_does_not_work_gets_another_one(
         assert streams_of(video)[0]["codec_name"] == "h264"
         (remark,) = context.remarks
         assert "cannot make videos with the scene's codec" in remark
+
+
+def samples_of(video: Path) -> array[float]:
+    """Return the first 0.45 s of a stereo sound; codecs fill up its end."""
+    argv = [DECODER, "-i", str(video), "-f", "f32le", "-"]
+    return array("f", subprocess.run(argv, capture_output=True, check=True).stdout)[:43_200]
+
+
+async def test_the_sound_has_the_samples_of_blenders_own_video(
+    program: BlenderProgram, tmp_path: Path
+) -> None:
+    await asyncio.to_thread(make, program, tmp_path, "make_sounds")
+    context = RecordingContext(programs=Programs((program,), installed()))
+    folder, errors = tmp_path / "frames", {}
+    for frame in range(5, 17):
+        picture(folder / f"{frame:06}.png", frame)
+    for name in ("speaker", "volumes"):
+        rendered_by = [*BLENDER, f"{tmp_path}/{name}.blend"]
+        order = values(folder, "png", "5-16", asTheScene=True, sound=True, renderedBy=rendered_by)
+        await run_command("frames-to-video", order, context)
+        own, made = (samples_of(each / f"{name}.mkv") for each in (tmp_path, folder))
+        errors[name] = math.dist(own, made) / math.hypot(*own)
+    assert errors == {"speaker": pytest.approx(0, abs=0.005), "volumes": pytest.approx(0, abs=0.05)}
+    assert [round(red / 10) for red, _, _ in colours(folder / "speaker.mkv")] == [*range(5, 17)]
 
 
 async def test_without_ffmpeg_blender_makes_the_video_with_a_studios_colours(

@@ -49,11 +49,29 @@ def run_video_request(request_path: str) -> None:
     if request["pictures"]:
         frames = save_pictures(scene, frames, request["pictures"])
     sound = request["sound"]
+    live = live_speakers(scene, request)
+    for speaker in live:
+        speaker.muted = True
+        speaker.update_tag()
     if sound and not save_sound(scene, sound, request["runs"]):
         sound = ""
     if request["video"]:
-        path = save_video(scene, frames, sound, request)
+        for speaker in bpy.data.speakers:
+            speaker.muted = speaker not in live  # else it is in the saved sound already
+        path = save_video(scene, frames, sound, request, request["runs"][0][0] if live else 1)
         sys.stdout.write(f"Video: {path}\n")
+
+
+def live_speakers(scene: Any, request: dict[str, Any]) -> set[Any]:
+    """Return the speakers that can play while the video is encoded, as in Blender's own videos.
+
+    A mixdown follows their movement in other steps. It is still needed if frames are left out, or
+    if the scene's volume may differ from 1, which is that of the edit.
+    """
+    is_whole = request["video"] == "scene" and request["sound"] and len(request["runs"]) == 1
+    if not is_whole or request["runs"][0][0] < 0 or scene.audio_volume != 1 or scene.animation_data:
+        return set()
+    return {one.data for one in scene.objects if one.type == "SPEAKER" and not one.data.muted}
 
 
 def save_pictures(scene: Any, frames: Sequence[str], folder: str) -> list[str]:
@@ -138,6 +156,7 @@ def save_sound(scene: Any, path: str, runs: Sequence[Sequence[int]]) -> bool:
     before = scene.frame_start, scene.frame_end
     first = min(start for start, _ in runs)
     scene.frame_start, scene.frame_end = first, max(start + count for start, count in runs)
+    scene.audio_doppler_factor = 0  # only a mixdown has this effect, Blender's videos do not
     scene.frame_set(first)
     whole = f"{path}.whole.wav"
     try:
@@ -197,9 +216,13 @@ def read_padded(mixed: Any, count: int, size: int) -> Iterator[bytes]:
         count -= chunk
 
 
-def save_video(scene: Any, frames: Sequence[str], sound: str, request: dict[str, Any]) -> str:
-    """Render a video of pictures with the scene's settings; return its path."""
+def save_video(
+    scene: Any, frames: Sequence[str], sound: str, request: dict[str, Any], start: int
+) -> str:
+    """Render a video of pictures with the scene's settings, from frame `start`; return its path."""
     copy = scene.copy()
+    copy.animation_data_clear()  # pictures and sound have these effects already
+    copy.audio_volume = 1
     render = copy.render
     if request["video"] != "scene":
         render.fps = math.ceil(request["per_second"] - 0.0001)
@@ -210,7 +233,7 @@ def save_video(scene: Any, frames: Sequence[str], sound: str, request: dict[str,
     editor = copy.sequence_editor_create()
     strips = editor.strips if hasattr(editor, "strips") else editor.sequences
     pictures = []
-    place = 1
+    place = start
     for folder, group in groupby(map(Path, frames), lambda frame: frame.parent):
         names = [frame.name for frame in group]
         strip = strips.new_image("frames", str(folder / names[0]), 1, place)
@@ -219,13 +242,13 @@ def save_video(scene: Any, frames: Sequence[str], sound: str, request: dict[str,
         pictures.append(strip)
         place += len(names)
     if sound:
-        strips.new_sound("sound", sound, 2, 1)
+        strips.new_sound("sound", sound, 2, start)
     keep_strip_colours(copy, pictures)
     first = bpy.data.images.load(frames[0])
     odd = 0 if render.ffmpeg.codec in ODD_SIZE_CODECS else 1
     render.resolution_x, render.resolution_y = (side + side % 2 * odd for side in first.size)
     render.resolution_percentage = 100
-    copy.frame_start, copy.frame_end, copy.frame_step = 1, len(frames), 1
+    copy.frame_start, copy.frame_end, copy.frame_step = start, place - 1, 1
     render.use_sequencer, render.use_compositing = True, False
     render.use_border = render.use_multiview = render.use_stamp = False
     render.use_overwrite, render.use_file_extension = True, False
