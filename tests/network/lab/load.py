@@ -23,11 +23,11 @@ from tests.network.lab.machine import Answer, Machine, NoAnswer
 from tests.network.lab.studio import LONG_S, SOON_S, Studio
 
 V3 = "/api/v3"
-REPEATS = 3  # sleep tasks in a job, besides its echo task
+REPEATS = 5  # sleep tasks in a job, besides its echo task
 MOST_OPEN = 16  # tasks; above this number no job is submitted
 PAUSE_S = 0.2
-FULL_PACE_S = 1.0  # after each step of a test: its faults come then
-SLOW_PAUSE_S = 2.0
+FULL_PACE_S = 0.5  # after each step of a test: its faults come then
+SLOW_PAUSE_S = 8.0
 HELD_S = 15.0  # seconds for which a node without a manager holds requests
 UNKNOWN = (401, 403, 404)
 
