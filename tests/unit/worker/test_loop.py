@@ -15,12 +15,13 @@ import msgspec
 import psutil
 import pytest
 
+from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.worker import farm_requests, process
 from flamenco_p2p.worker.credentials import Credentials, load_credentials, save_credentials
 from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from flamenco_p2p.worker.protocol import State
+from flamenco_p2p.worker.protocol import Event, State, StopRequested
 from tests.unit.worker.fake_manager import CUT, WORKER, FakeManager, serve_fake_manager
 
 PROGRAMS = Programs(blenders=(BlenderProgram((4, 2, 1), "installed", ("/b",), "/b"),))
@@ -264,6 +265,24 @@ async def test_a_stopped_worker_ends_its_process_and_signs_off(
         assert not child.is_running()
     assert farm.statuses() == ["active"]
     assert farm.order[-1] == "sign-off"
+
+
+async def test_a_worker_stops_at_the_moment_at_which_it_gets_a_task(
+    farm: FakeManager, tmp_path: Path
+) -> None:
+    farm.assign_task(LONG)
+    loop = worker(farm, tmp_path)
+    post = loop._post
+
+    def post_with_a_stop(event: Event) -> None:
+        post(event)
+        if isinstance(event, AssignedTask):
+            post(StopRequested())
+
+    loop._post = post_with_a_stop
+    async with at_work(loop) as ended:
+        assert await ended() is State.OFFLINE
+    assert "sign-off" in farm.order
 
 
 @pytest.mark.posix

@@ -97,10 +97,10 @@ class TaskRunner:
 
     def cancel(self) -> None:
         """End the present task. It still reports what is finished."""
-        if self._present is not None and self._present.end_early():
-            return
-        if self._running is not None:
-            self._running.cancel()
+        run, running = self._present, self._running
+        if run is not None and running is not None:
+            # Not at once: cancelled before its first step, it would never post its end.
+            running.get_loop().call_soon(lambda: run.end_early() or running.cancel())
 
     def start_spare_blender(self) -> None:
         """Start a Blender for the next job after a while, if one is wanted."""
