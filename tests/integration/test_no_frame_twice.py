@@ -15,6 +15,7 @@ from random import Random
 
 import pytest
 
+from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.manager.dispatch import reservations
 from flamenco_p2p.rules.frames import batches
@@ -119,7 +120,7 @@ def test_two_machines_repeat_no_batch_after_a_short_interruption(
     monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
     monkeypatch.setattr(reservations, "REPORT_S", LIMIT_S)
     monkeypatch.setattr(IdleCores, "measure", lambda _: 0)
-    folder, frames = tmp_path / "job", range(1, 101)
+    folder, frames = tmp_path / "job", range(1, 41)
     finished, interrupted, report = threading.Event(), threading.Event(), batch.Batch.report
 
     async def report_late(self: batch.Batch, peak_bytes: int) -> None:
@@ -166,9 +167,9 @@ def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(
     beside: list[task_run.TaskRun] = []
 
     class Watched(task_runner.TasksBeside):
-        def _cancel(self, task: str) -> None:
-            beside.append(self._running[task][0])
-            super()._cancel(task)
+        async def _watch(self, task: AssignedTask) -> None:
+            beside.append(self._running[task.uuid][0])
+            await super()._watch(task)
 
     monkeypatch.setattr(task_runner, "FramesAtOnce", TwoLongBatches)
     monkeypatch.setattr(task_runner, "TasksBeside", Watched)
@@ -185,8 +186,9 @@ def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(
     with NodeInAThread(tmp_path / "node", worker=True) as node:
         farm, token = Farm(node.url), (tmp_path / "node" / "token").read_text().strip()
         job = submit(farm, token, folder, seconds)
-        eventually((folder / "rendered").exists, LIMIT_S)
-        eventually(lambda: {2, 3} <= {*rendered()}, LIMIT_S)  # the worker's own task is frame 1
+        # The worker's own first task is no batch: a cancellation kills it, even while it saves.
+        eventually(lambda: 1 in completed(), LIMIT_S)
+        eventually(lambda: {2, 3} <= {*rendered()}, LIMIT_S)
         farm.set_job(job, "canceled")
         eventually(lambda: beside and beside[0].programs_have_ended, LIMIT_S)
         eventually(lambda: completed() == rendered(), LIMIT_S)

@@ -216,3 +216,21 @@ async def test_an_attempt_begins_anew_only_after_its_dropped_run_has_tidied_up(
                 await asyncio.sleep(0.01)
         await loop.stop()
     assert [what for number, what in seen if number == 2][:3] == ["opened", "closed", "opened"]
+
+
+async def test_a_prepared_task_keeps_its_work_if_its_job_is_canceled_during_the_assignment(
+    farm: FakeManager, tmp_path: Path
+) -> None:
+    tasks = Tasks(tmp_path)
+    first, second = await tasks.task(1), await tasks.task(2)
+    farm.answers["next"].put_nowait((200, second))
+    for task in (first, second | {"is_own": False}):  # an ended job is nobody's own
+        farm.answers["task"].put_nowait((200, task))
+    loop, provider = worker(farm, tmp_path)
+    async with asyncio.TaskGroup() as group:
+        group.create_task(loop.run())
+        await farm.next_update(taskStatus="completed")
+        await farm.next_update(attempt=second["attempt"])
+        await loop.stop()
+    assert farm.statuses().count("active") == 1, "the second task began anew"
+    assert provider.closed == [1, 2]

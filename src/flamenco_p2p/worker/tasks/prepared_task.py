@@ -46,6 +46,8 @@ class PreparedTask:
         prepared = self._prepared
         if prepared is None or prepared[2].done():
             return False
+        # This flag changes no frame, and turns when the job is canceled.
+        task = structs.replace(task, is_own=prepared[0].is_own)
         # Only the first task of a batch is assigned.
         return task in (prepared[0], structs.replace(prepared[0], batch=[]))
 
@@ -77,6 +79,7 @@ class PreparedTask:
         log.info("task %s (%s), prepared before", task.name, task.uuid)
         _, run, running = self._prepared
         self._prepared = None
+        run.is_own = task.is_own
         run.confirm()
         return run, running
 
