@@ -185,7 +185,8 @@ class DiskCache:
     @asynccontextmanager
     async def room_for(self, missing: Collection[Blob], *, is_urgent: bool) -> AsyncIterator[None]:
         """Make room for a download, and keep others from counting on it. Raises `DiskShareFull`."""
-        if size := sum(blob.size for blob in missing):
+        size = sum(blob.size for blob in missing)
+        if size and set(missing).difference(*self._promised):
             async with self._promise_lock:
                 promised = list(self._promised)
                 total = await asyncio.to_thread(self._missing_bytes, missing, *promised)

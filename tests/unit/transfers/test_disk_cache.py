@@ -7,6 +7,7 @@ import os
 import shutil
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -15,6 +16,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.job_decisions import RemoveJob
+from flamenco_p2p.files.blobs import staging, store
 from flamenco_p2p.files.blobs.garbage_collection import iterate_blobs
 from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
 from flamenco_p2p.rules.files.disk_quota import (
@@ -394,3 +396,35 @@ async def test_an_interrupted_download_makes_room(
         cache, "_disk", lambda: (PLENTY, PLENTY * (not Path(partial.path).exists()))
     )
     await cache.make_room(9000)
+
+
+async def test_a_task_joins_a_download_that_has_taken_the_last_room(
+    trio: list[Member], disk: Disk
+) -> None:
+    cache, blobs = trio[0].transfers.disk_cache, [Blob("cd" * 32, 6000)]
+    async with cache.room_for(blobs, is_urgent=False):
+        disk(RESERVED_FREE_BYTES)
+        async with cache.room_for(blobs, is_urgent=True):
+            pass
+
+
+@pytest.mark.parametrize("copied", ["inputs", "results"])
+async def test_a_copy_that_does_not_fit_on_the_disk_displaces_the_cache(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch, copied: str
+) -> None:
+    anna, *_ = trio
+    # Baked geometry is never linked.
+    await anna.submit(files={"meta/1.json": bytes(6000)} if copied == "inputs" else {"a": b""})
+    cached = await store_old(anna, 9000, days_ago=1)
+
+    def disk_usage(_: Path) -> SimpleNamespace:
+        return SimpleNamespace(
+            total=PLENTY, free=DISK_FULL_BYTES + 9000 * (not anna.blobs.has(cached))
+        )
+
+    monkeypatch.setattr(disk_cache, "disk_quota", disk_quota)
+    monkeypatch.setattr(staging, "MIN_FREE_BYTES", DISK_FULL_BYTES)
+    monkeypatch.setattr(store, "clone", lambda *_: False)
+    monkeypatch.setattr(shutil, "disk_usage", disk_usage)
+    await anna.render(one=os.urandom(6000))
+    assert await has(anna, cached) == [False]
