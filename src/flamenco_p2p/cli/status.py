@@ -126,7 +126,7 @@ def status_lines(cluster: AnyJson) -> Iterator[str]:
     if cluster["sealed"]:
         yield _SEALED
     yield from cluster["notes"]
-    for stranger in cluster["strangers"]:
+    for stranger in {one["farm"]: one for one in cluster["strangers"]}.values():
         yield (
             f"Another farm is nearby: “{stranger['name']}”, found at {stranger['node_name']} "
             f"({stranger['url']}). To merge the two: flamenco-p2p accept {stranger['farm']}"

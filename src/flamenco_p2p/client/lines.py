@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 import socket
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager, suppress
 from http import HTTPStatus
 from typing import Any, Final
@@ -64,6 +64,7 @@ class Lines:
         self.admitted: frozenset[bytes] | None = None
         self._keys: dict[tuple[str, int], bytes] = {}
         self._sockets: WeakKeyDictionary[socket.socket, tuple[str, int]] = WeakKeyDictionary()
+        self._in_threads: dict[Callable[[], None], tuple[str, int]] = {}
 
     @property
     def locked(self) -> bool:
@@ -108,12 +109,24 @@ class Lines:
         self._sockets[created] = to[4][:2]
         return created
 
+    @contextmanager
+    def cutting(self, url: URL, give_up: Callable[[], None]) -> Iterator[None]:
+        """Let `cut` end a request that runs in a thread."""
+        self._in_threads[give_up] = _place(url)
+        try:
+            yield
+        finally:
+            del self._in_threads[give_up]
+
     def cut(self, url: URL) -> None:
         """End all requests and idle connections to an address.
 
         When either machine has a new address they only fall silent, and each would time out.
         """
         self.forget(url)
+        for give_up, place in self._in_threads.items():
+            if place == _place(url):
+                give_up()
         for opened, place in [*self._sockets.items()]:
             if place == _place(url):
                 with suppress(OSError):  # it is closed

@@ -75,6 +75,7 @@ class PeerBlobs(PeerSession):
         except (NotAMember, OSError) as error:
             raise FarmUnreachable(url, str(error) or type(error).__name__) from error
         line = BlobLine(url, self._node, key)
-        await run_cancellable(
-            self._threads, lambda: line.read(blob, start, stop, take), line.give_up
-        )
+        with lines_of(self._node).cutting(URL(url), line.give_up):
+            await run_cancellable(
+                self._threads, lambda: line.read(blob, start, stop, take), line.give_up
+            )

@@ -20,7 +20,7 @@ from flamenco_p2p.cli.lookup import AnyJson
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.membership.upkeep import FULL_MESH_BELOW_NODES
-from flamenco_p2p.farm.errors import FarmError, Locked, WrongNode
+from flamenco_p2p.farm.errors import FarmError, Locked, Unknown, WrongNode
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.facts import DoctorFacts, OtherNode, OwnNode
@@ -87,6 +87,7 @@ async def probe_peers(
             manager_known=cluster.manager is not None,
             unreachable_addresses=unreachable.result(),
             notes=cluster.notes,
+            foreign_nodes=tuple(each.node_name for each in cluster.strangers),
             connects_to_all=len(cluster.nodes) < FULL_MESH_BELOW_NODES
             or (own is not None and own.role == "leader"),
         ),
@@ -115,7 +116,7 @@ async def _probe_peer(node: ClusterNode, port: int, heard_at: str) -> OtherNode:
         if isinstance(answer, _NoAnswer):
             if answer.status == Locked.status:  # it tells only other nodes more
                 return replace(known, reached=True)
-            has_moved = answer.status == WrongNode.status
+            has_moved = answer.status in (WrongNode.status, Unknown.status)  # or a web server
             return replace(known, unreachable_reason=answer.why, has_moved=has_moved)
         known = replace(known, reached=True, clock_skew_s=_clock_skew_s(answer, took_s))
         reach_answer = await _answer_or_error(lambda: farm.reach(port))
@@ -156,9 +157,7 @@ async def _answer_or_error(request: Callable[[], Awaitable[T]]) -> T | _NoAnswer
     except FarmUnreachable as error:
         return _NoAnswer(error.why)
     except FarmError as error:
-        status = error.answered if isinstance(error, FarmSaid) else 0
-        why = "another machine has this address" if status == WrongNode.status else str(error)
-        return _NoAnswer(why, status)
+        return _NoAnswer(str(error), error.answered if isinstance(error, FarmSaid) else 0)
 
 
 def _is_local(node: ClusterNode, addresses: set[str]) -> bool:

@@ -57,7 +57,8 @@ async def download_snapshot(
     progress_s = clock.steady_s()
     try:
         await asyncio.to_thread(download.find_partial_file)
-        async with aiohttp.ClientSession(timeout=timeout) as session:
+        connector = aiohttp.TCPConnector(socket_factory=lines_of(node).new_socket)
+        async with aiohttp.ClientSession(timeout=timeout, connector=connector) as session:
             while True:
                 before = download.received
                 problem = await download.continue_download(session)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 import math
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
@@ -67,6 +68,13 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
         )  # fmt: skip
     for note in own.notes:
         yield Finding("farm", "warning", note)
+    if own.foreign_nodes and not facts.other_nodes:
+        yield Finding(
+            "farm", "warning",
+            f"This machine is alone, and another farm is nearby: {', '.join(own.foreign_nodes)}.",
+            "If that farm has moved or has a new router, run `flamenco-p2p home` on one of its "
+            "machines. `flamenco-p2p status` shows how to merge two farms that have jobs.",
+        )  # fmt: skip
 
 
 def _check_disk(facts: DoctorFacts) -> Iterator[Finding]:
@@ -156,7 +164,8 @@ def _check_interfaces(facts: DoctorFacts) -> Iterator[Finding]:
     else:
         yield Finding(
             "network", "problem", "This machine is not connected to a network.",
-            "Plug in a cable or join a Wi-Fi network. Until then it is a farm of its own.",
+            "Plug in a cable or join a Wi-Fi network, and check that the router gives it an "
+            "address. Until then it is a farm of its own.",
         )  # fmt: skip
 
 
@@ -283,10 +292,24 @@ def _check_client_isolation(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _check_outgoing_connections(facts: DoctorFacts) -> Iterator[Finding]:
+    heard = Counter((one.host, one.port) for one in facts.other_nodes if one.multicast)
     connects_to_all = facts.own_node is not None and facts.own_node.connects_to_all
     for other in facts.other_nodes:
         address = f"{other.host}:{other.port}" if other.host else "an unknown address"
-        if other.reached and not other.online and connects_to_all:
+        if other.multicast and (other.has_moved or heard[other.host, other.port] > 1):
+            yield Finding(
+                "reaching", "problem",
+                f"{other.name} and another machine have the same address, {other.host}.",
+                "Let both get their addresses automatically (DHCP), or give one another address.",
+            )  # fmt: skip
+        elif other.multicast and not (other.reached or _is_on_local_network(other, facts)):
+            yield Finding(
+                "reaching", "problem",
+                f"{other.name} is running, but its address, {other.host}, is in another subnet.",
+                "After a change of the router, unplug and reconnect both machines, so that they "
+                "get new addresses. Check fixed addresses, too.",
+            )  # fmt: skip
+        elif other.reached and not other.online and connects_to_all:
             yield Finding(
                 "reaching", "problem",
                 f"{other.name} answers at {address}, but is not connected with this machine.",

@@ -61,7 +61,8 @@ class BlenderDevices:
 class OwnNode:
     """This machine's node. `notes`: its warnings about the farm.
 
-    `connects_to_all`: false for most nodes of a large farm.
+    `connects_to_all`: false for most nodes of a large farm. `foreign_nodes`: names of nodes of
+    other farms.
     """
 
     name: str
@@ -71,6 +72,7 @@ class OwnNode:
     unreachable_addresses: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     connects_to_all: bool = True
+    foreign_nodes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,7 +81,7 @@ class OtherNode:
 
     `online`: our own node is connected to it. `seen_s`: how long ago it was last seen. `reached`:
     it answers here. `can_call_back`: it can connect to our node; None: not tested. `clock_skew_s`:
-    its clock minus ours. `multicast`: its mDNS answers arrive here. `has_moved`: another node
+    its clock minus ours. `multicast`: its mDNS answers arrive here. `has_moved`: something else
     answers at its address.
     """
 

@@ -235,3 +235,22 @@ def test_a_node_that_answers_must_be_connected_unless_the_farm_is_large(connects
     own = replace(OWN, connects_to_all=connects_to_all)
     facts = replace(WELL, own_node=own, other_nodes=(replace(BERT, online=False),))
     assert [finding.verdict for finding in concerning("reaching", facts)] == [verdict]
+
+
+@pytest.mark.parametrize(
+    ("others", "says"),
+    [
+        ((replace(AWAY, multicast=True, has_moved=True),), "the same address"),
+        ((BERT, replace(BERT, name="cleo")), "the same address"),
+        ((replace(AWAY, multicast=True, host="169.254.3.4"),), "another subnet"),
+    ],
+)
+def test_a_wrong_address_of_a_machine_that_is_heard_is_named(others, says):
+    finding = concerning("reaching", replace(WELL, other_nodes=others))[0]
+    assert (finding.verdict, says in finding.finding) == ("problem", True)
+
+
+def test_only_a_machine_that_is_alone_is_told_how_to_join_a_farm_nearby():
+    facts = replace(WELL, own_node=replace(OWN, foreign_nodes=("dora",)))
+    assert not concerning("farm", facts)
+    assert "flamenco-p2p home" in concerning("farm", replace(facts, other_nodes=()))[0].remedy
