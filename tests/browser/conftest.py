@@ -1,4 +1,4 @@
-"""One farm and one browser for all tests of the page.
+"""One browser for all tests of the page.
 
 A page costs three times as much in a new tab, or from a new address, since the browser then loads
 and compiles all its modules again. So tests get emptied tabs of earlier ones, and nodes share one
@@ -54,7 +54,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.fixture(scope="package", autouse=True)
 def nothing_left_behind() -> Iterator[None]:
-    """Check once for all tests: they share the farm and the browser."""
+    """Check once for all tests: they share farms and the browser."""
     with leaving_nothing_behind():
         yield
 
@@ -66,15 +66,11 @@ def forked_farm(nothing_left_behind: None) -> Iterator[None]:
         yield
 
 
-@pytest.fixture(scope="package")
-def farm(forked_farm: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
-    """Three nodes that render."""
-    farm = Farm(tmp_path_factory.mktemp("farm"))
-    try:
-        farm.start()
+@pytest.fixture(scope="module")
+def farm(forked_farm: None, port: int, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+    """One node that renders. Each file has its own, so lists of jobs stay short."""
+    with Farm(tmp_path_factory.mktemp("farm"), ("anna",), port).running() as farm:
         yield farm
-    finally:
-        farm.stop()
 
 
 @pytest.fixture(scope="package")

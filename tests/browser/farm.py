@@ -66,6 +66,15 @@ class Farm:
         self.nodes: dict[str, subprocess.Popen[bytes]] = {}
         self.urls: dict[str, str] = {}
 
+    @contextmanager
+    def running(self) -> Iterator[Farm]:
+        """Run the farm for a while."""
+        try:
+            self.start()
+            yield self
+        finally:
+            self.stop()
+
     def start(self) -> None:
         """Start all nodes; return when they are one farm and can render."""
         first, *others = self._names
@@ -213,12 +222,14 @@ class Farm:
         }  # fmt: skip
         return str(self.ask("POST", "/api/v3/jobs", body)["id"])
 
-    def submit_sleep_job(self, name: str, *, seconds: int, count: int) -> str:
+    def submit_sleep_job(
+        self, name: str, *, seconds: int = 0, count: int = 1, paused: bool = False
+    ) -> str:
         """Submit a job that occupies workers without using the processor; return its id."""
         settings = {"message": name, "sleep_duration_seconds": seconds, "sleep_repeats": count}
         body = {
             "name": name, "type": "echo-sleep-test", "submitter_platform": "linux",
-            "settings": settings,
+            "initial_status": "paused" if paused else "queued", "settings": settings,
         }  # fmt: skip
         return str(self.ask("POST", "/api/v3/jobs", body)["id"])
 
@@ -226,13 +237,6 @@ class Farm:
         """Cancel a job."""
         wish = {"status": "cancel-requested", "reason": "the test is over"}
         self.ask("POST", f"/api/v3/jobs/{job}/setstatus", wish)
-
-    def delete_all_jobs(self) -> None:
-        """Delete all jobs permanently."""
-        list_jobs = lambda: self.ask("GET", "/api/v3/jobs")["jobs"]  # noqa: E731
-        for job in list_jobs():
-            self.ask("DELETE", f"/api/v3/jobs/{job['id']}")
-        eventually(lambda: not list_jobs())
 
     def submit_with_file(self, name: str, content: bytes) -> str:
         """Submit a paused job with an input file; return its id."""

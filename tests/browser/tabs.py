@@ -12,6 +12,9 @@ from playwright.sync_api import BrowserContext, CDPSession, Error, Page
 
 from tests.browser.farm import eventually
 
+_DRAW = """async () => {
+  for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
+}"""
 _FOLLOW_LINK = """async (href) => {
   const ask = window.fetch, asked = [];
   window.fetch = (...request) => {
@@ -38,9 +41,10 @@ def new_tab(where: BrowserContext) -> Page:
 
 
 def resize(page: Page, width: int, height: int) -> None:
-    """Change the size of a tab, which still paints only a corner."""
+    """Change the size of a tab, which still paints only a corner; return when it is drawn."""
     page.set_viewport_size({"width": width, "height": height})
     _paint_only_a_corner(page)
+    page.evaluate(_DRAW)
 
 
 def _paint_only_a_corner(page: Page) -> None:
@@ -56,6 +60,18 @@ def follow_link(page: Page, address: str) -> None:
     The page still knows the last click: another one at the same place may count as a double click.
     """
     page.evaluate(_FOLLOW_LINK, address)
+
+
+def forget(page: Page, origin: str) -> None:
+    """Delete what the page has stored at an address that the tab has left."""
+    session = page.context.new_cdp_session(page)
+    session.send("Storage.clearDataForOrigin", {"origin": origin, "storageTypes": "local_storage"})
+    session.detach()
+
+
+def skip_time(page: Page, seconds: int) -> None:
+    """Put the clock of the loaded page forward."""
+    page.evaluate("ms => { const { now } = Date; Date.now = () => now() + ms; }", seconds * 1000)
 
 
 @contextmanager

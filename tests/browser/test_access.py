@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 
-from playwright.sync_api import Browser, expect
+import pytest
+from playwright.sync_api import BrowserContext, expect
 
 from tests.browser.accessibility import serious_violations
 from tests.browser.conftest import OpenTab
@@ -14,12 +16,19 @@ from tests.integration.locked.farms import ELSEWHERE
 REFUSED = "Failed to load resource"
 
 
+@pytest.fixture(autouse=True)
+def _forget_links(desk: BrowserContext, phone: BrowserContext) -> Iterator[None]:
+    yield
+    for where in (desk, phone):
+        where.clear_cookies()
+
+
 def test_a_farm_is_locked_joined_and_shared_with_clicks(
-    open_tab: OpenTab, browser: Browser, tmp_path: Path
+    open_tab: OpenTab, desk: BrowserContext, phone: BrowserContext, port: int, tmp_path: Path
 ) -> None:
-    with NodeInAThread(tmp_path / "anna") as anna:
-        owner = open_tab(browser.new_context(), REFUSED, headers=ELSEWHERE)
-        guest = open_tab(browser.new_context(), REFUSED, headers=ELSEWHERE)
+    with NodeInAThread(tmp_path / "anna", port=port) as anna:
+        owner = open_tab(desk, REFUSED, headers=ELSEWHERE)
+        guest = open_tab(phone, REFUSED, headers=ELSEWHERE)
         guest.goto(f"{anna.url}/jobs")
         owner.goto(f"{anna.url}/settings/access")
         expect(owner.get_by_text("serves this page")).to_be_visible()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from itertools import product
 
 import pytest
 from playwright.sync_api import Locator, Page, expect
@@ -25,11 +26,8 @@ def farm(forked_farm: None, port: int, tmp_path_factory: pytest.TempPathFactory)
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PATH", f"{folder}{os.pathsep}{os.environ['PATH']}")
         patch.setenv("XDG_CONFIG_HOME", str(folder / "config"))
-        try:
-            farm.start()
+        with farm.running():
             yield farm
-        finally:
-            farm.stop()
 
 
 @pytest.fixture
@@ -55,16 +53,14 @@ def click_at_position(page: Page, button: Locator, times: int, *, as_one: bool) 
             page.wait_for_timeout(60)
 
 
-@pytest.mark.parametrize(
-    ("name", "status"), [("Sleep", "asleep"), ("Restart", "restart"), ("Stop", "offline")]
-)
 def test_double_clicks_do_not_interrupt_the_current_task(
-    page: Page, farm: Farm, long_task: str, name: str, status: str
+    page: Page, farm: Farm, long_task: str
 ) -> None:
     page.goto(f"{farm.url}/machines/{farm.workers()['anna']['id']}")
     actions = page.locator("machine-view .actions")
     expect(page.locator("machine-view .lead")).to_contain_text("long nap")
-    for as_one in (True, False):
+    buttons = {"Sleep": "asleep", "Restart": "restart", "Stop": "offline"}
+    for (name, status), as_one in product(buttons.items(), (True, False)):
         click_at_position(page, actions.get_by_role("button", name=name), 3, as_one=as_one)
         do_it_now = actions.get_by_role("button", name="Do it now: stops “sleep”")
         expect(do_it_now).to_contain_text("of work")

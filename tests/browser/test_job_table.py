@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from tests.browser.farm import Farm, eventually
-from tests.browser.tabs import resize
+from tests.browser.tabs import follow_link, resize
 
 
 def rows(page: Page) -> Locator:
@@ -55,17 +55,17 @@ def test_a_click_on_a_column_sorts_by_it_and_another_reverses(
     shows(page, "pond 0", "pond 2", "pond 1")
 
 
-@pytest.mark.parametrize("width", [1024, 1280, 1440])
 def test_jobs_of_the_same_name_differ_by_their_time(
-    page: Page, farm: Farm, ponds: dict[str, str], width: int
+    page: Page, farm: Farm, ponds: dict[str, str]
 ) -> None:
-    resize(page, width, 900)
     page.goto(f"{farm.url}/jobs?q=pond")
     head = page.get_by_role("group", name="Columns")
-    expect(head.get_by_role("button", name="Submitted")).to_be_visible()
-    expect(rows(page).first.locator("[data-column=submitted]")).to_have_text(
-        re.compile(r"just now|\d+ (s|min) ago")
-    )
+    for width in (1024, 1280, 1440):
+        resize(page, width, 900)
+        expect(head.get_by_role("button", name="Submitted")).to_be_visible()
+        expect(rows(page).first.locator("[data-column=submitted]")).to_have_text(
+            re.compile(r"just now|\d+ (s|min) ago")
+        )
 
 
 def test_columns_are_chosen_and_sized_and_stay_so(
@@ -158,8 +158,8 @@ def test_one_button_pauses_the_whole_farm(page: Page, farm: Farm) -> None:
     page.get_by_role("button", name="Pause farm").click()
     try:
         expect(page.get_by_role("heading", level=1)).to_contain_text("The farm is paused")
-        job = farm.submit("held back", "1")
-        page.goto(f"{farm.url}/jobs/{job}")
+        job = farm.submit_sleep_job("held back")
+        follow_link(page, f"/jobs/{job}")
         expect(page.locator(".lead")).to_contain_text("The whole farm is paused")
         assert farm.job(job)["tally"]["ready"] == 1
     finally:

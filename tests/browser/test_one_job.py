@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from typing import NamedTuple
+from urllib.parse import urljoin
 
 import pytest
 from playwright.sync_api import Page, expect
 
 from tests.browser.farm import LIMIT_S, Farm, eventually
-from tests.browser.tabs import HeldRequest, Interceptor, network, resize
+from tests.browser.tabs import HeldRequest, Interceptor, follow_link, network, resize
 from tests.integration.api import requests
 
 
@@ -22,20 +22,13 @@ class JobUrls(NamedTuple):
 
 
 @pytest.fixture(scope="module")
-def jobs(
-    forked_farm: None, port: int, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[JobUrls]:
+def jobs(farm: Farm) -> JobUrls:
     """Two jobs that have ended."""
-    farm = Farm(tmp_path_factory.mktemp("one-job"), ("anna",), port)
-    try:
-        farm.start()
-        broken = farm.submit("Fern, close", "2,3", chunk_size=1, broken="3")
-        whole = farm.submit("Fern, wide", "1-6", black="3,4")
-        eventually(lambda: farm.job(broken)["status"] == "failed", 2 * LIMIT_S)
-        eventually(lambda: farm.job(whole)["status"] == "completed", 2 * LIMIT_S)
-        yield JobUrls(*(f"{farm.url}/jobs/{job}" for job in (broken, whole)))
-    finally:
-        farm.stop()
+    broken = farm.submit("Fern, close", "2,3", chunk_size=1, broken="3")
+    whole = farm.submit("Fern, wide", "1-6", black="3,4")
+    eventually(lambda: farm.job(broken)["status"] == "failed", 2 * LIMIT_S)
+    eventually(lambda: farm.job(whole)["status"] == "completed", 2 * LIMIT_S)
+    return JobUrls(*(f"{farm.url}/jobs/{job}" for job in (broken, whole)))
 
 
 def test_another_job_opens_without_the_selected_task(page: Page, jobs: JobUrls) -> None:
@@ -124,9 +117,10 @@ def test_a_thumbnail_shows_all_of_a_square_frame(
     square = '<svg xmlns="http://www.w3.org/2000/svg" width="64" height="64"/>'
     intercept(page, "*/stills/*", lambda request: request.answer_text(square, "image/svg+xml"))
     picture = page.locator(".sheet img").first
+    page.goto(urljoin(jobs.whole, "/settings/you"))
     with network(page) as session:
         session.send("Network.setCacheDisabled", {"cacheDisabled": True})  # it has the real ones
-        page.goto(jobs.whole)
+        follow_link(page, jobs.whole)
         expect(picture).to_have_js_property("naturalHeight", 64)
     assert picture.evaluate("one => one.offsetHeight - one.parentElement.offsetHeight") == 0
 
@@ -202,20 +196,19 @@ def test_details_are_requested_only_for_the_frame_that_rests(page: Page, jobs: J
     assert len([url for url in requested if url.endswith("/attempts")]) == 1
 
 
-@pytest.mark.parametrize("size", [(390, 844), (1440, 900), (1920, 1080), (2560, 1440)])
-def test_the_whole_frame_is_visible(page: Page, jobs: JobUrls, size: tuple[int, int]) -> None:
-    width, height = size
-    resize(page, width, height)
+def test_the_whole_frame_is_visible(page: Page, jobs: JobUrls) -> None:
     page.goto(f"{jobs.whole}?frame=2")
     picture, figure = page.locator("figure img"), page.locator("figure")
-    expect(picture).to_be_visible()
-    frame, around = picture.bounding_box(), figure.bounding_box()
-    assert frame
-    assert around
-    assert frame["height"] <= around["height"]
-    assert frame["width"] <= around["width"]
-    assert around["y"] + around["height"] <= height
-    assert picture.evaluate("one => getComputedStyle(one).objectFit") == "contain"
+    for width, height in ((390, 844), (1920, 1080), (2560, 1440), (1440, 900)):
+        resize(page, width, height)
+        expect(picture).to_be_visible()
+        frame, around = picture.bounding_box(), figure.bounding_box()
+        assert frame
+        assert around
+        assert frame["height"] <= around["height"]
+        assert frame["width"] <= around["width"]
+        assert around["y"] + around["height"] <= height
+        assert picture.evaluate("one => getComputedStyle(one).objectFit") == "contain"
 
 
 @pytest.mark.parametrize("scrolled", [0, 400])

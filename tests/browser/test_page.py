@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Iterator
+from functools import partial
 
 import pytest
 from playwright.sync_api import BrowserContext, Locator, Page, expect
@@ -14,7 +16,7 @@ from playwright.sync_api import BrowserContext, Locator, Page, expect
 from tests.browser.accessibility import serious_violations
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import HOSTILE, NAMES, Farm, eventually
-from tests.browser.tabs import HeldRequest, Interceptor, follow_link, new_tab
+from tests.browser.tabs import HeldRequest, Interceptor, follow_link, forget, skip_time
 
 VIEWS = (
     "/",
@@ -27,7 +29,14 @@ VIEWS = (
     "/settings/you",
     "/start",
 )
-TABS = ("", "tasks", "log", "times", "problems", "files", "details")
+TABS = ("tasks", "log", "times", "problems", "files", "details")
+
+
+@pytest.fixture(scope="module")
+def farm(forked_farm: None, port: int, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
+    """Three nodes that render."""
+    with Farm(tmp_path_factory.mktemp("farm"), NAMES, port).running() as farm:
+        yield farm
 
 
 def rows(page: Page, name: str = "") -> Locator:
@@ -43,8 +52,7 @@ def message(page: Page, text: str) -> Locator:
 def test_a_new_farm_renders_test_frames(
     open_tab: OpenTab, desk: BrowserContext, intercept: Interceptor, farm: Farm
 ) -> None:
-    farm.delete_all_jobs()  # of other files' tests
-    page = open_tab(desk, allowed="Failed to load resource")  # pictures of the deleted jobs
+    page = open_tab(desk, allowed="Failed to load resource")  # the refused test frames
     page.goto(farm.url)
     expect(page.get_by_role("heading", level=1)).to_contain_text("ready for its first frame")
     for name in NAMES:
@@ -77,7 +85,7 @@ def test_frames_appear_live_even_if_the_manager_is_killed(
     expect(page.get_by_role("heading", level=1)).to_have_text(f"shot 7 {HOSTILE}")
     expect(page.get_by_role("img", name="Frame").first).to_be_visible()
     farm.kill(manager)
-    farm.submit("shot 9", "1-2")
+    farm.submit("shot 9", "1")
     expect(rows(page, "shot 9")).to_contain_text("done")
     expect(rows(page, "shot 9").locator(".still img")).to_be_visible()
     expect(page.locator(".lead")).to_have_text(re.compile(r"done\s+12 frames"))
@@ -163,7 +171,7 @@ def priorities(farm: Farm) -> dict[str, int]:
 
 
 def test_a_deleted_job_can_be_restored_and_notifies_when_done(page: Page, farm: Farm) -> None:
-    job = farm.submit("to be", "1-2", paused=True)
+    job = farm.submit("to be", "1", paused=True)
     page.goto(f"{farm.url}/jobs/{job}")
     page.get_by_role("button", name="Delete", exact=True).click()
     expect(rows(page, "to be")).to_have_count(0)
@@ -295,7 +303,7 @@ def test_a_pending_request_can_be_canceled_or_carried_out_at_once(page: Page, fa
 
 def test_a_job_shows_machines_without_its_tag_and_a_click_fixes_it(page: Page, farm: Farm) -> None:
     tag = farm.ask("POST", "/api/v3/worker-mgt/tags", {"name": "big memory"})["id"]
-    job = farm.submit("heavy", "1-2", paused=True)
+    job = farm.submit_sleep_job("heavy", paused=True)
     farm.ask("POST", f"/api/v3/jobs/{job}/settag", {"id": tag})
     page.goto(farm.url)
     waiting = page.locator(".waiting li", has_text="heavy")
@@ -315,7 +323,7 @@ def test_a_machine_without_a_worker_is_listed(page: Page, farm: Farm) -> None:
 
 
 def test_a_click_on_a_machines_bar_opens_the_job(page: Page, farm: Farm) -> None:
-    farm.submit("a short one", "1-2")
+    farm.submit("a short one", "1")
     page.goto(f"{farm.url}/machines?hours=1&as=cards")
     expect(
         page.locator(".cards").get_by_role("img", name="the newest one of").first
@@ -342,7 +350,8 @@ def all_views(farm: Farm) -> list[str]:
     """Return the addresses of all views."""
     job = farm.ask("GET", "/api/v3/jobs?search=shot")["jobs"][0]["id"]
     worker = next(iter(farm.workers().values()))["id"]
-    return [*VIEWS, *(f"/jobs/{job}?tab={tab}" for tab in TABS), f"/machines/{worker}"]
+    tabs = (f"/jobs/{job}?q=shot&tab={tab}" for tab in TABS)  # with a short list beside them
+    return [*VIEWS, f"/jobs/{job}", *tabs, f"/machines/{worker}"]
 
 
 def test_the_doctor_shows_problems_of_a_machine(page: Page, farm: Farm) -> None:
@@ -360,7 +369,7 @@ def test_all_views_are_accessible(page: Page, farm: Farm) -> None:
         follow_link(page, view)
         expect(page).to_have_url(farm.url + view)
         # The list beside a job is the same for all of its tabs, and takes longer than they do.
-        checked = ["list-box[aria-label=Jobs]"] if re.search("tab=.", view) else []
+        checked = ["list-box[aria-label=Jobs]"] if "tab=" in view else []
         if serious := serious_violations(page, *checked):
             found[view] = serious
     assert found == {}
@@ -368,24 +377,36 @@ def test_all_views_are_accessible(page: Page, farm: Farm) -> None:
 
 def test_all_views_fit_on_a_phone(open_tab: OpenTab, phone: BrowserContext, farm: Farm) -> None:
     page = open_tab(phone)
+    page.goto(f"{farm.url}/settings/job-types")  # other tests begin with each of the other views
+    expect(page.locator("farm-status")).to_contain_text("connected")
     for view in all_views(farm):
-        page.goto(farm.url + view)  # here each view is also the first one of a page
+        follow_link(page, view)
+        expect(page).to_have_url(farm.url + view)
         expect(page.get_by_role("navigation", name="Views")).to_be_visible()
-        expect(page.locator("farm-status")).to_contain_text("connected")
         assert page.evaluate("document.documentElement.scrollWidth") <= 360, view
     page.get_by_role("link", name="Back to all").tap()
     expect(rows(page).first).to_be_visible()
 
 
-def test_the_page_moves_to_another_node_when_its_own_dies(
-    desk: BrowserContext, farm: Farm, request: pytest.FixtureRequest
+def test_the_page_moves_to_another_node_with_its_settings_when_its_own_dies(
+    open_tab: OpenTab, desk: BrowserContext, farm: Farm, request: pytest.FixtureRequest
 ) -> None:
-    page = new_tab(desk)  # not `open_tab`: the console reports the lost node
-    request.addfinalizer(page.close)
+    page = open_tab(desk, allowed="Failed to load resource")  # requests to the lost node
     own, other = farm.urls
-    page.goto(f"{farm.urls[own]}/jobs?show=done")
+    request.addfinalizer(partial(forget, page, farm.urls[own]))  # later nodes may have its port
+    page.goto(f"{farm.urls[own]}/settings/you")
+    page.get_by_label("Your name").fill("Ana")
+    page.get_by_label("Your name").press("Enter")
+    page.get_by_role("button", name="Theme").click()
+    expect(page.get_by_role("button", name="Theme: dark")).to_be_visible()
+    follow_link(page, "/jobs?show=done")
     expect(rows(page).first).to_be_visible()
     farm.kill(own)
+    expect(page.locator("farm-status")).to_contain_text("reconnecting")
+    skip_time(page, 4)
     expect(page.locator("farm-banner")).to_contain_text("the farm is still running")
     page.wait_for_url(f"{farm.urls[other]}/jobs?show=done")
     expect(rows(page).first).to_be_visible()
+    expect(page.get_by_role("button", name="Theme: dark")).to_be_visible()
+    follow_link(page, "/settings/you")
+    expect(page.get_by_label("Your name")).to_have_value("Ana")

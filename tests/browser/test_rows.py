@@ -38,6 +38,29 @@ def paused(farm: Farm, name: str, frames: str = "1-2", **settings: object) -> st
     return farm.submit(name, frames, paused=True, chunk_size=1, **settings)
 
 
+def test_old_jobs_are_found_by_link_search_and_scrolling(
+    page: Page, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """This test comes first: later the `farm` has the port whose files the browser knows."""
+    monkeypatch.setattr(state_sync, "MAX_JOBS", NEWEST)
+    farm = requests.Farm(node.url)
+    how = {"submitter": "ana@studio", "initial_status": "paused"}
+    old = farm.submit(name="acorn", **how)["id"]
+    farm.set_job(old, "canceled").says(204)
+    for number in range(NEWEST):
+        farm.submit(name=f"oak {number}", **how)
+    page.goto(f"{farm.url}/jobs/{old}")
+    expect(page.get_by_role("heading", level=1)).to_have_text("acorn")
+    page.goto(f"{farm.url}/jobs?q={quote('acorn user:ana status:canc')}")
+    expect(rows(page, "Jobs", "acorn")).to_be_visible()
+    page.goto(f"{farm.url}/jobs")
+    expect(rows(page, "Jobs", "oak")).not_to_have_count(0)
+    page.get_by_role("listbox", name="Jobs").press("End")
+    expect(page.get_by_role("link", name="Canceled 1")).to_be_visible()
+    page.goto(f"{farm.url}/jobs?show=over")
+    expect(rows(page, "Jobs", "acorn")).to_be_visible()
+
+
 def test_only_visible_selected_tasks_are_canceled_and_undo_works(page: Page, farm: Farm) -> None:
     job, other = paused(farm, "leaves", "1-12"), paused(farm, "roots", "1-12")
     page.goto(f"{farm.url}/jobs/{job}?tab=tasks")
@@ -175,28 +198,6 @@ def test_on_a_phone_a_long_touch_selects_a_row_and_taps_select_others(
     expect(bar).to_contain_text("2 jobs")
     expect(selected(page, "Jobs")).to_have_count(2)
     expect(page).to_have_url(re.compile(r"/jobs\?q=held$"))
-
-
-def test_old_jobs_are_found_by_link_search_and_scrolling(
-    page: Page, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(state_sync, "MAX_JOBS", NEWEST)
-    farm = requests.Farm(node.url)
-    how = {"submitter": "ana@studio", "initial_status": "paused"}
-    old = farm.submit(name="acorn", **how)["id"]
-    farm.set_job(old, "canceled").says(204)
-    for number in range(NEWEST):
-        farm.submit(name=f"oak {number}", **how)
-    page.goto(f"{farm.url}/jobs/{old}")
-    expect(page.get_by_role("heading", level=1)).to_have_text("acorn")
-    page.goto(f"{farm.url}/jobs?q={quote('acorn user:ana status:canc')}")
-    expect(rows(page, "Jobs", "acorn")).to_be_visible()
-    page.goto(f"{farm.url}/jobs")
-    expect(rows(page, "Jobs", "oak")).not_to_have_count(0)
-    page.get_by_role("listbox", name="Jobs").press("End")
-    expect(page.get_by_role("link", name="Canceled 1")).to_be_visible()
-    page.goto(f"{farm.url}/jobs?show=over")
-    expect(rows(page, "Jobs", "acorn")).to_be_visible()
 
 
 def test_an_edited_priority_is_saved_only_when_complete(page: Page, farm: Farm) -> None:

@@ -212,15 +212,20 @@ def test_page_terminal_and_add_on_say_the_same(
     home.goto(f"{node.url}/")
     jobs.goto(f"{node.url}/jobs?sort=name")
     wrong = []
-    for events, said in FARMS.items():
-        farm = Farm(node.url)
-        Events(node, farm).happen(events)
+    farm = Farm(node.url)
+    history, past = Events(node, farm), ""
+    for events in sorted(FARMS, key=lambda events: events.split("; ")):
+        if not events.startswith(past):  # otherwise this farm continues the one before
+            clear(node, farm)
+            farm = Farm(node.url)
+            history, past = Events(node, farm), ""
+        history.happen(events.removeprefix(past))
+        past = f"{events}; "
         try:
-            say_the_same(said, home, jobs, node.url, watch)
+            say_the_same(FARMS[events], home, jobs, node.url, watch)
         except AssertionError as error:
             wrong.append(f"after “{events}”: {str(error).partition('Call log')[0]}")
-        finally:
-            clear(node, farm)
+    farm.close()
     assert wrong == []
 
 

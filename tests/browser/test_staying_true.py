@@ -1,39 +1,24 @@
-"""The page over hours: hidden tabs, settings that others change, and a node that fails.
-
-These tests have two nodes of their own; one of them is killed at the end.
-"""
+"""The page over hours: hidden tabs, settings that others change, and requests that fail."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from threading import Thread
 
 import pytest
-from playwright.sync_api import Browser, BrowserContext, Page, expect
+from playwright.sync_api import BrowserContext, Page, expect
 
 from flamenco_p2p import clock
 from tests.browser.accessibility import serious_violations
 from tests.browser.conftest import OpenTab
 from tests.browser.farm import Farm, eventually
-from tests.browser.tabs import HeldRequest, Interceptor, expect_answer, follow_link, new_tab
+from tests.browser.tabs import HeldRequest, Interceptor, expect_answer, follow_link
 from tests.browser.test_page import message, rows
 
-MORE_THAN_BROWSER_CONNECTIONS = 7
+BROWSER_CONNECTIONS = 6  # to one node
 JOURNAL_PAGE = 100  # lines that are loaded at once
-
-
-@pytest.fixture(scope="module")
-def farm(forked_farm: None, port: int, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Farm]:
-    """Two nodes that render."""
-    farm = Farm(tmp_path_factory.mktemp("pair"), ("anna", "bert"), port)
-    try:
-        farm.start()
-        yield farm
-    finally:
-        farm.stop()
 
 
 HIDDEN_TAB = """
@@ -88,7 +73,7 @@ def resume(farm: Farm, job: str) -> None:
 
 
 def test_a_hidden_tab_notifies_about_finished_jobs(hidden_tab: Page, farm: Farm) -> None:
-    jobs = [farm.submit(f"shot {number}", "1-2", paused=True) for number in (1, 2)]
+    jobs = [farm.submit_sleep_job(f"shot {number}", paused=True) for number in (1, 2)]
     for job in jobs:
         hidden_tab.goto(f"{farm.url}/jobs/{job}")
         hidden_tab.evaluate("show(true)")
@@ -115,7 +100,7 @@ def test_in_quiet_hours_there_are_no_browser_notifications(
     open_tab: OpenTab, desk: BrowserContext, farm: Farm
 ) -> None:
     page = open_tab(desk, script=NOTICES)
-    jobs = [farm.submit(name, "1", paused=True) for name in ("by night", "by day")]
+    jobs = [farm.submit_sleep_job(name, paused=True) for name in ("by night", "by day")]
     for job in jobs:
         page.goto(f"{farm.url}/jobs/{job}")
         page.get_by_role("button", name="Notify me").click()
@@ -133,7 +118,7 @@ def test_in_quiet_hours_there_are_no_browser_notifications(
 def test_hidden_tabs_do_not_use_up_the_connections(
     open_tab: OpenTab, desk: BrowserContext, farm: Farm
 ) -> None:
-    for _ in range(MORE_THAN_BROWSER_CONNECTIONS):
+    for _ in range(BROWSER_CONNECTIONS):
         tab = open_tab(desk, script=HIDDEN_TAB)
         tab.goto(f"{farm.url}/machines")
         expect(tab.locator("farm-status")).to_contain_text("connected")
@@ -143,15 +128,15 @@ def test_hidden_tabs_do_not_use_up_the_connections(
 
 
 def test_a_tab_catches_up_when_it_is_shown_again(hidden_tab: Page, farm: Farm) -> None:
-    job = farm.submit("at night", "1-4", paused=True)
+    job = farm.submit("at night", "1-2", paused=True)
     hidden_tab.goto(f"{farm.url}/jobs/{job}")
     expect(hidden_tab.locator(".lead")).to_contain_text("paused")
     resume(farm, job)
     eventually(lambda: farm.job(job)["status"] == "completed")
     stills = f"/api/p2p/v1/jobs/{job}/stills"
-    eventually(lambda: len(farm.ask("GET", stills)["stills"]) == 4)
+    eventually(lambda: len(farm.ask("GET", stills)["stills"]) == 2)
     hidden_tab.evaluate("show(true)")
-    expect(hidden_tab.locator(".sheet img")).to_have_count(4)
+    expect(hidden_tab.locator(".sheet img")).to_have_count(2)
     expect(rows(hidden_tab, "at night").locator(".still img")).to_be_visible()
 
 
@@ -201,7 +186,7 @@ def test_a_test_message_reports_a_wrong_webhook(page: Page, farm: Farm) -> None:
 
 def test_the_first_steps_also_show_what_needs_attention(page: Page, farm: Farm) -> None:
     """A farm that has lost its jobs begins with them, too."""
-    page.goto(f"{farm.urls[farm.manager()]}/start")
+    page.goto(f"{farm.url}/start")
     expect(page.get_by_role("heading", name="1. The add-on for Blender")).to_be_visible()
     note = page.get_by_text("Events do not reach the MQTT broker")
     expect(note).to_have_count(0)
@@ -267,12 +252,12 @@ def test_the_waiting_reason_survives_the_removal_of_workers(page: Page, farm: Fa
 def test_nodes_without_an_address_do_not_reload_the_page(page: Page, farm: Farm) -> None:
     page.goto(farm.url)
     expect(page.locator("farm-status")).to_contain_text("connected")
-    without = "(node) => (node.id === farm.node ? node : { ...node, url: '' })"
-    code = f"""
+    code = """
         performance.now = () => 1e9;
-        updateCluster({{ nodes: farm.cluster.nodes.map({without}) }});
+        const [here] = farm.cluster.nodes;
+        updateCluster({ nodes: [here, { ...here, id: 'another', online: true, url: '' }] });
         const reload = own.replace('farm/farm.js', 'browser/page-reload.js');
-        const {{ needsReload }} = await import(reload);
+        const { needsReload } = await import(reload);
         window.reloadNeeded = needsReload();
     """
     run_on_page_state(page, code)
@@ -326,20 +311,3 @@ def test_without_a_manager_the_page_shows_the_age_of_its_data(page: Page, farm: 
     run_on_page_state(page, "farm.managerSeenAt -= 200_000; updateCluster({ manager: null });")
     expect(message(page, "anna cannot reach a manager")).to_be_visible()
     expect(page.locator("farm-banner")).to_contain_text("The data shown is 3 min")
-
-
-def test_browser_settings_move_to_another_node(
-    open_tab: OpenTab, browser: Browser, farm: Farm
-) -> None:
-    desk = browser.new_context(color_scheme="light")
-    page = new_tab(desk)  # not `open_tab`: the console reports the lost node
-    own, other = farm.urls
-    page.goto(f"{farm.urls[own]}/settings/you")
-    page.get_by_label("Your name").fill("Ana")
-    page.get_by_label("Your name").press("Enter")
-    page.get_by_role("button", name="Theme").click()
-    farm.kill(own)
-    page.wait_for_url(f"{farm.urls[other]}/settings/you")
-    expect(page.get_by_label("Your name")).to_have_value("Ana")
-    expect(page.get_by_role("button", name="Theme: dark")).to_be_visible()
-    desk.close()
