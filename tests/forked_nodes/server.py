@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import runpy
 from importlib import import_module
@@ -13,7 +14,10 @@ from PIL import Image
 
 from flamenco_p2p import api, cli
 from flamenco_p2p.api.operations.table import OPERATIONS
-from flamenco_p2p.worker import programs
+from flamenco_p2p.cluster.persistence import disk_reserve
+from flamenco_p2p.farm.patterns import _LazyPattern
+from flamenco_p2p.worker import memory_use, programs
+from flamenco_p2p.worker.blender import blender_issues
 from tests.forked_children import fork_children
 from tests.forked_nodes import EMBEDDED_SCRIPT
 from tests.forks.serving import serve_python
@@ -23,7 +27,7 @@ PARTS = (
 )  # fmt: skip
 LIBRARIES = (
     "nacl.signing", "nacl.secret", "rich.live", "rich.progress", "encodings.idna",
-    "encodings.ascii",
+    "encodings.ascii", "cProfile", "mmap",
 )  # fmt: skip
 NOT_IMPORTED = ("__main__", "addon_in_blender")
 
@@ -36,9 +40,21 @@ def prepare() -> None:
         if not name.endswith(NOT_IMPORTED):
             import_module(name)
     Image.init()
+    compile_patterns()
+    fork_children()
+    # As for nodes in a test's own process; the files `conftest.py` have the reasons.
+    disk_reserve.SIZE_BYTES //= 8
+    memory_use._LAUNCHER_BYTES = 0
+
+
+def compile_patterns() -> None:
+    """Compile the regular expressions that each fork would compile with their first use."""
+    for one in gc.get_objects():
+        if type(one) is _LazyPattern:
+            assert one.pattern
+    blender_issues._compiled_patterns()
     for operation in OPERATIONS:
         web.UrlDispatcher().add_resource(operation.path)  # `re` keeps the compiled pattern
-    fork_children()
 
 
 def run(module: str) -> None:
