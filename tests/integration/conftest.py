@@ -24,8 +24,8 @@ from tests.forked_blender import (
 )
 from tests.forked_nodes import MODULES, STARTER, starter
 from tests.forks import Fork
-from tests.integration.api.requests import eventually
-from tests.integration.terminal import LIMIT_S, Farm, smaller_scene
+from tests.integration.studio import patiently
+from tests.integration.terminal import Farm, smaller_scene
 from tests.projects.blenders import BOTH, NEW, make
 
 
@@ -140,13 +140,13 @@ def farm(shared: Farm, tmp_path: Path) -> Iterator[Farm]:
     """Return the farm of the module; afterwards, delete the test's jobs and tags."""
     shared.folder = tmp_path
     yield shared
-    for tag in shared.answer("tags")["tags"]:
-        shared.run("tags", "delete", tag["id"], "--yes")
-    jobs = shared.answer("jobs")["jobs"]
-    if left := [job["id"] for job in jobs if "delete_requested_at" not in job]:
-        shared.run("delete", *left, "--for-good", "--yes")
-    if jobs:
-        eventually(lambda: not shared.answer("jobs")["jobs"], LIMIT_S)
+    with shared.api() as api:
+        for tag in api.get("/worker-mgt/tags")["tags"]:
+            shared.run("tags", "delete", tag["id"], "--yes")
+        jobs = api.get("/jobs")["jobs"]
+        if left := [job["id"] for job in jobs if "delete_requested_at" not in job]:
+            shared.run("delete", *left, "--for-good", "--yes")
+        patiently(lambda: not api.get("/jobs")["jobs"])
 
 
 @pytest.fixture(scope="session")

@@ -18,6 +18,7 @@ from click.testing import CliRunner, Result
 from flamenco_p2p.cli.program import program
 from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.worker.blender import early_blender
+from tests.integration import terminal
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
 from tests.integration.terminal import LIMIT_S
@@ -42,6 +43,7 @@ bpy.app.handlers.render_pre.append(before_frame)
 """
 ONE_TRY = ("settings", "task_fail_after_softfail_count", "1")
 """The command after which a frame fails at its first try. Each try starts a Blender."""
+NO_VIDEO = ("--set", "fps=0")
 
 CACHE = cache_folder()  # before a test changes the home folder
 P2P = "/api/p2p/v1"
@@ -106,6 +108,13 @@ def patiently(condition: Callable[[], object], within_s: float = LIMIT_S) -> Non
         assert time.monotonic() < deadline, gave_up(condition, value, within_s)
         time.sleep(pause_s)
         pause_s = min(1.5 * pause_s, 0.5)
+
+
+def final_status(farm: terminal.Farm, job: str) -> str:
+    """Wait until the job with this id is completed or has failed; return which of them."""
+    with farm.api() as api:
+        patiently(lambda: api.job(job)["status"] in ("completed", "failed"))
+        return api.job(job)["status"]
 
 
 def save_scenes(changes: dict[Path, str]) -> None:

@@ -11,9 +11,8 @@ import os
 import signal
 import subprocess
 import sys
-import urllib.request
 from collections.abc import Iterator
-from contextlib import chdir, contextmanager
+from contextlib import chdir, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +23,7 @@ from click.testing import CliRunner, Result
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.cli.program import program
 from tests.forked_nodes import start_process
+from tests.integration.api import requests
 from tests.integration.api.requests import eventually
 from tests.integration.running import ROOT
 
@@ -65,14 +65,21 @@ class Farm:
             self.first_words.append(line)
             if line.startswith("Submit a scene"):
                 if "--no-worker" not in options:
-                    eventually(self._renders, LIMIT_S)
+                    self._wait_for_worker()
                 return
         pytest.fail("".join(self.first_words))
 
-    def _renders(self) -> bool:
-        url = (self.data_dir / "address").read_text(encoding="ascii").strip()
-        with urllib.request.urlopen(f"{url}/api/v3/worker-mgt/workers") as answer:  # noqa: S310
-            return b'"awake"' in answer.read()
+    def _wait_for_worker(self) -> None:
+        with self.api() as api:
+            eventually(lambda: "'awake'" in str(api.get("/worker-mgt/workers")), LIMIT_S)
+
+    @property
+    def url(self) -> str:
+        return (self.data_dir / "address").read_text(encoding="ascii").strip()
+
+    def api(self) -> closing[requests.Farm]:
+        """Return a client for polling: a request costs far less than a command."""
+        return closing(requests.Farm(self.url))
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> tuple[int, str]:
         """Stop the node; return its exit status and its remaining output."""
@@ -129,10 +136,11 @@ class Farm:
 
 
 def smaller_scene(folder: Path, percent: int) -> Path:
-    """Save the example scene with a percentage of its width and height."""
+    """Save the example scene with few samples, and a percentage of its width and height."""
     scene = folder / "orrery.blend"
     change = (
         f"import bpy; bpy.context.scene.render.resolution_percentage = {percent}; "
+        "bpy.context.scene.cycles.samples = 4; "
         f"bpy.ops.wm.save_as_mainfile(filepath={str(scene)!r})"
     )
     argv = ["blender", "-b", str(ORRERY), "--python-exit-code", "3", "--python-expr", change]

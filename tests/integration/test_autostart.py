@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import os
 import subprocess
-from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests.integration.api.requests import Farm as ApiFarm
 from tests.integration.api.requests import eventually
+from tests.integration.studio import copy_known_blenders
 from tests.integration.terminal import LIMIT_S, Farm, environment
 
-pytestmark = pytest.mark.usefixtures("forked_bpy", "forked_nodes")
+pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
 
 PATH = "/api/p2p/v1/node/autostart"
 
@@ -57,7 +56,7 @@ def test_the_node_starts_with_the_session_once(home: Path, stopped: Farm) -> Non
     stopped.node = start_as_a_session(home, stopped.data_dir)
     address = stopped.data_dir / "address"
     eventually(address.exists, LIMIT_S)
-    with closing(ApiFarm(address.read_text().strip())) as browser:
+    with stopped.api() as browser:
         browser.get("/version")
 
     second = start_as_a_session(home, stopped.data_dir)
@@ -70,8 +69,9 @@ def test_the_node_starts_with_the_session_once(home: Path, stopped: Farm) -> Non
 
 
 def test_the_page_and_uninstalling_change_the_start_at_login(home: Path, stopped: Farm) -> None:
+    copy_known_blenders(home / ".cache")
     stopped.start("--no-worker")
-    with closing(ApiFarm((stopped.data_dir / "address").read_text().strip())) as browser:
+    with stopped.api() as browser:
         assert browser.ask("GET", PATH).says(200).json()["is_on"] is False
         assert browser.ask("PUT", PATH, {"is_on": True}).says(200).json()["is_on"] is True
         entry = Path(browser.ask("GET", PATH).json()["started_by"])

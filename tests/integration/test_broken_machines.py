@@ -6,15 +6,13 @@ import os
 import shutil
 import subprocess
 from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 
 import pytest
 from PIL import Image
 
 from tests.forked_nodes import start_process
-from tests.integration.api import requests
-from tests.integration.studio import before_each_frame, patiently, save_scene
+from tests.integration.studio import P2P, before_each_frame, final_status, patiently, save_scene
 from tests.integration.terminal import LIMIT_S, Farm, command, environment
 from tests.on_disk import files_below
 
@@ -50,7 +48,7 @@ def broken(shared: Farm, tmp_path_factory: pytest.TempPathFactory) -> Iterator[P
     blender.chmod(0o755)
     node = start_process(
         command("--host", "127.0.0.1", "--port", "0", "--no-discovery", "--name", "berta",
-                "--join", address(shared).removeprefix("http://")),
+                "--join", shared.url.removeprefix("http://")),
         env=environment(folder / "data") | {"PATH": f"{folder}{os.pathsep}{os.environ['PATH']}"},
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )  # fmt: skip
@@ -60,10 +58,6 @@ def broken(shared: Farm, tmp_path_factory: pytest.TempPathFactory) -> Iterator[P
     finally:
         node.terminate()
         node.wait(LIMIT_S)
-
-
-def address(farm: Farm) -> str:
-    return (farm.data_dir / "address").read_text(encoding="ascii").strip()
 
 
 def statuses(farm: Farm) -> dict[str, str]:
@@ -76,11 +70,6 @@ def submit(farm: Farm, scene: Path) -> str:
     return farm.answer("submit", str(scene), *options)["id"]
 
 
-def wait_until_completed(farm: Farm, job: str) -> None:
-    with closing(requests.Farm(address(farm))) as api:
-        patiently(lambda: api.job(job)["status"] == "completed")
-
-
 def render_only_on(farm: Farm, worker: str, job: str, *, status: str, count: int) -> None:
     """Let only one worker render until so many of its tasks have a status."""
     for name in ("anna", "berta"):
@@ -90,7 +79,7 @@ def render_only_on(farm: Farm, worker: str, job: str, *, status: str, count: int
         states = [(task["status"], task.get("worker", {}).get("name")) for task in api.tasks(job)]
         return states.count((status, worker)) >= count
 
-    with closing(requests.Farm(address(farm))) as api:
+    with farm.api() as api:
         patiently(reached)
 
 
@@ -112,7 +101,7 @@ def test_black_frames_of_one_machine_are_replaced(farm: Farm, broken: Path) -> N
     for worker in ("anna", "berta"):
         render_only_on(farm, worker, job, status="completed", count=3)
     farm.run("worker", "anna", "wake")
-    wait_until_completed(farm, job)
+    assert final_status(farm, job) == "completed"
     frames = files_below(farm.folder / "made", "*.png")
     assert len(frames) == FRAMES
     patiently(lambda: not black_frames(farm.folder / "made"))
@@ -125,11 +114,12 @@ def test_another_machine_renders_the_frame_of_one_that_hangs(farm: Farm, broken:
     job = submit(farm, scene)
     render_only_on(farm, "berta", job, status="active", count=1)
     farm.run("worker", "anna", "wake")
-    wait_until_completed(farm, job)
-    attempts = [
-        attempt
-        for task in farm.answer("tasks", job)["tasks"]
-        for attempt in farm.answer("attempts", task["id"])["attempts"]
-    ]
+    assert final_status(farm, job) == "completed"
+    with farm.api() as api:
+        attempts = [
+            attempt
+            for task in api.tasks(job)
+            for attempt in api.ask("GET", f"{P2P}/tasks/{task['id']}/attempts").json()["attempts"]
+        ]
     of_berta = {one["message"] for one in attempts if one["worker"]["name"] == "berta"}
     assert of_berta == {"Another machine was faster"}

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests.integration.api.requests import Farm as ApiFarm
-from tests.integration.studio import copy_known_blenders, patiently
+from tests.integration.studio import copy_known_blenders, final_status
 from tests.integration.terminal import LIMIT_S, Farm
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
@@ -23,8 +21,11 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     folder.mkdir()
     for name in ("HOME", "XDG_CACHE_HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME"):
         monkeypatch.setenv(name, str(folder))
-    for kind in ("CONFIG", "SCRIPTS", "EXTENSIONS"):
-        monkeypatch.setenv(f"BLENDER_USER_{kind}", str(folder / kind))
+    for kind in ("CONFIG", "SCRIPTS", "EXTENSIONS", "RESOURCES"):
+        if sys.platform == "linux":  # Blender follows the others, and with these it is no fork
+            monkeypatch.delenv(f"BLENDER_USER_{kind}", raising=False)
+        else:
+            monkeypatch.setenv(f"BLENDER_USER_{kind}", str(folder / kind))
     return folder
 
 
@@ -70,7 +71,10 @@ def test_a_node_that_lacks_the_request_to_stop_is_stopped_by_a_signal(stopped: F
             old.kill()
 
 
-def test_uninstalling_without_a_node_removes_the_caches(home: Path, stopped: Farm) -> None:
+def test_uninstalling_without_a_node_removes_the_caches(
+    home: Path, stopped: Farm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PATH", "")
     for name in ("devices/0123", "blenders/0123", "digests.db"):
         (home / "flamenco-p2p" / name).parent.mkdir(parents=True, exist_ok=True)
         (home / "flamenco-p2p" / name).touch()
@@ -84,7 +88,7 @@ def test_uninstalling_keeps_the_files_of_people_only(
     copy_known_blenders(home)
     farm = stopped
     farm.start()
-    with closing(ApiFarm(address(farm))) as browser:
+    with farm.api() as browser:
         output = browser.ask("POST", "/api/p2p/v1/node/addon").says(200).json()["said"]
     assert output[0].startswith("Installed into Blender")
     assert [*home.rglob("blender_manifest.toml")]
@@ -95,9 +99,9 @@ def test_uninstalling_keeps_the_files_of_people_only(
     for scene in scenes:
         scene.parent.mkdir(exist_ok=True)
         scene.write_bytes(small_scene.read_bytes())
-    elsewhere = ("--data-dir", str(home / "elsewhere"), "--manager", address(farm))
+    elsewhere = ("--data-dir", str(home / "elsewhere"), "--manager", farm.url)
     farm.run_apart(*elsewhere, "submit", str(small_scene), "--frames", "1")
-    patiently(lambda: farm.answer("jobs")["jobs"][0]["status"] == "completed")
+    assert final_status(farm, farm.answer("jobs", "last")["id"]) == "completed"
 
     output = farm.run("uninstall", "--yes", expect=2).stderr
     assert "on this machine only. Get them: flamenco-p2p fetch" in output
@@ -135,7 +139,3 @@ def test_a_node_that_cannot_start_is_uninstalled_with_lose_results(
     assert entry.exists()
     stopped.run("uninstall", "--yes", "--lose-results")
     assert not stopped.data_dir.exists()
-
-
-def address(farm: Farm) -> str:
-    return (farm.data_dir / "address").read_text(encoding="ascii").strip()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 import time
 from pathlib import Path
@@ -10,8 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.integration.api import requests
-from tests.integration.studio import patiently
+from tests.integration.studio import final_status, patiently, save_scene
 from tests.integration.terminal import Farm
 from tests.on_disk import files_below
 
@@ -44,18 +42,18 @@ def is_done(farm: Farm) -> bool:
 
 @pytest.mark.blender
 @pytest.mark.parametrize(("way", "chunk_size"), [("shared", 1), ("peer", 3)])
-def test_re_rendering_a_frame_changes_no_other_file(
-    farm: Farm, small_scene: Path, way: str, chunk_size: int
-) -> None:
+def test_re_rendering_a_frame_changes_no_other_file(farm: Farm, way: str, chunk_size: int) -> None:
+    save_scene(farm.folder / "shot.blend")
     frames = farm.folder / "frames"
     job = ("--frames", "1-3", "--set", f"chunk_size={chunk_size}", "--output", str(frames))
-    farm.run("submit", str(small_scene), *job, "--way", way, "--wait")
+    submitted = farm.answer("submit", "shot.blend", *job, "--way", way, "--wait")
     before = written(frames)
     assert len(before) == 3
     # The farm marks its files in the fraction of the second, so only whole seconds differ.
     patiently(lambda: time.time_ns() // 10**9 > max(before.values()) // 10**9)
     answer = farm.answer("frames", "last", "2, 5")
     assert len(answer["added"]) == 1  # frame 5, or both in one task of their own
+    assert final_status(farm, submitted["id"]) == "completed"
     patiently(lambda: is_done(farm))
     after = written(frames)
     assert sorted(after) == [f"{number:06}.png" for number in (1, 2, 3, 5)]
@@ -68,19 +66,16 @@ def test_a_task_that_exceeds_the_time_limit_is_stopped(farm: Farm) -> None:
     scripts.mkdir(parents=True, exist_ok=True)
     (scripts / "stuck.js").write_text(STUCK, encoding="utf-8")
     farm.run("settings", "task_run_limit", "3s")
-    url = re.search(r"http://[0-9.:]+", "".join(farm.first_words))
-    assert url is not None
-    api = requests.Farm(url[0])
-    api.submit(type="stuck", settings={"exe": sys.executable})
+    job = farm.answer("submit", "--type", "stuck", "--set", f"exe={sys.executable}")["id"]
     patiently(stuck)
-    patiently(lambda: farm.answer("tasks", "last")["tasks"][0]["status"] == "failed")
+    with farm.api() as api:
+        patiently(lambda: api.statuses(job) == ["failed"])
     assert not stuck()
     (task,) = farm.answer("tasks", "last")["tasks"]
     assert "longer than the limit of 3 seconds" in farm.run("log", task["id"]).stdout
     attempts = farm.answer("attempts", task["id"])["attempts"]
     assert [one["outcome"] for one in attempts] == ["timed-out"] * 3
     farm.run("settings", "--reset", "task_run_limit")
-    api.close()
 
 
 def stuck() -> bool:

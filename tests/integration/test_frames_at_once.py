@@ -12,7 +12,7 @@ import pytest
 
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.worker.blender.idle_cores import IdleCores
-from tests.integration.studio import before_each_frame, save_scene, studio_in
+from tests.integration.studio import NO_VIDEO, before_each_frame, save_scene, studio_in
 
 pytestmark = pytest.mark.usefixtures("forked_blender")
 
@@ -32,7 +32,9 @@ def test_frames_with_one_thread_are_rendered_at_the_same_time(
     scene, frames = tmp_path / "shot.blend", tmp_path / "frames"
     save_scene(scene, ONE_THREAD + before_each_frame(f"time.sleep({FRAME_S})"))
     with studio_in(tmp_path / "node", worker=True) as farm:
-        farm.run("submit", scene, "--wait", "--frames", f"1-{FRAMES}", "--output", frames)
+        farm.run(
+            "submit", scene, "--wait", "--frames", f"1-{FRAMES}", "--output", frames, *NO_VIDEO
+        )
         job = farm.by_name()["shot"]["id"]
         attempts = sorted(
             (attempt["started"], attempt["ended"])

@@ -8,7 +8,7 @@ import pytest
 from PIL import Image
 
 from tests.integration.api.requests import eventually
-from tests.integration.studio import before_each_frame, save_scene
+from tests.integration.studio import NO_VIDEO, before_each_frame, save_scene
 from tests.integration.terminal import LIMIT_S, Farm
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_nodes", "forked_blender")]
@@ -28,7 +28,7 @@ def test_an_interrupted_chunk_repeats_only_frames_that_would_differ(
 ) -> None:
     scene, begun, go, frames = (tmp_path / name for name in ("shot.blend", "begun", "go", "frames"))
     save_scene(scene, before_each_frame(WAIT_AT_THE_THIRD.format(begun=str(begun), go=str(go))))
-    job = ("--frames", "1-4", "--set", "chunk_size=4", "--output", str(frames))
+    job = ("--frames", "1-4", "--set", "chunk_size=4", "--output", str(frames), *NO_VIDEO)
     started.run("submit", str(scene), *job)
     eventually(lambda: begun.exists() and "3" in begun.read_text(), LIMIT_S)
     (attempt,) = (started.data_dir / "work" / "outputs").iterdir()

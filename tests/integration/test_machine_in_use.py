@@ -24,7 +24,7 @@ from tests.bench.many_workers import farm_of
 from tests.forked_blender import using_installed
 from tests.integration.api.requests import Farm, eventually
 from tests.integration.desktops import write_authority, x_server
-from tests.integration.studio import before_each_frame, patiently, save_scene, studio_in
+from tests.integration.studio import NO_VIDEO, before_each_frame, patiently, save_scene, studio_in
 
 pytestmark = pytest.mark.usefixtures("forked_nodes")
 
@@ -69,7 +69,7 @@ def submits_from_a_laptop(folder: Path, scene: Path) -> subprocess.Popen[str]:
     paths = os.pathsep.join([str(folder / "laptop"), *sys.path])
     return subprocess.Popen(
         [sys.executable, "-m", "flamenco_p2p.cli", "submit", str(scene), "--wait", "--json",
-         "--frames", "1", "--output", str(folder / "frames")],
+         "--frames", "1", *NO_VIDEO, "--output", str(folder / "frames")],
         stdout=subprocess.PIPE, text=True,
         env=os.environ
         | {"FLAMENCO_P2P_DATA_DIR": str(folder / "node"), "LOGNAME": "ben", "PYTHONPATH": paths},

@@ -13,7 +13,7 @@ import pytest
 
 from flamenco_p2p.node import RunningNode
 from tests.integration.nodes import node
-from tests.integration.studio import before_each_frame, run_command, save_scene
+from tests.integration.studio import NO_VIDEO, before_each_frame, run_command, save_scene
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_bpy")]
 
@@ -53,7 +53,7 @@ async def submit(node: RunningNode, folder: Path, scene: Path) -> str:
     """Submit a scene; return the job's id."""
     before = {job["id"] for job in (await ask(node, "/api/v3/jobs"))["jobs"]}
     argv = ("submit", str(scene), "--frames", f"1-{FRAMES}", "--output", str(folder / "frames"))
-    await asyncio.to_thread(run_command, folder / "first", *argv)
+    await asyncio.to_thread(run_command, folder / "first", *argv, *NO_VIDEO)
     (job,) = {job["id"] for job in (await ask(node, "/api/v3/jobs"))["jobs"]} - before
     return str(job)
 

@@ -11,7 +11,7 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p.rules.frames.overrides import override_script
-from tests.integration.studio import ONE_TRY, patiently
+from tests.integration.studio import NO_VIDEO, ONE_TRY, final_status, patiently
 from tests.integration.terminal import Farm
 from tests.on_disk import files_below
 
@@ -54,7 +54,7 @@ def test_the_rest_of_a_job_is_rendered_with_new_overrides(farm: Farm, small_scen
     said = farm.run("override", job, "size=32x18", "samples=1", "cycles.max_bounces=").stdout
     assert "size=32x18 samples=1" in said
     farm.run("resume", job)
-    patiently(lambda: farm.answer("jobs", job)["status"] == "completed")
+    assert final_status(farm, job) == "completed"
     patiently(lambda: sizes(farm.folder / "made") == {(32, 18)})
     assert "is completed" in farm.run("override", job, "--none").stdout
     assert farm.answer("override", job) == {}
@@ -66,10 +66,9 @@ def test_another_engine_renders_the_scene_of_an_add_on_that_nobody_has(
     file, made = tmp_path / "other.blend", tmp_path / "made"
     argv = ("blender", "-b", str(small_scene), "--python-expr", OTHER_ENGINE, "--", str(file))
     subprocess.run(argv, check=True, capture_output=True)
-    overrides = ("--override", "engine=cycles", "--override", "size=32x18")
+    overrides = ("--override", "engine=cycles", "--override", "size=32x18", *NO_VIDEO)
     job = farm.answer("submit", str(file), "--frames", "1", "--output", str(made), *overrides)["id"]
-    patiently(lambda: farm.answer("jobs", job)["status"] in ("completed", "failed"))
-    assert farm.answer("jobs", job)["status"] == "completed"
+    assert final_status(farm, job) == "completed"
     patiently(lambda: sizes(made) == {(32, 18)})
 
 
@@ -93,5 +92,5 @@ def test_a_property_that_does_not_exist_fails_the_frame_and_is_named(
     job = farm.answer("submit", str(small_scene), "--frames", "1", "--paused")["id"]
     farm.run("override", job, "cycles.nonsense=1")
     farm.run("resume", job)
-    patiently(lambda: farm.answer("jobs", job)["status"] == "failed")
+    assert final_status(farm, job) == "failed"
     assert "nonsense" in farm.run("errors", job).stdout

@@ -197,7 +197,7 @@ def test_any_field_may_be_missing_in_a_file(
             contents.append((projects / name).read_bytes().rpartition(b"SDNANAME"))
             fields |= asked
     for field in sorted(fields - {b"id", b"name", b"next", b"first"}):  # all versions have these
-        named = rb"(?<=[\0*])%b(?=[\0\[])" % re.escape(field)
+        named = rb"%b(?<=[\0*]%b)(?=[\0\[])" % (field, field)  # quick, as it begins with a text
         for blocks, mark, names in contents:  # in turn, so that their structures are decoded once
             old.write_bytes(blocks + mark + re.sub(named, b"_" * len(field), names))
             DependencyTracer(str(old)).run()

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.api.requests import eventually
-from tests.integration.studio import copy_known_blenders
+from tests.integration.studio import NO_VIDEO, copy_known_blenders, patiently
 from tests.integration.terminal import LIMIT_S, Farm
 from tests.on_disk import files_below
 from tests.projects.blenders import HERE as PROJECTS
@@ -74,7 +74,7 @@ def test_frames_that_exist_are_replaced_or_left_as_the_scene_says(
     file = scene(farm.folder / "film", "//shot_", overwrite=overwrite)
     old = file.parent / "shot_0009.png"
     old.write_bytes(b"")  # as Blender's placeholders
-    submit = ("submit", str(file), "--output", "scene")
+    submit = ("submit", str(file), "--output", "scene", *NO_VIDEO)
     job = farm.answer(*submit, "--wait")
     assert job["settings"]["frames"] == ("8-10" if overwrite else "8,10")
     assert len(frames(file.parent)) == 3 + overwrite  # the old one is kept under another name
@@ -96,23 +96,19 @@ def test_frames_of_earlier_jobs_are_replaced_without_copies(
     if not has_node:
         monkeypatch.setenv("XDG_CACHE_HOME", str(farm.folder / "cache"))
         copy_known_blenders(farm.folder / "cache")
-        url = (farm.data_dir / "address").read_text(encoding="ascii").strip()
-        submit += ["--manager", url, "--data-dir", str(farm.folder / "none")]
+        submit += ["--manager", farm.url, "--data-dir", str(farm.folder / "none")]
     own = file.parent / "shot_0009.png"
     own.write_bytes(b"painted")
-    notes = [run(*submit).stderr for _ in range(2)]
+    assert "1 frame is replaced; the old files get names" in run(*submit).stderr
     before = own.read_bytes()
-    submit += ["--set", "fps=0"]  # the video has been replaced once
-    notes.append(run(*submit, "--override", "size=50%").stderr)
+    assert "3 frames are replaced.\n" in run(*submit, "--override", "size=50%").stderr
     assert own.read_bytes() != before
     assert frames(file.parent) == {
         "shot_0008.png", "shot_0009.png", "shot_0009.png.old", "shot_0010.png",
     }  # fmt: skip
     assert Path(f"{own}.old").read_bytes() == b"painted"
-    assert "1 frame is replaced; the old files get names" in notes[0]
-    assert all("3 frames are replaced.\n" in note for note in notes[1:])
     own.write_bytes(b"painted again")
-    assert "3 frames are replaced; 1 of the old files" in run(*submit).stderr
+    assert "3 frames are replaced; 1 of the old files" in run(*submit, *NO_VIDEO).stderr
     assert len(frames(file.parent)) == 5
 
 
@@ -140,7 +136,7 @@ def test_file_output_nodes_save_where_render_animation_would(farm: Farm) -> None
     assert len(expected) == 1 + 4 * 3
     (by_farm.parent / "passes").mkdir()
     (by_farm.parent / "passes/depth_0009.png").write_text("rendered in Blender")
-    for more in ((), ("--override", "size=50%")):
+    for more in ((), ("--override", "size=50%", *NO_VIDEO)):
         done = farm.run("submit", str(by_farm), "--output", "scene", "--wait", *more)
         assert results(by_farm.parents[1]) == expected | {"x/passes/depth_0009.png.old"}
     assert "12 files are replaced.\n" in done.stderr
@@ -183,7 +179,8 @@ def test_a_scene_that_saves_a_video_leaves_only_that(farm: Farm) -> None:
 
 def test_a_result_is_listed_by_the_name_that_it_has_in_the_folder(farm: Farm) -> None:
     file = scene(farm.folder / "film", "//shot_")
-    farm.run("submit", str(file), "--output", "scene", "--frames", "8", "--paused")
+    farm.run("submit", str(file), "--output", "scene", "--frames", "8", "--paused", *NO_VIDEO)
     (file.parent / "shot_0008.png").write_text("painted meanwhile")
     farm.run("resume", "last")
-    eventually(lambda: "shot_0008 (farm).png " in farm.run("files", "last").stdout, LIMIT_S)
+    patiently((file.parent / "shot_0008 (farm).png").exists)
+    patiently(lambda: "shot_0008 (farm).png " in farm.run("files", "last").stdout)
