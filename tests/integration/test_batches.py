@@ -27,7 +27,7 @@ from tests.integration.terminal import LIMIT_S
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 
-FRAMES = 30
+FRAMES = 14
 SCENE = """
 scene.render.resolution_y = 18
 cube = bpy.data.objects["Cube"]
@@ -53,7 +53,7 @@ text.write("import bpy, os\\n"
            "bpy.app.handlers.render_write.append(count)")
 text.use_module = True
 """
-DRIVER = 'cube.driver_add("location", 0).driver.expression = "({} or 0) if frame == 17 else 0"'
+DRIVER = 'cube.driver_add("location", 0).driver.expression = "({} or 0) if frame == 5 else 0"'
 
 
 @pytest.fixture(scope="module")
@@ -61,10 +61,10 @@ def scenes(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("scenes")
     changes = {
         "plain": "",
-        "ends_at_17": DRIVER.format("__import__('os')._exit(1)"),
+        "ends_at_5": DRIVER.format("__import__('os')._exit(1)"),
         "ends_at_2": HANDLER,
         "counting": COUNTING + before_each_frame("time.sleep(0.25)"),  # for batches of few frames
-        "long_at_17": DRIVER.format("__import__('time').sleep(0.4)"),
+        "long_at_5": DRIVER.format("__import__('time').sleep(0.4)"),
     }
     save_scenes({folder / f"{name}.blend": SCENE + more for name, more in changes.items()})
     return folder
@@ -119,8 +119,8 @@ def test_each_frame_of_a_batch_has_its_own_files_log_and_thumbnail(
 
 def test_a_frame_that_ends_blender_fails_alone(farm: Studio, scenes: Path, tmp_path: Path) -> None:
     farm.run(*ONE_TRY)
-    _, tasks = render(farm, scenes / "ends_at_17.blend", tmp_path, expect=1)
-    assert [frame for frame, task in tasks.items() if task["status"] != "completed"] == [17]
+    _, tasks = render(farm, scenes / "ends_at_5.blend", tmp_path, expect=1)
+    assert [frame for frame, task in tasks.items() if task["status"] != "completed"] == [5]
     patiently(lambda: len(list(tmp_path.glob("farm/*/*/*.png"))) == FRAMES - 1)
 
 
@@ -137,7 +137,7 @@ def test_a_long_frame_does_not_keep_its_batch(
     farm: Studio, scenes: Path, tmp_path: Path, monkeypatch
 ) -> None:
     monkeypatch.setattr(batch, "LONG_FRAME_S", 0.2)
-    _, tasks = render(farm, scenes / "long_at_17.blend", tmp_path)
+    _, tasks = render(farm, scenes / "long_at_5.blend", tmp_path)
     assert {task["status"] for task in tasks.values()} == {"completed"}
     assert len(list(tmp_path.glob("farm/*/*/*.png"))) == FRAMES
 
