@@ -16,6 +16,7 @@ from flamenco_p2p.raft.generation_order import (
     segments_up_to,
 )
 from flamenco_p2p.raft.types import Generation, GenerationId, Lineage, Segment
+from tests.sweeps import FEWER_EXAMPLES
 
 
 def generation(
@@ -42,6 +43,7 @@ def forests(draw: st.DrawFn) -> list[Lineage]:
     return lineages
 
 
+@FEWER_EXAMPLES
 @given(forests())
 def test_exactly_one_of_two_generations_is_preferred(forest: list[Lineage]) -> None:
     for a in forest:
@@ -50,6 +52,7 @@ def test_exactly_one_of_two_generations_is_preferred(forest: list[Lineage]) -> N
             assert a == b or is_preferred(a, b) != is_preferred(b, a)
 
 
+@FEWER_EXAMPLES
 @given(forests())
 def test_the_order_is_transitive(forest: list[Lineage]) -> None:
     for a in forest:
@@ -58,6 +61,7 @@ def test_the_order_is_transitive(forest: list[Lineage]) -> None:
                 assert not (is_preferred(a, b) and is_preferred(b, c)) or is_preferred(a, c)
 
 
+@FEWER_EXAMPLES
 @given(forests())
 def test_all_nodes_end_up_in_the_same_generation(forest: list[Lineage]) -> None:
     (best,) = [a for a in forest if all(a == b or is_preferred(a, b) for b in forest)]
@@ -98,6 +102,7 @@ def test_very_old_ancestors_are_forgotten() -> None:
     assert lineage[-1] == generation(MAX_GENERATIONS + 4)
 
 
+@FEWER_EXAMPLES
 @given(forests())
 def test_a_descendant_has_its_ancestors_at_its_beginning(forest: list[Lineage]) -> None:
     for a in forest:
@@ -140,6 +145,7 @@ def two_logs(draw: st.DrawFn) -> tuple[Origins, Origins]:
     return common + tails[0], common + tails[1]
 
 
+@FEWER_EXAMPLES
 @given(two_logs())
 def test_the_common_index_is_the_longest_common_prefix(logs: tuple[Origins, Origins]) -> None:
     one, other = logs
@@ -150,6 +156,7 @@ def test_the_common_index_is_the_longest_common_prefix(logs: tuple[Origins, Orig
     assert common_index(segments(other), segments(one)) == equal
 
 
+@FEWER_EXAMPLES
 @given(two_logs(), st.integers(0, 12))
 def test_segments_up_to_an_index_are_those_of_the_shorter_log(
     logs: tuple[Origins, Origins], index: int

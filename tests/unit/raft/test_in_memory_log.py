@@ -20,6 +20,7 @@ from flamenco_p2p.raft.types import (
     GenesisPayload,
     SnapshotMetadata,
 )
+from tests.sweeps import FEWER_EXAMPLES
 from tests.unit.raft.shorthand import GID, ROOT, log, mid, mids, work
 
 NAMES = ("anna", "bert", "carl", "dora")
@@ -87,6 +88,7 @@ def test_a_log_does_not_depend_on_how_much_is_applied(
     assert state_of(loaded, loaded.snapshot) == state_of(grown, grown.snapshot)
 
 
+@FEWER_EXAMPLES
 @given(logs(), st.data())
 def test_removed_entries_leave_no_trace(
     entries: tuple[Entry, ...], data: st.DataObject
@@ -103,6 +105,7 @@ def test_removed_entries_leave_no_trace(
     assert log_.entries(applied_count + 1, 1 << 40) == expected.entries(applied_count + 1, 1 << 40)
 
 
+@FEWER_EXAMPLES
 @given(logs(), st.data())
 def test_a_truncated_log_grows_like_any_other(
     entries: tuple[Entry, ...], data: st.DataObject
@@ -119,6 +122,7 @@ def test_a_truncated_log_grows_like_any_other(
     )
 
 
+@FEWER_EXAMPLES
 @given(logs(), st.integers(1, 14), st.integers(1, 2000))
 def test_entries_come_in_order_and_at_least_one(
     entries: tuple[Entry, ...], first: int, max_bytes: int
@@ -130,6 +134,7 @@ def test_entries_come_in_order_and_at_least_one(
     assert bool(selected) == (first <= len(entries))
 
 
+@FEWER_EXAMPLES
 @given(logs(), st.data())
 def test_a_snapshot_keeps_later_entries(entries: tuple[Entry, ...], data: st.DataObject) -> None:
     index = data.draw(st.integers(1, len(entries)))

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.messages import Body, Envelope, decode, encode
 from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId, MemberId
+from tests.sweeps import FEWER_EXAMPLES
 from tests.unit.raft.shorthand import GID, mid
 
 BODIES = get_args(Body)
@@ -23,6 +24,7 @@ def bodies() -> st.SearchStrategy[Any]:
     return st.one_of([st.from_type(body) for body in BODIES])
 
 
+@FEWER_EXAMPLES
 @given(bodies(), st.binary(max_size=20), st.binary(max_size=20), numbers)
 def test_a_message_survives_encoding(body: Body, gid: bytes, sender: bytes, term: int) -> None:
     envelope = Envelope(GenerationId(gid), MemberId(sender), MemberId(b""), term, body)

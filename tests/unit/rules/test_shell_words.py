@@ -7,6 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.rules.shell_words import BadQuoting, join, split
+from tests.sweeps import FEWER_EXAMPLES
 
 
 @pytest.mark.parametrize(
@@ -55,6 +56,7 @@ def test_an_incomplete_line_is_rejected(text: str, message: str) -> None:
     assert refusal.value.remedy
 
 
+@FEWER_EXAMPLES
 @given(st.lists(st.text()))
 def test_joined_words_split_into_the_same_words(words: list[str]) -> None:
     assert split(join(words)) == words

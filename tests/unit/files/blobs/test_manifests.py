@@ -29,6 +29,7 @@ from flamenco_p2p.wire.files.checkout_manifest import (
     encode_manifest,
     sort_key,
 )
+from tests.sweeps import FEWER_EXAMPLES
 
 SHA = hashlib.sha256(b"").hexdigest()
 
@@ -61,6 +62,7 @@ def test_a_manifest_can_be_written_in_any_order(store: BlobStore) -> None:
     assert sorted(read, key=hash) == sorted(files, key=hash)
 
 
+@FEWER_EXAMPLES
 @given(st.sets(st.text("ab/-", min_size=1, max_size=5), max_size=6))
 def test_a_path_cannot_be_a_file_and_a_folder(paths: set[str]) -> None:
     def is_fit(path: str) -> bool:

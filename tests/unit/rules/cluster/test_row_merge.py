@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cache
 from random import Random
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES, Row, TableMerge
@@ -30,6 +29,7 @@ MAY_BE_MISSING = {
 }  # fmt: skip
 
 
+@cache
 def values_of(column: str) -> Sequence[object]:
     """Return possible values of a column; there are few, so that rows are often partly equal."""
     if column.endswith("_ms") or column in COUNTS:
@@ -54,11 +54,9 @@ def any_row(join: TableMerge, random: Random) -> Row:
 
 
 @pytest.mark.parametrize("join", TABLE_MERGES.values(), ids=TABLE_MERGES)
-@given(random=st.randoms(use_true_random=True))  # drawing each value would take ten times as long
-def test_merging_does_not_depend_on_order_grouping_or_repetition(
-    join: TableMerge, random: Random
-) -> None:
-    for _ in range(5):
+def test_merging_does_not_depend_on_order_grouping_or_repetition(join: TableMerge) -> None:
+    random = Random(join.table)  # Hypothesis would take ten times as long to draw the values
+    for _ in range(500):
         a, b, c = (any_row(join, random) for _ in range(3))
         assert join.merge_rows(a, b) == join.merge_rows(b, a)
         assert join.merge_rows(join.merge_rows(a, b), c) == join.merge_rows(

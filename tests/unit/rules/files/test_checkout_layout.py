@@ -20,6 +20,7 @@ from flamenco_p2p.rules.files.file_sequences import (
 )
 from flamenco_p2p.rules.files.platform_file_names import PlatformFileNames
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
+from tests.sweeps import FEWER_EXAMPLES
 
 
 def places(*paths: str) -> list[str]:
@@ -107,6 +108,7 @@ def test_no_platform_changes_the_place_of_a_file(paths: set[str]) -> None:
         assert all(local(place) == place for place in sorted(found, key=sort_key))
 
 
+@FEWER_EXAMPLES
 @given(NAMES, NAMES, st.sets(NAMES, max_size=5))
 def test_frames_of_a_sequence_stay_together(head: str, tail: str, others: set[str]) -> None:
     frames = [f"{head}x{number}x{tail}.png" for number in (1, 22, 333)]

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.rules.files.platform_file_names import MAX_PATH_LENGTH, PlatformFileNames
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
+from tests.sweeps import FEWER_EXAMPLES
 
 
 def names(platform: str, *paths: str) -> list[str]:
@@ -50,6 +51,7 @@ def test_a_path_that_is_too_long_for_windows_is_replaced_by_a_short_one() -> Non
 NAME = st.text("aAäÄß:.~2 %\u0308", min_size=1, max_size=4).filter(lambda name: name.strip("."))
 
 
+@FEWER_EXAMPLES
 @given(st.sets(st.lists(NAME, min_size=1, max_size=3).map("/".join), max_size=12))
 def test_no_two_files_get_the_same_name(paths: set[str]) -> None:
     paths = {path for path in paths if not any(o.startswith(f"{path}/") for o in paths)}

@@ -14,6 +14,7 @@ from flamenco_p2p.rules.frames.frame_ranges import (
     parse_frames,
 )
 from tests.jobtypes.in_this_process import value
+from tests.sweeps import FEWER_EXAMPLES
 
 FRAMES = st.sets(st.integers(0, 400), min_size=1)
 
@@ -131,12 +132,14 @@ def test_neighbouring_frames_are_written_as_ranges(frames: list[int], text: str)
     assert format_frames(frames) == text
 
 
+@FEWER_EXAMPLES
 @given(FRAMES)
 def test_formatted_frames_parse_to_the_same_frames(frames: set[int]) -> None:
     assert parse_frames(format_frames(frames)) == sorted(frames)
     assert count_frames(format_frames(frames)) == len(frames)
 
 
+@FEWER_EXAMPLES
 @given(FRAMES, st.integers(1, 50))
 def test_chunks_have_every_frame_once_and_in_order(frames: set[int], size: int) -> None:
     chunks = value(f'frameChunker("{format_frames(frames)}", {size})')

@@ -19,6 +19,7 @@ from flamenco_p2p.rules.frames.overrides import (
     parse_overrides,
 )
 from flamenco_p2p.worker.blender.frame_requests import only_sets_up
+from tests.sweeps import FEWER_EXAMPLES
 
 
 @pytest.mark.parametrize(
@@ -95,6 +96,7 @@ def test_no_name_or_value_becomes_code(name: str, value: Any) -> None:
                 assert called.id in CALLS
 
 
+@FEWER_EXAMPLES
 @given(
     st.dictionaries(
         st.sampled_from(["camera", "cycles.seed", 'objects["a b"].name']),

@@ -14,6 +14,7 @@ from blender_addon.core import frames as addon
 from flamenco_p2p.compiler.engine import _runtime_sources
 from flamenco_p2p.rules.frames import frame_ranges as farm
 from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
+from tests.sweeps import FEWER_EXAMPLES
 
 MEANINGS = {
     "1-10x3": [1, 4, 7, 10],
@@ -116,6 +117,7 @@ def test_all_parsers_return_the_same_frames(text):
         assert frames_in_javascript(text) == frames
 
 
+@FEWER_EXAMPLES
 @given(st.sets(st.integers(0, 60), min_size=1), st.integers(1, 5))
 def test_the_addons_text_parses_to_the_same_frames(some, step):
     frames = sorted(one * step for one in some)

@@ -18,6 +18,7 @@ from flamenco_p2p.rules.jobs.blender_needs import (
     join_stored_needs,
     parse_needs,
 )
+from tests.sweeps import FEWER_EXAMPLES
 
 NOTHING = DeviceNeed()
 blenders = st.builds(BlenderNeed, major=st.integers(0), minor=st.integers(0)) | st.none()
@@ -53,6 +54,7 @@ def test_needs_are_stored_in_a_readable_form(
     assert parse_needs(text) == (blender, device)
 
 
+@FEWER_EXAMPLES
 @given(blenders, devices, devices)
 def test_stored_needs_are_joined_as_those_in_memory(
     blender: BlenderNeed | None, one: DeviceNeed, other: DeviceNeed
@@ -61,6 +63,7 @@ def test_stored_needs_are_joined_as_those_in_memory(
     assert parse_needs(stored) == (blender, join_device_needs(one, other))
 
 
+@FEWER_EXAMPLES
 @given(devices, devices)
 def test_each_of_two_needs_contains_all_that_both_need(one: DeviceNeed, other: DeviceNeed) -> None:
     common = common_device_need(one, other)

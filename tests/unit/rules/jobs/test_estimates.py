@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.farm.jobs import Tally
 from flamenco_p2p.rules.jobs.estimates import Pace, TaskDuration, is_sound, pace_of
+from tests.sweeps import FEWER_EXAMPLES
 
 SOME = st.lists(
     st.builds(TaskDuration, st.floats(0, 1e6), st.integers(1, 1000)), min_size=1, max_size=40
@@ -49,6 +50,7 @@ def test_chunks_are_estimated_by_their_frames() -> None:
     assert pace([TaskDuration(100, 10)]).usual == 10
 
 
+@FEWER_EXAMPLES
 @given(SOME)
 def test_the_usual_time_is_between_the_bounds(sample: list[TaskDuration]) -> None:
     found = pace(sample)

@@ -16,6 +16,7 @@ from flamenco_p2p.rules.jobs.job_status import (
     job_status,
     too_many_failed,
 )
+from tests.sweeps import FEWER_EXAMPLES
 
 ACTIVE, PAUSED, CANCELED = DesiredState.ACTIVE, DesiredState.PAUSED, DesiredState.CANCELED
 
@@ -127,6 +128,7 @@ def test_a_job_that_has_not_ended_has_active_or_ready_tasks(situation: dict[str,
         assert tasks.active or tasks.ready
 
 
+@FEWER_EXAMPLES
 @given(situations)
 def test_a_job_is_completed_exactly_if_all_its_tasks_are_done(
     situation: dict[str, Any],

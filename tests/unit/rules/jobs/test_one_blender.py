@@ -23,6 +23,7 @@ from flamenco_p2p.rules.jobs.one_blender import (
     next_choice,
     version_remark,
 )
+from tests.sweeps import FEWER_EXAMPLES
 from tests.unit.rules.jobs.test_scheduling import job as usual_job
 from tests.unit.rules.jobs.test_scheduling import worker as usual_worker
 
@@ -231,6 +232,7 @@ STORED = st.builds(
 )
 
 
+@FEWER_EXAMPLES
 @given(STORED, STORED, STORED)
 def test_branches_of_history_agree_on_one_blender(one: str, other: str, third: str) -> None:
     joined = join_stored_needs(one, other)

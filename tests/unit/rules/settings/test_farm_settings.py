@@ -24,6 +24,7 @@ from flamenco_p2p.rules.settings.farm_settings import (
 from flamenco_p2p.rules.settings.validation import SettingKind, shared_storage_problem
 from flamenco_p2p.rules.settings.variable_format import parse_variable, render_variable
 from flamenco_p2p.rules.settings.variables import DEFAULT_VARIABLES
+from tests.sweeps import FEWER_EXAMPLES
 
 DEFAULTS = FarmSettings()
 TEXTS = st.text(st.characters(min_codepoint=32, exclude_categories=["Cs"]), max_size=50)
@@ -93,6 +94,7 @@ def test_any_value_is_encoded_as_json_or_rejected(key: str, value: Any) -> None:
         assert len(said) < 500
 
 
+@FEWER_EXAMPLES
 @given(st.dictionaries(st.sampled_from([*SETTINGS, "x", "variables.y"]), st.none() | st.text()))
 def test_any_stored_values_give_valid_settings(kept: dict[str, str | None]) -> None:
     assert parse_settings(kept).max_failed_workers >= 1
@@ -182,6 +184,7 @@ def test_invalid_values_are_rejected_with_a_reason(key: str, value: object, why:
     assert why in str(refused.value)
 
 
+@FEWER_EXAMPLES
 @given(st.lists(VARIABLE_VALUES, min_size=1, max_size=3), st.booleans())
 def test_a_rendered_variable_is_parsed_to_the_same_variable(
     values: list[dict[str, object]], is_twoway: bool

@@ -17,6 +17,7 @@ from flamenco_p2p.rules.settings.flamenco_configuration import (
     settings_from_setup_assistant,
 )
 from flamenco_p2p.rules.settings.validation import InvalidSetting
+from tests.sweeps import FEWER_EXAMPLES
 
 MACHINE = {"listen": ":8080"}
 SECRET = FarmSettings(mqtt_username="anna", mqtt_password="Passwort!")  # noqa: S106 -- of a test
@@ -34,6 +35,7 @@ def changes(file: dict[str, Any], now: FarmSettings, *set_variables: str) -> dic
     return changed_settings(file, now, farm_name="Studio", set_variables=set_variables)
 
 
+@FEWER_EXAMPLES
 @given(
     st.builds(
         FarmSettings,

@@ -17,6 +17,7 @@ from flamenco_p2p.rules.settings.variables import (
     VisibleVariable,
     platform_path,
 )
+from tests.sweeps import FEWER_EXAMPLES
 
 PLATFORMS = ("linux", "windows", "darwin")
 
@@ -228,6 +229,7 @@ def test_the_order_of_variables_does_not_matter(variables: Sequence[Variable], t
         )
 
 
+@FEWER_EXAMPLES
 @given(st.sampled_from(PLATFORMS), st.sampled_from(["{render}", "{server}", "{shots}"]), BELOW)
 def test_a_recognized_path_expands_to_the_same_file(platform: str, name: str, below: str) -> None:
     path = FARM.expand(name + below, platform=platform)

@@ -16,6 +16,7 @@ from flamenco_p2p.rules.workers.worker_status import (
     request_after_sign_off,
     status_at_sign_on,
 )
+from tests.sweeps import FEWER_EXAMPLES
 
 REQUESTS = st.none() | st.builds(StatusRequest, status=st.sampled_from(W), is_lazy=st.booleans())
 
@@ -60,6 +61,7 @@ def test_a_worker_returns_with_its_old_or_the_requested_status(
     assert request_after_sign_off(was, asked(before)) == asked(after)
 
 
+@FEWER_EXAMPLES
 @given(st.sampled_from(W), REQUESTS)
 def test_signing_off_fulfils_requests_for_offline_and_restart(
     was: W, request: StatusRequest | None

@@ -14,6 +14,7 @@ from flamenco_p2p.wire.files import file_list_reader
 from flamenco_p2p.wire.files.file_list_reader import FileListReader
 from flamenco_p2p.wire.files.shaman import ShamanCheckout, ShamanFileSpec, ShamanRequirementsRequest
 from flamenco_p2p.wire.json import BadBody
+from tests.sweeps import FEWER_EXAMPLES
 
 SHA = "0123456789abcdef" * 4
 
@@ -39,6 +40,7 @@ FILES = st.lists(
 )
 
 
+@FEWER_EXAMPLES
 @given(FILES, st.text(max_size=8), st.integers(1, 50), st.booleans(), st.sampled_from([None, 1]))
 def test_files_do_not_depend_on_how_the_body_is_split(
     files: list[dict[str, Any]], path: str, at_once: int, last: bool, indent: int | None

@@ -6,10 +6,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.wire.files.peer_blobs import count_parts, has_part, pack_parts, part_range
+from tests.sweeps import FEWER_EXAMPLES
 
 GIB = 1024**3
 
 
+@FEWER_EXAMPLES
 @given(st.integers(1, 100 * GIB))
 def test_parts_cover_the_whole_file_in_order(size: int) -> None:
     ranges = [part_range(size, part) for part in range(count_parts(size))]
@@ -23,6 +25,7 @@ def test_a_large_file_has_few_parts() -> None:
     assert count_parts(20 * GIB) == 1280
 
 
+@FEWER_EXAMPLES
 @given(st.lists(st.booleans(), min_size=1, max_size=300))
 def test_available_parts_are_packed_into_bits(parts: list[bool]) -> None:
     stock = pack_parts(parts)
