@@ -65,7 +65,10 @@ class Step(NamedTuple):
 
 
 class Nodes:
-    """All nodes and messages met so far, by number. `renamings`: permutations of the node names."""
+    """All nodes and messages met so far, by number.
+
+    `renamings`: permutations of the node names; the first one changes nothing.
+    """
 
     def __init__(
         self, names: tuple[NodeId, ...], renamings: tuple[dict[NodeId, NodeId], ...]
@@ -100,10 +103,8 @@ class Nodes:
             number = self._numbers[signature] = len(self._frozen)
             self._frozen.append(pickle.dumps((core, disk), protocol=5))
             self.views.append(_view(core, disk))
-            signatures = (self._signature(core, disk, renaming) for renaming in self._renamings)
-            self.signatures.append(
-                tuple(self._signature_number(signature) for signature in signatures)
-            )
+            others = (self._signature(core, disk, renaming) for renaming in self._renamings[1:])
+            self.signatures.append(tuple(map(self._signature_number, (signature, *others))))
         return number
 
     def _signature_number(self, signature: bytes) -> int:

@@ -7,8 +7,12 @@ later leader. A node votes once in a term. No node sends anything that is not du
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cache
 from itertools import combinations
 from typing import NamedTuple
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.types import MemberId, node_id_of
@@ -34,7 +38,7 @@ class Limits(NamedTuple):
     acts: tuple[str, ...] = ("campaign", "heartbeat")
 
 
-class World(NamedTuple):
+class World(Struct, frozen=True, gc=False):
     """The state of everything at one moment.
 
     `committed`: the origin of each committed entry, and the term in which it was committed.
@@ -68,6 +72,12 @@ class StateSpace:
         self._limits = limits
         self._renamings = renamings
         self._index = {name: i for i, name in enumerate(nodes.names)}
+        # Many states share these results.
+        self._acts = cache(self._acts)
+        self._votes_of = cache(self._votes_of)
+        self._renamed_nodes = cache(self._renamed_nodes)
+        self._renamed_messages = cache(self._renamed_messages)
+        self._renamed_elections = cache(self._renamed_elections)
 
     def _node_of(self, member: MemberId) -> int:
         return self._index[node_id_of(member)]
@@ -92,32 +102,34 @@ class StateSpace:
                     sent + step.sent,
                 )
             for kept in self._kept_messages(next_world.messages | set(sent)):
-                yield (i, act), checked_world._replace(messages=kept)
+                yield (i, act), replace(checked_world, messages=kept)
 
     def _moves(self, world: World) -> Iterator[tuple[int, Act, World]]:
         """Yield what can happen to which node, and the state with the limits that this uses up."""
         for number in sorted(world.messages):
             i = self._index[node_id_of(self.nodes.messages[number].to)]
-            yield i, ("receive", number), world._replace(messages=world.messages - {number})
+            yield i, ("receive", number), replace(world, messages=world.messages - {number})
             if world.repeats:
-                yield i, ("receive", number), world._replace(repeats=world.repeats - 1)
+                yield i, ("receive", number), replace(world, repeats=world.repeats - 1)
         for i, number in enumerate(world.nodes):
             view = self.nodes.views[number]
             if view.has_pending_writes:
                 yield i, ("sync", 0), world
             if world.crashes:
-                yield i, ("crash", 0), world._replace(crashes=world.crashes - 1)
+                yield i, ("crash", 0), replace(world, crashes=world.crashes - 1)
             if view.leads and world.proposals:
-                yield i, ("propose", 0), world._replace(proposals=world.proposals - 1)
-            for act in self._acts(i, view):
+                yield i, ("propose", 0), replace(world, proposals=world.proposals - 1)
+            for act in self._acts(i, view.term):
                 yield i, act, world
 
-    def _acts(self, i: int, view: View) -> Iterator[Act]:
+    def _acts(self, i: int, term: int) -> list[Act]:
+        acts: list[Act] = []
         for what in self._limits.acts:
             if what == "silence":
-                yield from ((what, other) for other in range(len(self.nodes.names)) if other != i)
-            elif what == "heartbeat" or self._may_campaign(i, view.term + 1):
-                yield what, 0
+                acts += ((what, other) for other in range(len(self.nodes.names)) if other != i)
+            elif what == "heartbeat" or self._may_campaign(i, term + 1):
+                acts.append((what, 0))
+        return acts
 
     def _may_campaign(self, i: int, term: int) -> bool:
         limits = self._limits
@@ -137,7 +149,7 @@ class StateSpace:
         """Return the state after a node's step; raise Broken if a rule is broken."""
         before = world.nodes[i]
         nodes = (*world.nodes[:i], step.node, *world.nodes[i + 1 :])
-        world = world._replace(nodes=nodes)
+        world = replace(world, nodes=nodes)
         if step.halt_reason:
             raise Broken(f"a node halts: {step.halt_reason}")
         was, now = self.nodes.views[before], self.nodes.views[step.node]
@@ -145,12 +157,12 @@ class StateSpace:
             if now.commit < was.commit:
                 raise Broken("the commit index has fallen")
             if now.commit > was.commit:
-                world = world._replace(committed=self._check_committed(world, now))
+                world = replace(world, committed=self._check_committed(world, now))
         if now.leads and not (was.leads and was.term == now.term):
-            world = world._replace(leaders=self._check_leaders(world, i, now))
-        votes = {vote for number in step.sent if (vote := self._check_message(i, now, number))}
+            world = replace(world, leaders=self._check_leaders(world, i, now))
+        votes = self._votes_of(i, step)
         if votes - world.votes:
-            world = world._replace(votes=self._check_votes(world, votes))
+            world = replace(world, votes=self._check_votes(world, votes))
         return world
 
     def _check_leaders(self, world: World, i: int, now: View) -> frozenset[tuple[int, int]]:
@@ -179,6 +191,11 @@ class StateSpace:
                 raise Broken(f"entry {index + 1} is committed, but durable on only {holders}")
             committed = (*committed, (origin, now.term))
         return committed
+
+    def _votes_of(self, i: int, step: Step) -> set[tuple[int, int, int]]:
+        """Check the messages of a step; return the votes that they give."""
+        now = self.nodes.views[step.node]
+        return {vote for number in step.sent if (vote := self._check_message(i, now, number))}
 
     def _check_message(self, i: int, now: View, number: int) -> tuple[int, int, int] | None:
         """Check a message against the sender's disk; return the vote that it gives, if any."""
@@ -215,25 +232,38 @@ class StateSpace:
 
     def signature(self, world: World) -> int:
         """Return a number that is the same for states that differ only in the nodes' names."""
-        signatures, message_signatures = self.nodes.signatures, self.nodes.message_signatures
-        best = None
-        for t, renaming in enumerate(self._renamings):
-            nodes = [0] * len(renaming)
-            for i, number in enumerate(world.nodes):
-                nodes[renaming[i]] = signatures[number][t]
-            signature = hash(
-                (
-                    tuple(nodes),
-                    frozenset([message_signatures[number][t] for number in world.messages]),
-                    world.committed,
-                    frozenset([(term, renaming[who]) for term, who in world.leaders]),
-                    frozenset([(renaming[v], term, renaming[c]) for v, term, c in world.votes]),
-                    world[5:],
+        renamed = zip(
+            self._renamed_nodes(world.nodes),
+            self._renamed_messages(world.messages),
+            self._renamed_elections(world.leaders, world.votes),
+            strict=True,
+        )
+        return hash((min(renamed), world.committed, world.crashes, world.proposals, world.repeats))
+
+    def _renamed_nodes(self, nodes: tuple[int, ...]) -> list[int]:
+        renamed = zip(
+            self._renamings, *[self.nodes.signatures[number] for number in nodes], strict=True
+        )
+        return [hash(frozenset(zip(places, each, strict=True))) for places, *each in renamed]
+
+    def _renamed_messages(self, messages: frozenset[int]) -> list[int]:
+        signatures = [self.nodes.message_signatures[number] for number in messages]
+        return [
+            hash(frozenset([one[t] for one in signatures])) for t in range(len(self._renamings))
+        ]
+
+    def _renamed_elections(
+        self, leaders: frozenset[tuple[int, int]], votes: frozenset[tuple[int, int, int]]
+    ) -> list[int]:
+        return [
+            hash(
+                frozenset(
+                    [(term, renaming[who]) for term, who in leaders]
+                    + [(renaming[v], term, renaming[c]) for v, term, c in votes]
                 )
             )
-            best = signature if best is None or signature < best else best
-        assert best is not None
-        return best
+            for renaming in self._renamings
+        ]
 
     def describe(self, move: Move) -> str:
         """Return a move as text."""
