@@ -12,18 +12,20 @@ import os
 import shutil
 import signal
 import socket
+import stat
 import sys
 import threading
 import time
 import traceback
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager, suppress
-from pathlib import Path
+from io import FileIO
 
 import blockbuster.blockbuster as watched_calls
 import psutil
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
 
 from flamenco_p2p.cli.errors import GC_THRESHOLD
 from flamenco_p2p.cluster.persistence import disk_reserve
@@ -64,6 +66,11 @@ def pytest_configure(config: pytest.Config) -> None:
     # On Windows, zeroconf leaves the sockets of its goodbyes to the garbage collector.
     unclosed = "unclosed transport <_ProactorDatagramTransport closing fd=-1"
     config.addinivalue_line("filterwarnings", f"ignore:{unclosed}:ResourceWarning")
+
+
+def pytest_collection() -> None:
+    """Run a first property while objects are few: Hypothesis would search all, in each fork."""
+    given(st.none())(lambda _: None)()
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -135,11 +142,10 @@ def _children() -> set[int]:
     if sys.platform != "linux":
         return {child.pid for child in psutil.Process().children()}
     found = set()
-    for task in Path("/proc/self/task").iterdir():
-        try:
-            found |= {int(pid) for pid in (task / "children").read_text().split()}
-        except OSError:
-            continue  # the thread has just ended
+    for task in os.listdir("/proc/self/task"):  # noqa: PTH208 -- paths are slow for 20,000 calls
+        # The thread may just have ended.
+        with suppress(OSError), FileIO(f"/proc/self/task/{task}/children") as file:
+            found.update(map(int, file.readall().split()))
     return found
 
 
@@ -150,11 +156,13 @@ def _listening() -> set[tuple[str, int]]:
         connections = psutil.Process().net_connections(kind="inet")
         return {(c.laddr.ip, c.laddr.port) for c in connections if c.status == psutil.CONN_LISTEN}
     found = set()  # `psutil` reads all connections of the machine, thousands after many tests
-    for file in Path("/proc/self/fd").iterdir():
+    for number in map(int, os.listdir("/proc/self/fd")):  # noqa: PTH208 -- as above
         try:
-            opened = socket.socket(fileno=int(file.name))
+            if not stat.S_ISSOCK(os.fstat(number).st_mode):
+                continue
+            opened = socket.socket(fileno=number)
         except OSError:
-            continue  # it is no socket, or was closed just now
+            continue  # it was closed just now
         if opened.family in (socket.AF_INET, socket.AF_INET6):
             with suppress(OSError):
                 if opened.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
