@@ -15,6 +15,7 @@ import pytest
 from tests.conftest import leaving_nothing_behind
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
+from tests.unit.cluster.replicas import create_databases_if_empty
 
 EXTERNAL_URL = os.environ.get("FLAMENCO_TEST_URL", "")
 HERE = Path(__file__).parent
@@ -59,6 +60,7 @@ def farm(farm_url: str) -> Iterator[Farm]:
 @pytest.fixture
 def node(nothing_left_behind: None, tmp_path: Path) -> Iterator[NodeInAThread]:
     """The test's own node, alone in its farm."""
+    create_databases_if_empty(tmp_path / "node")
     with NodeInAThread(tmp_path / "node") as node:
         yield node
 

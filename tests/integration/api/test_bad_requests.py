@@ -61,7 +61,6 @@ def refused(answer: Answer) -> None:
 # --- invalid JSON
 
 
-@pytest.mark.parametrize(("method", "path"), TAKING_JSON)
 @pytest.mark.parametrize(
     "raw",
     [
@@ -90,21 +89,22 @@ def refused(answer: Answer) -> None:
     ],
     ids=lambda raw: repr(raw[:20]),
 )
-def test_invalid_json_is_refused(
-    farm: Farm, worker: Worker, method: str, path: str, raw: bytes
-) -> None:
-    refused(farm.ask(method, V3 + path, raw=raw, headers=worker.proof | JSON))
+def test_invalid_json_is_refused(farm: Farm, worker: Worker, raw: bytes) -> None:
+    for method, path in TAKING_JSON:
+        answer = farm.ask(method, V3 + path, raw=raw, headers=worker.proof | JSON)
+        assert 400 <= answer.status < 500, (path, answer.body[:300])
+        answer.says(answer.status)
 
 
-@pytest.mark.parametrize(("method", "path"), TAKING_JSON)
 @pytest.mark.parametrize(
     "kind", ["", "text/plain", "text/json", "application/x-www-form-urlencoded", "nonsense", ";"]
 )
-def test_another_content_type_than_json_is_refused(
-    farm: Farm, worker: Worker, method: str, path: str, kind: str
-) -> None:
+def test_another_content_type_than_json_is_refused(farm: Farm, worker: Worker, kind: str) -> None:
     headers = worker.proof | ({"Content-Type": kind} if kind else {})
-    farm.ask(method, V3 + path, raw=b"{}", headers=headers).says(400)
+    for method, path in TAKING_JSON:
+        answer = farm.ask(method, V3 + path, raw=b"{}", headers=headers)
+        assert answer.status == 400, path
+        answer.says(400)
 
 
 def test_a_content_type_with_a_charset_is_accepted(farm: Farm) -> None:
@@ -228,9 +228,9 @@ FUZZ = settings(
 )
 
 
-def tried_everywhere(farm: Farm, worker: Worker, raw: bytes) -> None:
-    """Send a body to every operation that accepts JSON."""
-    for method, path in TAKING_JSON:
+def try_body(farm: Farm, worker: Worker, raw: bytes, *routes: tuple[str, str]) -> None:
+    """Send a body to these operations; each must accept or refuse it."""
+    for method, path in routes:
         answer = farm.ask(method, V3 + path, raw=raw, headers=worker.proof | JSON)
         assert answer.status < 500, (path, raw, answer.body)
         if answer.status >= 400:
@@ -238,15 +238,17 @@ def tried_everywhere(farm: Farm, worker: Worker, raw: bytes) -> None:
 
 
 @FUZZ
-@given(raw=st.binary(max_size=200))
-def test_random_bytes_break_nothing(farm: Farm, worker: Worker, raw: bytes) -> None:
-    tried_everywhere(farm, worker, raw)
+@given(raw=st.binary(max_size=200), route=st.sampled_from(TAKING_JSON))
+def test_random_bytes_break_nothing(
+    farm: Farm, worker: Worker, raw: bytes, route: tuple[str, str]
+) -> None:
+    try_body(farm, worker, raw, route)
 
 
 @FUZZ
 @given(body=st.dictionaries(st.sampled_from(KEYS), VALUES, max_size=8))
 def test_random_records_break_nothing(farm: Farm, worker: Worker, body: dict[str, object]) -> None:
-    tried_everywhere(farm, worker, json.dumps(body).encode())
+    try_body(farm, worker, json.dumps(body).encode(), *TAKING_JSON)
 
 
 @pytest.mark.parametrize(

@@ -233,7 +233,8 @@ class Member:
         assert await self.replica.wait_applied(index, WITHIN_S)
 
 
-def _create_databases_if_empty(folder: Path) -> None:
+def create_databases_if_empty(folder: Path) -> None:
+    """Spare a new node the migrations, a third of its start."""
     folder.mkdir(parents=True, exist_ok=True)
     if not any(folder.iterdir()):
         create_log(folder / RAFT_DB)
@@ -245,7 +246,7 @@ async def up(network: Network, folder: Path, number: int = 1) -> AsyncIterator[M
     """Run a member while the context lasts; the end is as abrupt as a kill."""
     member = Member(network, folder, number)
     try:
-        await asyncio.to_thread(_create_databases_if_empty, folder)
+        await asyncio.to_thread(create_databases_if_empty, folder)
         member.recovered = recovered = await member.replica.open()
         await member.snapshots.load(recovered.snapshot)
         member.replica.compaction.newest_snapshot = member.snapshots.newest

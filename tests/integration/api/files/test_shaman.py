@@ -334,16 +334,16 @@ def test_a_checkout_is_deleted_with_its_last_job(
     assert not checkout.exists()
 
 
-@pytest.mark.parametrize(
-    "checkout_path", [".", "..", "film", "../jobs", "film/", "/", "film/../film/b"]
-)
 def test_deleting_a_job_deletes_only_its_own_checkout(
-    own_farm: Farm, node: NodeInAThread, tmp_path: Path, checkout_path: str
+    own_farm: Farm, node: NodeInAThread, tmp_path: Path
 ) -> None:
     others = [packed(own_farm, name, {"x.blend": b"x"}) for name in ("film/a", "film/b", "other")]
-    deleted(own_farm, submit(own_farm, "/x.blend", tmp_path / "y", checkout_path))
-    for other in others:
-        assert (storage_of(node) / "jobs" / other / "x.blend").read_bytes() == b"x"
+    for checkout_path in (".", "..", "film", "../jobs", "film/", "/", "film/../film/b"):
+        deleted(own_farm, submit(own_farm, "/x.blend", tmp_path / "y", checkout_path))
+        for other in others:
+            assert (storage_of(node) / "jobs" / other / "x.blend").read_bytes() == b"x", (
+                checkout_path
+            )
 
 
 def test_the_checkout_of_a_job_without_checkout_id_is_deleted_too(

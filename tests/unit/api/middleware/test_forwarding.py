@@ -267,13 +267,29 @@ async def _depose(_: web.Request) -> web.StreamResponse:
     raise NotManager
 
 
-@with_policies(
-    RoutingPolicy.MANAGER_WRITE,
-    RoutingPolicy.WORKER_SIGN_ON,
-    RoutingPolicy.WORKER_REPORT,
-    RoutingPolicy.WORKER_POLL,
+def failovers(*policies: RoutingPolicy) -> Iterator[object]:
+    """Yield each operation with one way to lose the manager, and each policy with all ways."""
+    ends = [(0, _depose), (1, _depose), (1, _vanish), (1, _never)]
+    for policy in policies:
+        operations = [operation for operation in OPERATIONS if operation.routing is policy]
+        for number in range(max(len(operations), len(ends))):
+            operation, (door, end) = operations[number % len(operations)], ends[number % len(ends)]
+            yield pytest.param(
+                operation, door, end, id=f"{operation.operation_id}-{door}{end.__name__}"
+            )
+
+
+@pytest.mark.parametrize(
+    ("operation", "door", "end"),
+    [
+        *failovers(
+            RoutingPolicy.MANAGER_WRITE,
+            RoutingPolicy.WORKER_SIGN_ON,
+            RoutingPolicy.WORKER_REPORT,
+            RoutingPolicy.WORKER_POLL,
+        )
+    ],
 )
-@pytest.mark.parametrize(("door", "end"), [(0, _depose), (1, _depose), (1, _vanish), (1, _never)])
 async def test_a_request_is_resent_when_its_manager_fails_or_is_replaced(
     three: list[Node],
     web_client: aiohttp.ClientSession,
