@@ -30,6 +30,7 @@ VIEWS = (
     "/start",
 )
 TABS = ("tasks", "log", "times", "problems", "files", "details")
+AROUND_TABS = ("header.bar", "list-box[aria-label=Jobs]")  # the same for each tab
 
 
 @pytest.fixture(scope="module")
@@ -368,8 +369,7 @@ def test_all_views_are_accessible(page: Page, farm: Farm) -> None:
     for view in all_views(farm):
         follow_link(page, view)
         expect(page).to_have_url(farm.url + view)
-        # The list beside a job is the same for all of its tabs, and takes longer than they do.
-        checked = ["list-box[aria-label=Jobs]"] if "tab=" in view else []
+        checked = AROUND_TABS if "tab=" in view else ()
         if serious := serious_violations(page, *checked):
             found[view] = serious
     assert found == {}

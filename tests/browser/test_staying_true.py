@@ -120,7 +120,7 @@ def test_hidden_tabs_do_not_use_up_the_connections(
 ) -> None:
     for _ in range(BROWSER_CONNECTIONS):
         tab = open_tab(desk, script=HIDDEN_TAB)
-        tab.goto(f"{farm.url}/machines")
+        tab.goto(f"{farm.url}/settings/you")
         expect(tab.locator("farm-status")).to_contain_text("connected")
     page = open_tab(desk)
     page.goto(farm.url)
