@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from msgspec import structs
 
+from flamenco_p2p.worker import memory_use
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram
 from tests.forked_blender import OPTIONS, forking
 from tests.projects.blenders import BOTH
@@ -68,13 +69,17 @@ def forked(request: pytest.FixtureRequest) -> BlenderProgram:
 
 
 @pytest.fixture
-def program(request: pytest.FixtureRequest, forked: BlenderProgram) -> BlenderProgram:
+def program(
+    request: pytest.FixtureRequest, forked: BlenderProgram, monkeypatch: pytest.MonkeyPatch
+) -> BlenderProgram:
     """Return each Blender: forked, unless the test has `not_forked` or the parameter "first new".
 
     With the latter, only the first start is a usual one, for a test that sends it signals.
     """
     how = getattr(request, "param", "forked")
     if how == "forked":
+        if sys.platform == "linux":  # no search of all processes finds a child of a stand-in
+            monkeypatch.setattr(memory_use, "_LAUNCHER_BYTES", 0)
         return forked
     new: BlenderProgram = request.getfixturevalue(f"{forked.kind}_blender")
     if how == "new":

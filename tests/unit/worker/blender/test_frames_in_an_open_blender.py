@@ -10,7 +10,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import suppress
 from functools import cache
 from io import BytesIO
@@ -43,14 +43,8 @@ NEEDS_EARLIER = (
 )
 HAIRY = ("furry", "furry_and_placed", "furry_and_kept")
 INDEPENDENT = [one for one in tricky_scenes.NAMES if one not in (*NEEDS_EARLIER, *HAIRY)]
+WARNINGS = {scene.__name__: warning for scene, warning in tricky_scenes.WARNINGS.items()}
 ARGS = ("--scene", "Scene", "--render-format", "PNG")
-
-# The scene with the most parts also shows that nothing depends on Blender being forked.
-independent_scenes = pytest.mark.parametrize(
-    ("name", "program"),
-    [(name, "new" if name == "animated" else "forked") for name in INDEPENDENT],
-    indirect=["program"],
-)
 
 
 @pytest.fixture(scope="module")
@@ -124,18 +118,30 @@ def pixels(path: Path) -> bytes:
         return image.convert("RGBA").tobytes()
 
 
-@independent_scenes
-async def test_an_open_blender_renders_what_a_new_one_does(
-    program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path, name: str
+async def render_with_warnings(
+    context: RecordingContext, file: Path, output: Path, *frames: int
+) -> None:
+    """Render in one call. An error after which Blender goes on is a warning with its frame."""
+    context.remarks.clear()
+    await run_command("blender-render", render(file, output, "..".join(map(str, frames))), context)
+    if file.parent.name in WARNINGS:
+        warning, failing = WARNINGS[file.parent.name]
+        assert len(context.remarks) == (frames[-1] in failing)
+        assert all(warning in remark for remark in context.remarks)
+
+
+@pytest.mark.parametrize("name", INDEPENDENT)
+async def test_an_open_blender_renders_and_warns_as_a_new_one_does(
+    forked: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path, name: str
 ) -> None:
     file = scenes / name / "scene.blend"
-    for frame in (1, 2, 7 if name == "fragile_handler" else "6..7"):  # the last ones in one call
-        await run_command("blender-render", render(file, tmp_path / "open", frame), context)
+    for frames in ([1], [2], [7] if name == "fragile_handler" else [6, 7]):
+        await render_with_warnings(context, file, tmp_path / "open", *frames)
     assert len(context.started) == (2 if name == "fragile_handler" else 1)
     assert not any("The file is opened again" in line for line in context.lines)
     needs_earlier = any("Evaluating" in line for line in context.lines)
     assert needs_earlier == (name == "fragile_handler")
-    assert pixels(tmp_path / "open" / "0007.png") == frame_7_alone(program, file)
+    assert pixels(tmp_path / "open" / "0007.png") == frame_7_alone(forked, file)
 
 
 async def test_earlier_frames_show_progress_so_that_they_are_no_stall(
@@ -197,27 +203,6 @@ async def test_smoke_that_was_not_baked_moves_as_in_an_animation(
         one, other = (Image.open(tmp_path / f"{name}{frame:04}.png") for name in ("", "all-"))
         difference = ImageChops.difference(one.convert("RGB"), other.convert("RGB"))
         assert max(high for _, high in difference.getextrema()) <= 1  # saved smoke is rounded
-
-
-@pytest.mark.parametrize("starts_early", [False, True])
-@pytest.mark.parametrize("scene", tricky_scenes.WARNINGS, ids=lambda scene: scene.__name__)
-async def test_an_error_after_which_blender_goes_on_is_a_warning_with_its_frame(
-    program: BlenderProgram,
-    context: RecordingContext,
-    scenes: Path,
-    tmp_path: Path,
-    scene: Callable[[Path], None],
-    starts_early: bool,
-) -> None:
-    warning, frames = tricky_scenes.WARNINGS[scene]
-    if starts_early:
-        await start_early(program, context)
-    for frame in (1, 2, 7):
-        context.remarks.clear()
-        file = scenes / scene.__name__ / "scene.blend"
-        await run_command("blender-render", render(file, tmp_path, frame), context)
-        assert len(context.remarks) == (frame in frames)
-        assert all(warning in remark for remark in context.remarks)
 
 
 async def test_a_frame_whose_script_fails_is_the_one_of_the_whole_animation(
@@ -289,7 +274,8 @@ async def test_frames_after_a_preview_still_have_both_eyes_in_one_file(
 ) -> None:
     both_eyes = (
         "import bpy; r = bpy.context.scene.render; r.use_multiview = True; "
-        "r.image_settings.views_format = 'MULTIVIEW'"
+        "r.image_settings.views_format = 'MULTIVIEW'; "
+        "bpy.context.scene.view_settings.view_transform = 'Standard'"  # it needs no colour tables
     )
     for frame in (1, 2, 3, 4):
         command = render(scenes / "changing" / "scene.blend", tmp_path, frame)
@@ -467,19 +453,31 @@ async def test_an_idle_blender_is_closed(
         await context.first_end.wait()
 
 
-@independent_scenes
-async def test_a_blender_that_started_before_its_file_was_known_renders_what_a_new_one_does(
-    program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path, name: str
+# The scene with the most parts also shows that nothing depends on Blender being forked.
+@pytest.mark.parametrize(
+    ("name", "program"),
+    [(name, "new" if name == "animated" else "forked") for name in INDEPENDENT],
+    indirect=["program"],
+)
+async def test_a_blender_that_started_before_its_file_was_known_renders_and_warns_the_same(
+    program: BlenderProgram,
+    forked: BlenderProgram,
+    context: RecordingContext,
+    scenes: Path,
+    tmp_path: Path,
+    name: str,
 ) -> None:
     file = scenes / name / "scene.blend"
     await start_early(program, context)
     assert (await read_early(program, context, file, tmp_path))["values"] == {"last": 40}
-    await run_command("blender-render", render(file, tmp_path / "early", 7), context)
+    await render_with_warnings(context, file, tmp_path / "early", 7)
     assert context.output().count("The file is open.") == 1
     assert context.output().count("Read blend") <= 1
-    await run_command("blender-render", render(file, tmp_path / "early", 1), context)
+    await render_with_warnings(context, file, tmp_path / "early", 1)
     assert len(context.started) == 1
-    assert pixels(tmp_path / "early" / "0007.png") == frame_7_alone(program, file)
+    assert pixels(tmp_path / "early" / "0007.png") == frame_7_alone(forked, file)
+    if name in WARNINGS:
+        await render_with_warnings(context, file, tmp_path / "early", 2)
 
 
 async def test_a_blender_that_started_early_in_vain_is_closed(

@@ -92,7 +92,7 @@ def start():
     scene.render.engine = "CYCLES"
     scene.cycles.samples = 2
     scene.cycles.use_denoising = False
-    scene.render.resolution_x, scene.render.resolution_y = 96, 54
+    scene.render.resolution_x, scene.render.resolution_y = 48, 27
     scene.render.resolution_percentage = 100
     scene.frame_start, scene.frame_end = 1, 40
     scene.render.filepath = "//alone-####"
@@ -153,7 +153,7 @@ def _move(scene, cube):
     render.use_stamp = render.use_stamp_frame_range = render.use_stamp_marker = True
     for name in ("date", "time", "render_time", "memory", "hostname", "filename"):
         setattr(render, f"use_stamp_{name}", False)
-    render.stamp_font_size = 8
+    render.stamp_font_size, render.resolution_x, render.resolution_y = 8, 96, 54
 
 
 def _add_textures(cube, folder):
@@ -466,4 +466,4 @@ if __name__ == "__main__":
         folder = Path(place, name)
         folder.mkdir(parents=True)
         globals()[name](folder)
-        bpy.ops.wm.save_as_mainfile(filepath=str(folder / "scene.blend"))
+        bpy.ops.wm.save_as_mainfile(filepath=str(folder / "scene.blend"), compress=False)

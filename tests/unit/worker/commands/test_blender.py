@@ -260,7 +260,6 @@ async def test_unfinished_frames_that_cannot_be_renamed_fail_the_task(tmp_path: 
 
 
 @pytest.mark.blender
-@not_forked
 async def test_frames_are_rendered_counted_and_reported(
     machine: RecordingContext, small_scene: Path, tmp_path: Path
 ) -> None:
@@ -270,7 +269,6 @@ async def test_frames_are_rendered_counted_and_reported(
     for path in machine.files:
         with Image.open(path) as image:
             assert image.size == (64, 36)
-    assert any(line.startswith("Blender ") for line in machine.output())
 
 
 @pytest.mark.blender
@@ -348,7 +346,7 @@ async def test_the_error_names_a_file_that_is_not_a_blend_file(
 async def test_cancelling_a_render_ends_blender(
     machine: RecordingContext, small_scene: Path, tmp_path: Path
 ) -> None:
-    values = render(small_scene, f"{tmp_path}/#", "1..5000")
+    values = render(small_scene, f"{tmp_path}/#", "1..1000")
     running = asyncio.Task(run_command("blender-render", values, machine))
     await machine.first_file.wait()
     running.cancel()
@@ -356,6 +354,7 @@ async def test_cancelling_a_render_ends_blender(
         await running
     assert machine.ended == machine.started
     assert not psutil.pid_exists(machine.started[0])
+    assert any(line.startswith("Blender ") for line in machine.output())  # no fork prints it
 
 
 @pytest.mark.parametrize("every_s", [0, 1000])
