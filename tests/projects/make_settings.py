@@ -22,7 +22,8 @@ from in_blender import evaluate_settings, set_quick_rendering
 REQUIREMENTS = (
     ("render.border_", {"render.use_border": True}),
     ("render.use_crop_to_border", {"render.use_border": True}),
-    ("render.use_stamp_", {"render.use_stamp": True, "render.resolution_x": 1200}),
+    ("render.use_stamp_filename", {"render.use_stamp": True, "render.resolution_x": 1200}),
+    ("render.use_stamp_", {"render.use_stamp": True, "render.resolution_x": 150}),
     ("render.stamp_", {"render.use_stamp": True, "render.use_stamp_frame": True}),
     ("render.simplify_", {"render.use_simplify": True}),
     ("render.motion_blur_", {"render.use_motion_blur": True}),

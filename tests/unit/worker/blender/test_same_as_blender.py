@@ -10,6 +10,7 @@ import asyncio
 import os
 import re
 from collections.abc import Sequence
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +35,7 @@ ON_PURPOSE = {
 }
 MOST_CRASHES = 5
 
+_NAME = "NAME_OF_THE_SCENE"
 _TIME = re.compile(rb"[0-9]{2}:[0-9]{2}\.[0-9]{2}")  # the rendering time, in the header of an EXR
 _HEAD = 2048  # bytes in DPX and Cineon files, with a file's own name and date
 
@@ -61,9 +63,15 @@ async def on_the_farm(
     return {}
 
 
-def arguments(settings: dict[str, Any]) -> list[str]:
-    """Return the arguments of all renders of a job, one after the other."""
-    job = compile_here(JOB_TYPE, settings)
+def arguments(settings: dict[str, Any], folder: Path) -> list[str]:
+    """Return the arguments of all renders of a job, which saves into a folder of its scene."""
+    unnamed = settings | {"scene": _NAME, "render_output_path": f"{folder}/{_NAME}/######"}
+    return [arg.replace(_NAME, settings["scene"]) for arg in compiled(msgspec.json.encode(unnamed))]
+
+
+@cache  # most jobs differ only in the name of their scene
+def compiled(settings: bytes) -> list[str]:
+    job = compile_here(JOB_TYPE, msgspec.json.decode(settings))
     commands = [command for task in job.tasks for command in task.commands]
     renders = [one["parameters"]["args"] for one in commands if one["name"] == "blender-render"]
     return [arg for args in renders for arg in args]
@@ -93,11 +101,8 @@ def test_frames_are_the_same_as_blenders_for_all_settings(
     run_script(program, "render_alone", blendfile, tmp_path / "alone", tries=MOST_CRASHES)
 
     scenes = msgspec.json.decode((tmp_path / "settings.json").read_bytes())
-    renders = []
-    for number, scene in enumerate(scenes):
-        assert not scene["errors"]
-        place = {"render_output_path": f"{tmp_path}/farm/{number}/######"}
-        renders.append((scene["changed"], arguments(scene["settings"] | place)))
+    assert not [scene for scene in scenes if scene["errors"]]
+    renders = [(one["changed"], arguments(one["settings"], tmp_path / "farm")) for one in scenes]
     (shown,) = {scene["settings"]["shown_file"] for scene in scenes} - {""}
     copy = tmp_path / "copy.blend"  # as on machines that downloaded the files
     copy.write_bytes(blendfile.read_bytes())
