@@ -87,6 +87,7 @@ import bpy, os
 scene = bpy.context.scene
 scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
 scene.render.resolution_x, scene.render.resolution_y = 96, 54
+scene.view_settings.view_transform = "Standard"  # a new Blender need not read colour tables
 {}
 bpy.ops.wm.save_as_mainfile(filepath=os.path.abspath("scene.blend"))
 """
@@ -121,7 +122,7 @@ class Artist:
         """Submit a scene from a terminal; return the frame. The node keeps its own environment."""
         made = self.folder / "made"
         copy_known_blenders(Path(self.variables["XDG_CACHE_HOME"]))
-        job = ("--frames", str(FRAME), "--output", str(made), "--wait")
+        job = ("--frames", str(FRAME), "--output", str(made), "--set", "fps=0", "--wait")
         with self.logged_in():
             farm.run("submit", str(scene), *job, *options)
         (frame,) = made.rglob("*.png")
@@ -167,8 +168,9 @@ def test_frames_are_those_of_the_artists_blender(
         path.write_text(text)
     artist, scene = Artist(tmp_path, variables), tmp_path / "scene.blend"
     make = ("--python-exit-code", "1", "--python", str(tmp_path / "make.py"))
-    if uses == HAS_SCRIPT:  # it needs no preferences, so a fork will do
+    if uses == HAS_SCRIPT:  # it needs no preferences, so forks will do
         make = ("--factory-startup", *make)
+        del artist.variables["HOME"]
     artist.blender(*make, str(scene), "-o", f"{tmp_path}/expected", "-f", str(FRAME))
     (expected,) = tmp_path.glob("expected*.png")
     assert looks_as(artist.submits(farm, scene, "--with-addons"), expected)

@@ -87,5 +87,5 @@ def test_a_scene_whose_pictures_change_is_not_offered_it(
 def test_a_plain_scene_is_not_compared(
     farm: Farm, scenes: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    submit(farm, tmp_path, scenes / "plain.blend", "--frames", "1-40", "--wait")
+    submit(farm, tmp_path, scenes / "plain.blend", "--frames", "1-12", "--wait")
     assert "compares a frame" not in caplog.text

@@ -55,7 +55,6 @@ def scenes(tmp_path_factory: pytest.TempPathFactory) -> Path:
         (folder / f"{number}.hdr").write_bytes(texture(number))
     changes = {
         "left_eye": "scene.camera.name = 'Left “eye”'\nscene.camera = None",
-        "no_camera": "scene.camera = None",
         "denoised": "scene.cycles.use_denoising = True",
         "large": LARGE_TEXTURES.format(folder=str(folder)) + before_each_frame(SMALL_MACHINE),
     }
@@ -92,13 +91,6 @@ def is_repaired(farm: Studio, job: str, label: str) -> None:
     assert not {"repair", "failure"} & farm.job(job)["summary"].keys()
 
 
-def test_a_scene_without_a_chosen_camera_uses_the_one_that_it_has(
-    plain: Studio, scenes: Path
-) -> None:
-    job = submit(plain, scenes / "left_eye.blend", "--missing-ok")
-    is_repaired(plain, job, "Use the camera “Left “eye””")
-
-
 def test_a_scene_is_rendered_without_denoising_where_no_blender_can_do_it(
     plain: Studio, scenes: Path
 ) -> None:
@@ -106,15 +98,16 @@ def test_a_scene_is_rendered_without_denoising_where_no_blender_can_do_it(
     is_repaired(plain, job, "Render without denoising")
 
 
-def test_the_terminal_names_a_failure_repairs_it_and_forgets_it(
+def test_the_terminal_names_a_missing_camera_repairs_it_and_forgets_it(
     plain: Studio, scenes: Path
 ) -> None:
     plain.run(*ONE_TRY)
-    job = submit(plain, scenes / "no_camera.blend", "--missing-ok")
+    job = submit(plain, scenes / "left_eye.blend", "--missing-ok")
     patiently(lambda: "The scene has no camera." in plain.run("status"))
-    assert "Use the camera “Camera”: flamenco-p2p repair" in plain.run("status")
-    assert "Use the camera “Camera”." in plain.run("repair", "last")
+    assert "Use the camera “Left “eye””: flamenco-p2p repair" in plain.run("status")
+    assert "Use the camera “Left “eye””." in plain.run("repair", "last")
     patiently(lambda: plain.job(job)["status"] == "completed")
+    assert not {"repair", "failure"} & plain.job(job)["summary"].keys()
     assert "camera" not in plain.run("status")
 
 

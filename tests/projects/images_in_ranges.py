@@ -33,7 +33,10 @@ def plain_scene():
     bpy.ops.wm.read_homefile(use_factory_startup=True)  # keeps the add-ons: they load slowly
     scene = bpy.context.scene
     scene.render.engine, scene.frame_current = "CYCLES", FRAME
-    scene.render.resolution_x, scene.render.resolution_y = 32, 70
+    scene.render.resolution_x, scene.render.resolution_y = (
+        12,
+        70,
+    )  # ranges need many rows, but few columns
     scene.render.image_settings.compression = 0
     cycles = scene.cycles
     cycles.samples, cycles.use_adaptive_sampling, cycles.use_denoising = 20, False, False
@@ -66,7 +69,7 @@ def few_samples(scene):
 
 @named
 def many_samples(scene):
-    scene.cycles.samples, scene.render.resolution_percentage = 300, 30
+    scene.cycles.samples, scene.render.resolution_percentage = 300, 34
 
 
 @named
@@ -204,6 +207,7 @@ def transparent(scene):
 @named
 def stamp(scene):
     render = scene.render
+    render.resolution_x = 32
     render.use_stamp = render.use_stamp_frame = True
     render.use_stamp_date = render.use_stamp_render_time = render.use_stamp_filename = False
 
@@ -281,7 +285,7 @@ def render_frame(folder):
 def compare(folder, name):
     folder.mkdir(parents=True)
     SCENES[name](plain_scene())
-    bpy.ops.wm.save_as_mainfile(filepath=str(folder / "shot.blend"))
+    bpy.ops.wm.save_as_mainfile(filepath=str(folder / "shot.blend"), compress=False)
     bpy.ops.wm.open_mainfile(filepath=bpy.data.filepath)
     render_frame(folder / "alone")
     # Two machines. Their ranges overlap, and nobody has rendered the last ones.

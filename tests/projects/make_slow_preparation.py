@@ -19,19 +19,12 @@ scene.camera.location.z += 1
 scene.camera.keyframe_insert("location", frame=2000)
 bpy.ops.wm.save_as_mainfile(filepath=str(folder / "plain.blend"))
 
-
-def add_grid(lines):
-    bpy.ops.mesh.primitive_grid_add(x_subdivisions=lines, y_subdivisions=lines, size=20)
-    grid = bpy.context.object
-    grid.hide_viewport = True  # windows without a graphics card would draw it for long
-    return grid
-
-
-heavy = add_grid(400)
+bpy.ops.mesh.primitive_grid_add(x_subdivisions=40, y_subdivisions=40, size=20)
+grids = bpy.context.object.modifiers.new("many", "ARRAY")  # the file stays small
+grids.count, grids.show_viewport = 100, False
 bpy.ops.wm.save_as_mainfile(filepath=str(folder / "heavy.blend"))
 
-bpy.data.meshes.remove(heavy.data)
-add_grid(220)
+grids.count = 30
 cube.modifiers.new("smooth", "SUBSURF").render_levels = 3
 scene.render.use_simplify = True
 for frame, level in ((1, 0), (100, 3)):

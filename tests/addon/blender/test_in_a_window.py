@@ -115,6 +115,7 @@ def _seen_in_blender(
     kept = {key: text for key, text in os.environ.items() if not key.startswith("PYTHON")}
     if "SCREENSHOTS" not in kept:
         kept["LP_NO_RAST"] = "1"  # Blender draws as usual, but Mesa computes no pixels of it
+        kept["GALLIVM_PERF"] = "nopt"  # so it need not optimise the shaders
     done = subprocess.run(
         ["xvfb-run", "-a", "-s", "-screen 0 1500x1200x24", "timeout", str(LIMIT_S),
          shutil.which("blender") or "blender", "-p", "0", "0", "1500", "1200", str(scene),
