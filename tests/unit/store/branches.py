@@ -6,10 +6,7 @@ as a cluster would do it.
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Collection, Sequence
-from contextlib import closing
-from pathlib import Path
 from typing import Any
 
 from flamenco_p2p.farm import decisions as d
@@ -35,7 +32,7 @@ class Branch(FarmOnPaper):
 
     def __init__(self, trunk: FarmOnPaper, number: int) -> None:
         path = trunk.path.with_name(f"{trunk.path.stem}-{number}.db")
-        _copy(trunk.path, path)
+        path.write_bytes(trunk.state.db.serialize())
         super().__init__(path, level_of(trunk.state.db))
         self.log = list(trunk.log)
         self.known = len(trunk.log)
@@ -84,11 +81,6 @@ class Branch(FarmOnPaper):
         """Merge all that the other branch knows."""
         self.take(other.payloads(known, most_bytes))
         return self
-
-
-def _copy(source: Path, target: Path) -> None:
-    with closing(sqlite3.connect(source)) as old, closing(sqlite3.connect(target)) as new:
-        old.backup(new)
 
 
 def replicated_rows(branch: FarmOnPaper, *, without: Collection[str] = ()) -> Tables:

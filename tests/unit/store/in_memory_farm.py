@@ -94,10 +94,11 @@ class FarmOnPaper:
 
     def __init__(self, path: Path, level: int | None = None) -> None:
         self.path = path
+        level = level or newest_level()
         if not path.exists():
-            create_farm_tables(path)
+            create_farm_tables(path, level)
         self.state = FarmState(path)
-        raise_level(self.state.db, level or newest_level())
+        raise_level(self.state.db, level)
         self._reader: sqlite3.Connection | None = None
         self.log: list[Entry] = []
         self.events: list[Event] = []

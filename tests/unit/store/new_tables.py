@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from flamenco_p2p.store.database import open_database
+from flamenco_p2p.store.database import newest_level, open_database, raise_level
+
+SHIPPED_LEVEL = newest_level()  # some tests add levels, which must not be cached
 
 
-def create_farm_tables(path: Path) -> None:
-    """Create a farm's database without rows."""
-    path.write_bytes(_empty_database("farm"))
+def create_farm_tables(path: Path, level: int = 0) -> None:
+    """Create a farm's database without rows, at this level if the program ships it."""
+    path.write_bytes(_empty_database("farm", min(level, SHIPPED_LEVEL)))
 
 
 def create_log(path: Path) -> None:
@@ -20,8 +23,9 @@ def create_log(path: Path) -> None:
 
 
 @cache
-def _empty_database(kind: str) -> bytes:
+def _empty_database(kind: str, level: int = 0) -> bytes:
     with TemporaryDirectory() as folder:
         path = Path(folder) / "new.db"
-        open_database(path, kind, durable=False).close()
+        with closing(open_database(path, kind, durable=False)) as db:
+            raise_level(db, level)
         return path.read_bytes()

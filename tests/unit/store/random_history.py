@@ -6,6 +6,7 @@ farm happens to contain. `recalculation` checks the results.
 
 from __future__ import annotations
 
+from itertools import product
 from typing import Any
 
 import msgspec
@@ -57,9 +58,9 @@ SELDOM = (
 
 WORDS = OFTEN * 3 + SOMETIMES * 2 + SELDOM
 LARGEST_NUMBER = 7
-NUMBER = st.integers(0, LARGEST_NUMBER)
+NUMBERS = st.sampled_from([*product(range(LARGEST_NUMBER + 1), repeat=3)])  # each draw is slow
 MOVES: st.SearchStrategy[list[Move]] = st.lists(
-    st.tuples(st.sampled_from(WORDS), NUMBER, NUMBER, NUMBER),
+    st.tuples(st.sampled_from(WORDS), NUMBERS).map(lambda drawn: (drawn[0], *drawn[1])),
     min_size=8,
     max_size=40,
 )

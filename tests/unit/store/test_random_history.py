@@ -12,7 +12,7 @@ from hypothesis import example, given, settings
 from flamenco_p2p.farm.ids import RequestId
 from tests.unit.store.in_memory_farm import FarmOnPaper
 from tests.unit.store.random_history import MOVES, Move, RandomHistory
-from tests.unit.store.recalculation import compare, look_at
+from tests.unit.store.recalculation import compare, recalculate
 
 SOME = settings(max_examples=40, deadline=None)
 FEW = settings(max_examples=25, deadline=None)
@@ -49,11 +49,11 @@ def test_every_derived_column_and_every_event_agrees_with_a_recalculation(
     moves: list[Move],
 ) -> None:
     with farm_with_history() as (farm, history):
-        before = look_at(farm.path)
+        before = recalculate(farm.reader)
         for move in moves:
             for decision in history.decisions(move):
                 farm.try_decision(decision)
-                after = look_at(farm.path)
+                after = recalculate(farm.reader)
                 compare(before, farm.events, after)
                 before = after
 

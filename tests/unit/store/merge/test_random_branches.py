@@ -14,7 +14,7 @@ from flamenco_p2p.farm.ids import RequestId
 from tests.unit.store.branches import Branch, replicated_rows
 from tests.unit.store.in_memory_farm import FarmOnPaper
 from tests.unit.store.random_history import MOVES, Move, RandomHistory
-from tests.unit.store.recalculation import VisibleState, compare, look_at
+from tests.unit.store.recalculation import VisibleState, compare, recalculate
 
 SOME = settings(max_examples=15, deadline=None)
 DONE = 3
@@ -81,8 +81,8 @@ def test_two_branches_have_the_same_data_whichever_merges_the_other(
         one = some.branch(anna).join(bert, known, size)
         other = some.branch(bert).join(anna, known, size)
         assert replicated_rows(one) == replicated_rows(other)
-        look_at(one.path, joined=True)
-        look_at(other.path, joined=True)
+        recalculate(one.reader, joined=True)
+        recalculate(other.reader, joined=True)
 
 
 @SOME
@@ -99,7 +99,7 @@ def test_three_branches_have_the_same_data_in_any_order_of_merges(
         around = some.branch(carl).join(anna, some.known).join(bert, some.known, size)
         assert replicated_rows(left) == replicated_rows(right)
         assert replicated_rows(left) == replicated_rows(around)
-        look_at(left.path, joined=True)
+        recalculate(left.reader, joined=True)
 
 
 @SOME
@@ -124,7 +124,7 @@ def test_an_interrupted_transfer_can_start_over(pasts: tuple[list[Move], ...], c
         anna, bert = some.branch(some.trunk, pasts[1]), some.branch(some.trunk, pasts[2])
         expected = replicated_rows(some.branch(anna).join(bert, some.known))
         anna.take(bert.payloads(some.known, 400)[:cut])
-        look_at(anna.path, joined=True)
+        recalculate(anna.reader, joined=True)
         assert replicated_rows(anna.join(bert, some.known)) == expected
 
 
@@ -165,14 +165,14 @@ def test_the_events_of_a_merge_report_all_its_changes(
 ) -> None:
     with farms(pasts[0]) as some:
         anna, bert = some.branch(some.trunk, pasts[1]), some.branch(some.trunk, pasts[2])
-        before = look_at(anna.path)
+        before = recalculate(anna.reader)
         for payload in bert.payloads(some.known, size):
             events = anna.take([payload])
-            after = look_at(anna.path, joined=True)
+            after = recalculate(anna.reader, joined=True)
             compare(_without_the_removed(before, after), events, after)
             before = after
         apply_moves(anna, pasts[3])
-        look_at(anna.path, joined=True)
+        recalculate(anna.reader, joined=True)
 
 
 def _without_the_removed(before: VisibleState, after: VisibleState) -> VisibleState:
@@ -194,4 +194,4 @@ def test_a_merged_farm_can_continue_and_merge_again(pasts: tuple[list[Move], ...
         # If another attempt has replaced a lease, only one side knows who touched the task last.
         ignored = {"worker_id", "touched_ms"}
         assert replicated_rows(one, without=ignored) == replicated_rows(other, without=ignored)
-        look_at(one.path, joined=True)
+        recalculate(one.reader, joined=True)
