@@ -14,12 +14,15 @@ from pathlib import Path
 
 import pytest
 
-SEEDS = int(os.environ.get("SIMULATION_SEEDS", "60"))
+from tests.sweeps import LONG
+
+# With `--mutants`, 20 seeds and 15 of "raft" find the same planted bugs as 60 do.
+SEEDS = int(os.environ.get("SIMULATION_SEEDS", "60" if LONG else "20"))
 SEEDS_PER_PROFILE = {
     "generations": SEEDS,
-    "raft": SEEDS // 2,
-    "many": SEEDS // 20,
-    "quiet": SEEDS // 20,
+    "raft": max(15, SEEDS // 2),
+    "many": max(3, SEEDS // 20),
+    "quiet": max(3, SEEDS // 20),
 }
 PLANTED_BUGS = (
     "joins without sending rows",
