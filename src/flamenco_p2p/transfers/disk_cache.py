@@ -61,7 +61,8 @@ class DiskShareFull(StorageUnfit):
         super().__init__(
             f"{machine} has no room for the job's files: they need {size_text(needed_bytes)}, and "
             f"{size_text(max(0, spare_bytes))} are free in its share of the disk.",
-            remedy="Free some disk space, or increase `disk_percent` in its flamenco-p2p.toml.",
+            remedy="Free some disk space: 2 GiB must stay free. If the disk has enough, increase "
+            "`disk_percent` in its flamenco-p2p.toml.",
         )
         self.needed_bytes = needed_bytes
         self.spare_bytes = spare_bytes

@@ -75,7 +75,7 @@ class ResultRecovery(TransferPart):
         while page := await self._files.result_details(job.job, after):
             epochs = {one.result.task: one.epoch for one in page}
             delivered = [one.result for one in page if not one.result.away]
-            missing = [] if job.ended else await asyncio.to_thread(self._missing, delivered)
+            missing = await asyncio.to_thread(self._missing, delivered) if job.has_work else []
             vanished = await asyncio.to_thread(self._vanished, folder, delivered)
             if missing or vanished:
                 # Raises if its drive is not mounted.

@@ -171,6 +171,8 @@ class RetentionFinder:
             await self._end_upload(job)
             if not job.ended:
                 await self._add_inputs(job, retained, replicas)
+            if job.has_work:
+                await self._add_delivered(job, retained)
         await asyncio.to_thread(retained.pin, list(self._offered_ms))
         async for page in self._files.undelivered_pages():
             for results in page:
@@ -205,12 +207,19 @@ class RetentionFinder:
             )
             return
         retention.inputs_bytes = await asyncio.to_thread(retained.pin, blobs)
-        if not is_submitted_here:
-            return
-        for maker in {job.job, *await asyncio.to_thread(self._awaited_jobs, job.checkout.manifest)}:
-            async for page in self._result_pages(maker):
-                delivered = (each.file.blob for each in page if not each.away)
-                retention.results_bytes += retained.pin(delivered)
+
+    async def _add_delivered(self, job: JobWithFiles, retained: RetainedBlobs) -> None:
+        """Keep delivered results for later tasks. Others do so while the artist's node is away."""
+        if job.checkout.submitting_node == self._node:
+            before = await asyncio.to_thread(self._awaited_jobs, job.checkout.manifest)
+            for maker in {job.job, *before}:
+                async for page in self._result_pages(maker):
+                    delivered = (each.file.blob for each in page if not each.away)
+                    retained.for_job(job.job).results_bytes += retained.pin(delivered)
+        elif job.checkout.submitting_node not in self._up():
+            awaited = await self._files.awaited_tasks(job.job)
+            async for page in self._result_pages(job.job):
+                retained.pin(each.file.blob for each in page if each.task in awaited)
 
     async def _result_pages(self, job: JobId) -> AsyncIterator[list[JobResult]]:
         after = (0, "")

@@ -428,3 +428,28 @@ async def test_a_copy_that_does_not_fit_on_the_disk_displaces_the_cache(
     monkeypatch.setattr(shutil, "disk_usage", disk_usage)
     await anna.render(one=os.urandom(6000))
     assert await has(anna, cached) == [False]
+
+
+async def test_copies_of_delivered_frames_make_room_for_the_rest_of_a_completed_job(
+    trio: list[Member], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def filled(*, used_bytes: int, **_: int) -> DiskQuota:
+        return DiskQuota(used_bytes, PLENTY, RESERVED_FREE_BYTES + QUOTA - used_bytes)
+
+    monkeypatch.setattr(disk_cache, "disk_quota", filled)
+    anna, bert, carl = trio
+    await anna.submit(Task(), Task())
+    for worker, name in ((bert, "one"), (carl, "two")):
+        await worker.render(**{name: os.urandom(6000)})
+        await anna.run_background_tasks()
+    assert anna.output_files().keys() == {"one.png", "two.png"}
+
+
+async def test_frames_for_a_video_stay_while_the_artists_node_is_away(trio: list[Member]) -> None:
+    anna, bert, _ = trio
+    await anna.submit(Task(), Task(after=[1]))
+    await bert.render(one=os.urandom(6000))
+    await anna.run_background_tasks()
+    anna.go_offline()
+    with pytest.raises(DiskShareFull):
+        await bert.transfers.disk_cache.make_room(6000)

@@ -49,7 +49,8 @@ class LostResults(Struct, frozen=True):
 class JobWithFiles(Struct, frozen=True):
     """A job with transferred files. `ended`: no longer needed, since all results are delivered.
 
-    `overwrites`: it saves where its scene says, with Blender's *Overwrite*.
+    `overwrites`: it saves where its scene says, with Blender's *Overwrite*. `has_work`: some of
+    its tasks are still to run.
     """
 
     job: JobId
@@ -57,6 +58,7 @@ class JobWithFiles(Struct, frozen=True):
     ended: bool
     created_ms: int
     overwrites: bool
+    has_work: bool
 
 
 class JobResult(Struct, frozen=True):
@@ -237,9 +239,9 @@ class FileReads(ResultReads):
         rows, successors = db.execute(FILES["travelling"]), _successors(db)
         return [
             JobWithFiles(
-                job, _present_checkout(text, successors), bool(ended), ms, bool(overwrites)
+                job, _present_checkout(text, successors), bool(ended), ms, *map(bool, flags)
             )
-            for job, text, ended, ms, overwrites in rows
+            for job, text, ended, ms, *flags in rows
         ]
 
     @query

@@ -106,6 +106,7 @@ SELECT job_id, checkout,
                         WHERE tasks.job_id = jobs.job_id AND away = 1),
        created_ms,
        CASE WHEN json_valid(CAST(settings AS TEXT))
-            THEN json_type(CAST(settings AS TEXT), '$.overwrite') = 'true' END
+            THEN json_type(CAST(settings AS TEXT), '$.overwrite') = 'true' END,
+       status NOT IN ('completed', 'failed', 'canceled')
   FROM jobs
  WHERE checkout <> '' AND complete = 1 ORDER BY job_id
