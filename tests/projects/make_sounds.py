@@ -34,7 +34,7 @@ if hasattr(scene.render.image_settings, "media_type"):
     scene.render.image_settings.media_type = "VIDEO"
 scene.render.image_settings.file_format = "FFMPEG"
 video = scene.render.ffmpeg
-video.format, video.codec, video.audio_codec, video.audio_volume = "MKV", "FFV1", "FLAC", 0.8
+video.format, video.codec, video.audio_codec, video.audio_volume = "MKV", "FFV1", "FLAC", 0.2
 strip = strips(scene).new_sound("sound", TONE, 1, 3)
 strip.volume = 0.3
 
@@ -43,8 +43,21 @@ speaker = bpy.context.object
 speaker.data.sound = strip.sound
 for frame, speaker.location in ((FIRST, (0, 0, -2)), (LAST, (0.2, 0, -2.4))):
     speaker.keyframe_insert("location", frame=frame)
+for frame, speaker.data.pitch in ((1, 0.6), (LAST, 1.6)):
+    speaker.data.keyframe_insert("pitch", frame=frame)
+scene.frame_set(1)
 save("speaker")
 
+speaker.data.animation_data_clear()
+speaker.data.pitch = 1
 scene.audio_volume = 0.5
 strip.keyframe_insert("volume", frame=FIRST)
 save("volumes")
+
+strip.volume = 16  # too loud without the video's volume
+strip.keyframe_insert("volume", frame=FIRST)
+save("loud")
+
+scene.audio_volume = 0.1
+scene.keyframe_insert("audio_volume", frame=FIRST)
+save("keyed")

@@ -137,13 +137,14 @@ async def test_the_sound_has_the_samples_of_blenders_own_video(
     folder, errors = tmp_path / "frames", {}
     for frame in range(5, 17):
         picture(folder / f"{frame:06}.png", frame)
-    for name in ("speaker", "volumes"):
+    limits = {"speaker": 0.005, "volumes": 0.05, "loud": 0.005, "keyed": 0.005}
+    for name in limits:
         rendered_by = [*BLENDER, f"{tmp_path}/{name}.blend"]
         order = values(folder, "png", "5-16", asTheScene=True, sound=True, renderedBy=rendered_by)
         await run_command("frames-to-video", order, context)
         own, made = (samples_of(each / f"{name}.mkv") for each in (tmp_path, folder))
         errors[name] = math.dist(own, made) / math.hypot(*own)
-    assert errors == {"speaker": pytest.approx(0, abs=0.005), "volumes": pytest.approx(0, abs=0.05)}
+    assert errors == {name: pytest.approx(0, abs=limit) for name, limit in limits.items()}
     assert [round(red / 10) for red, _, _ in colours(folder / "speaker.mkv")] == [*range(5, 17)]
 
 

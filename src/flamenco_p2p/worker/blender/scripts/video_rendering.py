@@ -32,6 +32,8 @@ COMMON_FORMATS = (("MPEG4", "H264"), ("MPEG4", "MPEG4"))
 
 FORMAT_CHANGED = "This Blender cannot make videos with the scene's codec, so the video uses {}."
 
+MAX_VOLUME = 100  # of a scene or a strip
+
 WAVE_FORMAT_AT = 20  # bytes from the beginning of the file
 WAVE_FORMAT_PCM, WAVE_FORMAT_EXTENSIBLE = b"\x01\x00", b"\xfe\xff"
 
@@ -53,8 +55,11 @@ def run_video_request(request_path: str) -> None:
     for speaker in live:
         speaker.muted = True
         speaker.update_tag()
+    current = scene.frame_current
+    request["gain"] = lower_volume(scene) if sound and request["video"] else 1
     if sound and not save_sound(scene, sound, request["runs"]):
         sound = ""
+    scene.frame_current = current  # it decides where a speaker with animated pitch begins
     if request["video"]:
         for speaker in bpy.data.speakers:
             speaker.muted = speaker not in live  # else it is in the saved sound already
@@ -72,6 +77,20 @@ def live_speakers(scene: Any, request: dict[str, Any]) -> set[Any]:
     if not is_whole or request["runs"][0][0] < 0 or scene.audio_volume != 1 or scene.animation_data:
         return set()
     return {one.data for one in scene.objects if one.type == "SPEAKER" and not one.data.muted}
+
+
+def lower_volume(scene: Any) -> float:
+    """Lower the scene's volume by the video's, if possible; return the factor that undoes it.
+
+    A mixdown, even of floats, clips peaks that the video's volume would bring into range.
+    """
+    volume, scene.audio_volume = scene.audio_volume, MAX_VOLUME
+    scene.frame_set(scene.frame_current)
+    if scene.audio_volume != MAX_VOLUME:  # keys or a driver set it
+        return 1
+    factor: float = max(scene.render.ffmpeg.audio_volume, 1 / MAX_VOLUME)
+    scene.audio_volume = volume * factor
+    return 1 / factor
 
 
 def save_pictures(scene: Any, frames: Sequence[str], folder: str) -> list[str]:
@@ -242,7 +261,7 @@ def save_video(
         pictures.append(strip)
         place += len(names)
     if sound:
-        strips.new_sound("sound", sound, 2, start)
+        strips.new_sound("sound", sound, 2, start).volume = request["gain"]
     keep_strip_colours(copy, pictures)
     first = bpy.data.images.load(frames[0])
     odd = 0 if render.ffmpeg.codec in ODD_SIZE_CODECS else 1
