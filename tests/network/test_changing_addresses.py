@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from flamenco_p2p.bundled_files import bundled_folder
+from tests.network.lab.ledger import members_in_database
 from tests.network.lab.namespaces import run
 from tests.network.lab.scripted_jobs import P2P, stand_in_for_blender, start, submit
 from tests.network.lab.studio import Studio, is_one_farm
@@ -18,6 +19,13 @@ RENDER = 'until [ -e "{gates}/$1" ]; do sleep 0.3; done; printf $1 > "{{outputs}
 ONE_FARM_S = 10.0
 FRAME_S = 15.0
 BUSY_MACHINE = 3  # a factor for these limits, beside other tests
+
+
+def lock(studio: Studio) -> None:
+    """Lock the farm with all machines in it."""
+    first = studio.machines[0]
+    studio.wait(lambda: members_in_database(first.folder) == studio.lan.size, "all are members")
+    first.run("lock", "--yes")
 
 
 def wait_healed(studio: Studio, within_s: float) -> None:
@@ -45,7 +53,7 @@ def render_while_addresses_change(studio: Studio, deals, *, locked: bool, slack:
     studio.wait_one_farm()
     stand_in_for_blender(artist, studio.folder)
     if locked:
-        artist.run("lock", "--yes")
+        lock(studio)
     submit(artist, SCENE, output, RENDER.format(gates=gates), 1 + len(deals))
     (gates / "1").touch()
     studio.wait((output / "1.frame").exists, "the first frame arrives")
@@ -100,7 +108,7 @@ def test_the_machine_at_a_former_address_is_not_taken_for_its_former_owner(make_
     studio = make_studio(2)
     anna, bert = studio.machines
     studio.start()
-    anna.run("lock", "--yes")
+    lock(studio)
     (known,) = [one for one in anna.get(f"{P2P}/cluster")["nodes"] if one["name"] == "bert"]
     bert.stop()
     studio.lan.readdress([bert.address, anna.address])

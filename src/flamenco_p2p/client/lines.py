@@ -132,6 +132,13 @@ class Lines:
                 with suppress(OSError):  # it is closed
                     opened.shutdown(socket.SHUT_RDWR)
 
+    def cut_from(self, is_lost: Callable[[str], bool]) -> None:
+        """End all requests and idle connections from addresses that this machine has lost."""
+        for opened in [*self._sockets]:
+            with suppress(OSError):  # it is closed
+                if is_lost(opened.getsockname()[0]):
+                    opened.shutdown(socket.SHUT_RDWR)
+
     def options(self, url: URL, key: bytes, headers: Mapping[str, str] | None) -> dict[str, Any]:
         """Return aiohttp's arguments for a request that only the node with this key can read."""
         if not key:

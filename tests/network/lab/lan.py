@@ -162,9 +162,10 @@ class Lan:
     def readdress(self, addresses: Iterable[str]) -> None:
         """Give the machines these addresses, as a router does after its restart."""
         changed = {at: new for at, new in enumerate(addresses) if new != self.address(at)}
-        for number, address in changed.items():
-            steps = ["addr flush dev eth0 scope global", f"addr add {address}/24 brd + dev eth0"]
-            run("ip", "-n", self.namespaces[number], "-batch", "-", stdin=steps)
+        # No two machines have one address at any moment.
+        for step in ("addr flush dev eth0 scope global", "addr add {}/24 brd + dev eth0"):
+            for number, address in changed.items():
+                run("ip", "-n", self.namespaces[number], *step.format(address).split())
         self._addresses |= changed
 
     def connect(self, machine: int, host: str, port: int, within_s: float) -> socket.socket:

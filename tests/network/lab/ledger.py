@@ -89,6 +89,11 @@ def ended_in_database(folder: Path) -> Counter[bool]:
     return Counter(state == DONE and done is not None for *_, state, done in rows)
 
 
+def members_in_database(folder: Path) -> int:
+    """Count the members in a node's database; a new one is recorded a moment after it joins."""
+    return len(_read(folder, "SELECT 1 FROM nodes"))
+
+
 def _read(folder: Path, sql: str) -> Rows:
     with _reading(folder) as path, closing(open_reader(path)) as database:
         return database.execute(sql).fetchall()

@@ -16,7 +16,7 @@ NODE, BLOB = b"cut!" * 4, Blob(sha="0" * 64, size=9)
 pytestmark = pytest.mark.posix  # Windows itself ends the connections from a lost address
 
 
-@pytest.mark.parametrize("kind", ["request", "download"])
+@pytest.mark.parametrize("kind", ["request", "download", "request from a lost address"])
 async def test_a_cut_ends_what_waits_for_an_answer(kind) -> None:
     callers = asyncio.Queue()
     server = await asyncio.start_server(lambda *ends: callers.put_nowait(ends), "127.0.0.1")
@@ -24,11 +24,14 @@ async def test_a_cut_ends_what_waits_for_an_answer(kind) -> None:
     with ThreadPoolExecutor() as threads:
         async with server, PeerBlobs(NODE, threads) as peers:
             waiting = asyncio.create_task(  # noqa: TID251 -- it is awaited below
-                peers.which(url, [BLOB]) if kind == "request" else peers.read(url, BLOB, 0, 9, len)
+                peers.which(url, [BLOB]) if "request" in kind else peers.read(url, BLOB, 0, 9, len)
             )
             reader, writer = await callers.get()
             await reader.readline()
-            lines_of(NODE).cut(URL(url))
+            if "lost" in kind:
+                lines_of(NODE).cut_from(lambda own: own == "127.0.0.1")
+            else:
+                lines_of(NODE).cut(URL(url))
             with pytest.raises(FarmUnreachable) as raised:
                 await waiting
             writer.close()

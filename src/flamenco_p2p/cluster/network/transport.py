@@ -7,6 +7,7 @@ import logging
 import math
 import random
 from collections.abc import Callable
+from functools import cache
 from typing import Final
 
 import aiohttp
@@ -255,8 +256,9 @@ class Transport:
 
     def _check_own_addresses(self) -> None:
         """End connections from an address that this machine has lost; Linux keeps them open."""
-        connections = self._peers.all_connections()
-        for lost in filter(is_lost, {connection.own_host for connection in connections}):
+        connections, is_lost_now = self._peers.all_connections(), cache(is_lost)
+        self._lines.cut_from(is_lost_now)  # their peer's connection may have been replaced already
+        for lost in filter(is_lost_now, {connection.own_host for connection in connections}):
             self._targets.on_own_address_lost(Address(lost, self.relay.own_address.port))
             for connection in connections:
                 if connection.own_host == lost:
