@@ -9,6 +9,7 @@ from typing import Any
 import click
 
 from flamenco_p2p import __version__
+from flamenco_p2p.cli import exit_on_interrupt
 from flamenco_p2p.cli.command_list import COMMANDS
 from flamenco_p2p.cli.errors import ErrorReportingGroup
 from flamenco_p2p.cli.libraries import lean_imports
@@ -130,8 +131,9 @@ def program(
     variables, or in the file flamenco-p2p.toml in the data folder.
     """
     if context.invoked_subcommand is None:
-        from flamenco_p2p.cli.node.run import as_settings, run
-        from flamenco_p2p.cli.node.signals import end_with_input
+        with exit_on_interrupt():
+            from flamenco_p2p.cli.node.run import as_settings, run
+            from flamenco_p2p.cli.node.signals import end_with_input
 
         if until_input_ends:
             end_with_input()

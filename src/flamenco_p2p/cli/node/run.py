@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import os
 import socket
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Iterator, Mapping
+from contextlib import ExitStack, asynccontextmanager, contextmanager
 from pathlib import Path
+from threading import Thread
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import urlsplit
 
@@ -31,7 +31,13 @@ from flamenco_p2p.cli.node.signals import StopSignals
 from flamenco_p2p.cli.node.temporary_start import check_temporary
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
-from flamenco_p2p.config import ALL_INTERFACES, Config, load_config, write_template
+from flamenco_p2p.config import (
+    ALL_INTERFACES,
+    Config,
+    load_config,
+    secrets_withheld,
+    write_template,
+)
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.farm.errors import Conflict, FarmError, NodeRestarting, Refused
 from flamenco_p2p.farm.software import UpdateOrder
@@ -113,19 +119,24 @@ def run(
     if autostarted and continue_without_window():
         return 0
     until_s = clock.steady_s() + _OTHER_START_S
-    while True:
-        try:
-            return _run_with_updates(data_dir, flags, open_page=open_page, by_hand=not autostarted)
-        except Conflict as conflict:
-            if autostarted:  # its user was faster
-                print_line(conflict.problem)
+    with StopSignals() as signals:
+        while True:
+            try:
+                return _run_with_updates(
+                    data_dir, flags, signals, open_page=open_page, by_hand=not autostarted
+                )
+            except Conflict as conflict:
+                if autostarted:  # its user was faster
+                    print_line(conflict.problem)
+                    return 0
+                if not open_page or clock.steady_s() > until_s:
+                    raise
+            if (url := read_address(data_dir)) is not None and _is_listening(url):
+                print_line(f"This machine's node is running already. Its page: {url}")
+                return click.launch(url)
+            time.sleep(0.25)  # the other node starts or ends just now
+            if signals.has_come:
                 return 0
-            if not open_page or clock.steady_s() > until_s:
-                raise
-        if (url := read_address(data_dir)) is not None and _is_listening(url):
-            print_line(f"This machine's node is running already. Its page: {url}")
-            return click.launch(url)
-        time.sleep(0.25)  # the other node starts or ends just now
 
 
 def _is_listening(url: str) -> bool:
@@ -145,14 +156,19 @@ class _Update(NamedTuple):
 
 
 def _run_with_updates(
-    data_dir: Path, flags: Mapping[str, Any], *, open_page: bool, by_hand: bool
+    data_dir: Path,
+    flags: Mapping[str, Any],
+    signals: StopSignals,
+    *,
+    open_page: bool,
+    by_hand: bool,
 ) -> int:
     """Run the node; from its first update on, supervise it."""
     is_supervised = supervisor.is_supervised()
     if not is_supervised and read_state(data_dir).trial is not None:
-        return supervisor.supervise(data_dir, sys.argv[1:])
+        return supervisor.supervise(data_dir, sys.argv[1:], signals)
     end = _run_with_restarts(
-        data_dir, flags, open_page=open_page, by_hand=by_hand, is_supervised=is_supervised
+        data_dir, flags, signals, open_page=open_page, by_hand=by_hand, is_supervised=is_supervised
     )
     if isinstance(end, int):
         if end != EXIT_INTERNAL_ERROR:
@@ -162,20 +178,26 @@ def _run_with_updates(
     print_line(f"The node restarts with version {end.order.build.version}.")
     supervisor.begin_trial(data_dir, end.order)
     if is_supervised:
-        return supervisor.EXIT_FOR_UPDATE
+        return 0 if signals.has_come else supervisor.EXIT_FOR_UPDATE
     arguments = [one for one in sys.argv[1:] if one != "--open"]
-    return supervisor.supervise(data_dir, [*arguments, *end.options])
+    return supervisor.supervise(data_dir, [*arguments, *end.options], signals)
 
 
 def _run_with_restarts(
-    data_dir: Path, flags: Mapping[str, Any], *, open_page: bool, by_hand: bool, is_supervised: bool
+    data_dir: Path,
+    flags: Mapping[str, Any],
+    signals: StopSignals,
+    *,
+    open_page: bool,
+    by_hand: bool,
+    is_supervised: bool,
 ) -> _Update | int:
     use_less_memory()
-    with open_data_folder(data_dir) as folder:
+    with secrets_withheld() as environ, open_data_folder(data_dir) as folder:
         if not is_supervised:  # a supervisor may run from a former version
             delete_unused_builds(data_dir)
         folder.write_start_options(lasting_options(flags))
-        settings = load_config(data_dir, os.environ, flags)
+        settings = load_config(data_dir, environ, flags)
         config = replace(
             settings.config, started_by_hand=by_hand, returns=by_hand and bool(flags.get("join"))
         )
@@ -192,7 +214,7 @@ def _run_with_restarts(
         with node_log(data_dir, config.log_level) as log_file:
             for warning in warnings:
                 log.info("%s", warning)  # a service has no terminal
-            starts, signals = RestartLimit(clock.steady_s()), StopSignals()
+            starts = RestartLimit(clock.steady_s())
             while isinstance(
                 end := _run_until_exit(config, folder, log_file, signals, open_page=open_page),
                 FarmError,
@@ -249,37 +271,48 @@ def _run_until_exit(
         return cause
 
 
+@asynccontextmanager
+async def _stoppable_node(
+    config: Config, folder: DataFolder, signals: StopSignals
+) -> AsyncIterator[RunningNode]:
+    """Run a node for which a signal and the command `stop` are the same, until it has ended."""
+    from flamenco_p2p.node import running_node  # slow to import, and only needed here
+
+    soon = asyncio.get_running_loop().call_soon_threadsafe
+    with ExitStack() as until_end:
+        async with running_node(config, folder) as node:
+            until_end.enter_context(signals.calling(lambda _: soon(node.stop_requested.set)))
+            yield node
+    if node.stop_requested.is_set():
+        signals.has_come = True
+
+
 async def _run_node(
     config: Config, folder: DataFolder, log_file: Path, signals: StopSignals, *, open_page: bool
 ) -> FarmError | _Update | int:
     """Run the node; return its exit status, or its fatal error."""
-    from flamenco_p2p.node import running_node  # slow to import, and only needed here
-
-    stop = signals.listen()
     await asyncio.to_thread(_complete_installation)  # before any hint names its command
-    async with running_node(config, folder) as node:
+    async with _stoppable_node(config, folder, signals) as node:
         for line in _startup_lines(config, node, folder.path, log_file):
             print_line(line)
-        if open_page:
-            await asyncio.to_thread(click.launch, node.url)
+        if open_page and not signals.has_come:  # a browser may only return when it is closed
+            Thread(target=click.launch, args=[node.url], daemon=True).start()
         async with background(_introduce(config, node)) as group:
-            stop_requests = [group.create_task(each.wait()) for each in (stop, node.stop_requested)]
-            ends = [*stop_requests, *_own_ends(node)]
-            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
-            for each in stop_requests:
-                each.cancel()
+            stop = group.create_task(node.stop_requested.wait())
+            await asyncio.wait([stop, *_own_ends(node)], return_when=asyncio.FIRST_COMPLETED)
+            stop.cancel()
         if node.fatal_error.done():
             return node.fatal_error.result()
         if node.worker is not None and node.worker.node_exit_status.done():
             return node.worker.node_exit_status.result()
         if node.temporary is not None and node.temporary.reason.done():
             return _announce_leaving(node.temporary.reason.result())
-        if stop.is_set() or not node.update.done():
+        if signals.has_come or not node.update.done():
             print_note(
                 "Stopping; running frames are requeued. Press Ctrl+C again to stop at once, "
                 "without saving the newest ones."
             )
-    if stop.is_set() or node.stop_requested.is_set():
+    if signals.has_come:
         return 0
     return _Update(
         node.update.result(), () if config.port == node.port else (f"--port={node.port}",)

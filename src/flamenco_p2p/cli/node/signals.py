@@ -2,47 +2,78 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import signal
 import sys
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from threading import Thread
+from threading import Thread, Timer
+from typing import Final, Self
 
 import psutil
 
-from flamenco_p2p.cli import EXIT_INTERRUPTED
+from flamenco_p2p import clock
+from flamenco_p2p.cli import EXIT_INTERRUPTED, STOP_SIGNALS
+
+START_LIMIT_S: Final = 5.0
+_ECHO_S: Final = 1.0  # a SIGTERM to all processes of a service also comes through the supervisor
 
 
 class StopSignals:
-    """Stops the node on the first SIGINT or SIGTERM, and kills it on the second; SIGHUP stops it.
+    """Takes SIGINT, SIGTERM and SIGHUP for a node's whole life, through its restarts and updates.
 
-    `has_come` outlasts the node's event loop, as a signal may come while the node restarts.
+    The first one stops the node in good order, and a second SIGINT or SIGTERM kills it. A node that
+    is still starting `START_LIMIT_S` after the first one is killed, too: it may hang.
     """
 
     def __init__(self) -> None:
         self.has_come = False
+        self._first_s: float | None = None
+        self._number: int = signal.SIGTERM
+        self._stop: Callable[[int], object] | None = None
+        self._limit = Timer(START_LIMIT_S, _force_exit, [0])
 
-    def listen(self) -> asyncio.Event:
-        """Return an event of the running loop that is set when the node should stop."""
-        loop, stop = asyncio.get_running_loop(), asyncio.Event()
+    def __enter__(self) -> Self:
+        self._before = {one: signal.signal(one, self._on_signal) for one in STOP_SIGNALS}
+        _on_closed_terminal(self._request_stop)
+        return self
 
-        def request_stop(*_: object) -> None:
-            self.has_come = True
-            if not loop.is_closed():
-                loop.call_soon_threadsafe(stop.set)
+    def __exit__(self, *_error: object) -> None:
+        for number, handler in self._before.items():
+            signal.signal(number, handler)
+        self._limit.cancel()
 
-        for number in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(number, lambda *_: _force_exit() if stop.is_set() else request_stop())
-        on_closed_terminal(request_stop)
+    @contextmanager
+    def calling(self, stop: Callable[[int], object]) -> Iterator[None]:
+        """Call `stop` with the first signal's number; at once if one has come before."""
+        self._stop = stop
+        try:
+            if self.has_come:
+                self._limit.cancel()
+                stop(self._number)
+            yield
+        finally:
+            self._stop = None
+
+    def _on_signal(self, number: int, _frame: object) -> None:
+        if self._first_s is None:
+            self._first_s = clock.steady_s()
+            self._request_stop(number)
+        elif number == signal.SIGINT or clock.steady_s() - self._first_s > _ECHO_S:
+            _force_exit()
+
+    def _request_stop(self, number: int) -> None:
         if self.has_come:
-            stop.set()
-        return stop
+            return
+        self.has_come, self._number = True, number
+        if self._stop is None:
+            self._limit.start()
+        else:
+            self._stop(number)
 
 
-def on_closed_terminal(stop: Callable[[int], object]) -> None:
+def _on_closed_terminal(stop: Callable[[int], object]) -> None:
     """Call `stop` once, with the signal's number, when the terminal is closed; not after nohup."""
 
     def on_hangup(number: int, _frame: object) -> None:
@@ -71,9 +102,9 @@ def end_with_input() -> None:
     Thread(target=wait, daemon=True).start()
 
 
-def _force_exit() -> None:
+def _force_exit(status: int = EXIT_INTERRUPTED) -> None:
     """Kill all child processes and exit. Acknowledged changes are on disk already."""
     for child in psutil.Process().children(recursive=True):
         with suppress(psutil.Error):
             child.kill()
-    os._exit(EXIT_INTERRUPTED)
+    os._exit(status)

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from flamenco_p2p import clock, disk, updates
 from flamenco_p2p.cli.hints import started_as
-from flamenco_p2p.cli.node.signals import on_closed_terminal
+from flamenco_p2p.cli.node.signals import StopSignals
 from flamenco_p2p.cli.output import print_note
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
@@ -70,11 +70,12 @@ class Supervisor:
                     f"A node is running already with the data folder {self._data_dir}.",
                     remedy="Use that one, or start another with its own --data-dir.",
                 )
-            while (status := self._run_once()) is None and not self._is_stopping:
-                pass
+            status = None
+            while status is None and not self._is_stopping:
+                status = self._run_once()
         return status or 0
 
-    def pass_signal(self, number: int, _frame: object = None) -> None:
+    def pass_signal(self, number: int) -> None:
         """Let the node stop. On Windows, it gets Ctrl+C by itself."""
         self._is_stopping = True
         if self._child is not None and sys.platform != "win32":
@@ -90,7 +91,7 @@ class Supervisor:
             status = why
         else:
             status = self._run_current(state)
-        if status == EXIT_FOR_UPDATE:
+        if status == EXIT_FOR_UPDATE or (self._is_stopping and status == -signal.SIGTERM):
             return None
         return 128 - status if status < 0 else status
 
@@ -121,6 +122,7 @@ class Supervisor:
                 if now is None or now.order != order:  # passed
                     return child.wait()
                 if status is not None and (self._is_stopping or not now.starts):
+                    note_orderly_end(self._data_dir)  # it cannot do so during its imports
                     return int(status)
                 if status is not None:
                     return _crash_text(status, ran_s, has_joined=now.has_joined)
@@ -166,13 +168,11 @@ class Supervisor:
         return self._child
 
 
-def supervise(data_dir: Path, arguments: Sequence[str]) -> int:
+def supervise(data_dir: Path, arguments: Sequence[str], signals: StopSignals) -> int:
     """Run the node under a `Supervisor` that passes signals on; return its exit status."""
     supervisor = Supervisor(data_dir, arguments)
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, supervisor.pass_signal)
-    on_closed_terminal(supervisor.pass_signal)
-    return supervisor.run()
+    with signals.calling(supervisor.pass_signal):
+        return supervisor.run()
 
 
 def is_supervised() -> bool:
