@@ -52,6 +52,7 @@ PACKAGES = {
     "ip": "iproute2",
     "nft": "nftables",
     "mosquitto": "mosquitto",
+    "nginx": "nginx",
     "chromium-headless-shell": "chromium-headless-shell",
     "strip": "binutils",
     "Xvfb": "xvfb",

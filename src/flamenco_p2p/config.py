@@ -21,12 +21,14 @@ import re
 import socket
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 from msgspec import Struct, field, structs
 
-from flamenco_p2p.disk import write_atomically
+from flamenco_p2p.disk import create_private, write_atomically
+from flamenco_p2p.farm.access import link_in
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import UndecodableText, decode_text, is_encoding_guessed, normalize_name
@@ -65,6 +67,7 @@ RESTRICTION_TEXTS = {
     "discovery": "it does not search for others",
 }
 PREFIX = "FLAMENCO_P2P_"
+SECRET_SETTINGS = ("code", "warning_url")
 DEFAULT_PORT = 8080
 ALL_INTERFACES = frozenset({"", "0.0.0.0", "::"})  # noqa: S104 -- only compared, not used as an address
 
@@ -170,10 +173,36 @@ def load_config(folder: Path, environ: Mapping[str, str], flags: Mapping[str, An
     return LoadedConfig(config, tuple(warnings))
 
 
+@contextmanager
+def secrets_withheld() -> Iterator[Mapping[str, str]]:
+    """Take secret settings and links out of this process's environment; yield it as it was.
+
+    So no program inherits them, whatever starts it. They return for the node's next version.
+    """
+    whole, names = dict(os.environ), {PREFIX + key.upper() for key in SECRET_SETTINGS}
+    names |= {
+        name for name in (PREFIX + "MANAGER", PREFIX + "JOIN") if link_in(whole.get(name, ""))
+    }
+    withheld = {name: os.environ.pop(name) for name in names & whole.keys()}
+    try:
+        yield whole
+    finally:
+        os.environ.update(withheld)
+
+
+def configured_secrets(config: Config) -> Iterator[str]:
+    """Yield this machine's secret settings, and the addresses of proxies with a password."""
+    yield from (getattr(config, key) for key in SECRET_SETTINGS)
+    for name, value in os.environ.items():
+        if name.lower().endswith("_proxy") and "@" in value:
+            yield value
+
+
 def write_template(folder: Path) -> None:
     """Create a settings file with comments in the data folder if there is none. Blocks."""
     path = folder / FILE_NAME
     if not path.exists():
+        create_private(path)
         path.write_text(TEMPLATE, encoding="utf-8")
 
 
@@ -199,7 +228,7 @@ def save_settings(folder: Path, environ: Mapping[str, str], values: Mapping[str,
     for key, value in values.items():
         places = [place for place in _tables(document) if key in place]
         (places or [document])[-1][key] = value
-    write_atomically(path, document.as_string().encode())
+    write_atomically(path, document.as_string().encode(), private=True)
 
 
 def parse_host(text: str) -> tuple[str, int]:

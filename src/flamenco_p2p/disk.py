@@ -302,9 +302,21 @@ def write_atomically(
     replace(part, path)
 
 
-def write_quickly(path: Path, content: bytes) -> None:
+def create_private(path: Path) -> None:
+    """Create an empty file that only its owner can read, unless it exists.
+
+    An existing one is not opened: closing it would end the locks that SQLite holds on it. Errors
+    are left to the code that writes the file.
+    """
+    with suppress(OSError):
+        path.touch(0o600, exist_ok=False)
+
+
+def write_quickly(path: Path, content: bytes, *, private: bool = False) -> None:
     """Replace a small file in one step, without waiting for the disk."""
     part = path.with_name(path.name + ".part")
+    if private:
+        create_private(part)
     part.write_bytes(content)
     replace(part, path)
 

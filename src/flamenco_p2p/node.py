@@ -26,7 +26,7 @@ from flamenco_p2p.client.lines import open_lines
 from flamenco_p2p.cluster.service import ClusterService
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.compiler.job_compiler import JobCompiler
-from flamenco_p2p.config import Config, os_name
+from flamenco_p2p.config import Config, configured_secrets, os_name
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.devices import DeviceNeed
@@ -40,6 +40,7 @@ from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.files.blobs.store import BlobStore
+from flamenco_p2p.files.private_folder import OWN_STORAGE, make_private
 from flamenco_p2p.integrations.hooks.service import HookContext
 from flamenco_p2p.integrations.provider.temporary_node import TemporaryNode
 from flamenco_p2p.integrations.service import Integrations
@@ -122,7 +123,7 @@ class _Node:
         self.config = config
         self.folder = folder
         self.stack = stack
-        self.own_storage = folder.path / "shared-storage"
+        self.own_storage = folder.path / OWN_STORAGE
         self.bus = EventBus()
         self.server = HttpServer(config.host, config.port)
         self.worker: WorkerService | None = None
@@ -131,10 +132,12 @@ class _Node:
 
     async def open_cluster(self) -> None:
         """Open this node's copy of the farm's data."""
+        await asyncio.to_thread(make_private, self.folder.path)
         identity = await asyncio.to_thread(self.folder.identity)
         self.id = identity.node
         self.lines = open_lines(self.id, identity.private_key)
         self.token = await asyncio.to_thread(self.folder.token)
+        self.secrets = self.token, identity.private_key.hex(), *configured_secrets(self.config)
         self.cluster = ClusterService(
             self.config, self.folder, identity, bus=self.bus, port=lambda: self.server.port
         )
@@ -164,8 +167,9 @@ class _Node:
         self.compiler = JobCompiler(scripts)
         self.stack.push_async_callback(self.compiler.close)
         self.settings = Settings(
-            cluster.replica, reads, platform=os_name(), own_storage=str(self.own_storage)
-        )
+            cluster.replica, reads, platform=os_name(), own_storage=str(self.own_storage),
+            own_secrets=self.secrets,
+        )  # fmt: skip
         cluster.membership.allows_caller = self.settings.allows_caller
         # If the farm has no shared storage, Shaman and the file transfers use the same store here.
         self.blobs = BlobStore(
@@ -379,7 +383,7 @@ def _import_optional_parts(config: Config) -> None:
 def _emptied_folder(folder: Path) -> Path:
     """Return a folder without the files of an earlier run."""
     shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(parents=True)
+    folder.mkdir(mode=0o700, parents=True)
     return folder
 
 

@@ -19,6 +19,7 @@ from flamenco_p2p.api.middleware.cross_origin import (
 from flamenco_p2p.api.middleware.error_responses import error_middleware
 from flamenco_p2p.api.middleware.forwarding import Forwarding, add_age_header
 from flamenco_p2p.api.middleware.host_names import HostNames
+from flamenco_p2p.api.middleware.masking import masking_middleware
 from flamenco_p2p.api.middleware.network_access import NetworkAccess, network_access_middleware
 from flamenco_p2p.api.middleware.read_only_visitors import READ_ONLY_VISITORS, ReadOnlyVisitors
 from flamenco_p2p.api.middleware.requester import requester_middleware
@@ -58,6 +59,7 @@ def make_app(farm: Farm) -> web.Application:
             access_middleware,
             options_middleware,
             visitors.middleware,
+            masking_middleware,
             forwarding.middleware,
             requester_middleware,
         ],

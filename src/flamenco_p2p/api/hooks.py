@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from aiohttp import web
+from msgspec.structs import replace
 
+from flamenco_p2p.api.middleware.read_only_visitors import failure_for
 from flamenco_p2p.api.request_context import FARM, read_record, request_id
 from flamenco_p2p.farm.hooks import Hook
 from flamenco_p2p.wire.hooks import HookList, HookReport
@@ -11,7 +13,10 @@ from flamenco_p2p.wire.hooks import HookList, HookReport
 
 async def fetch_hooks(request: web.Request) -> HookList:
     """GET /api/p2p/v1/hooks"""
-    return HookList(hooks=await request.app[FARM].manager.hooks.shown())
+    hooks = await request.app[FARM].manager.hooks.shown()
+    return HookList(
+        hooks=[replace(one, trouble=failure_for(request, one.trouble)) for one in hooks]
+    )
 
 
 async def save_hook(request: web.Request) -> None:

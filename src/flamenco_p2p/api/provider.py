@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
-from aiohttp import web
+from functools import partial
 
+from aiohttp import web
+from msgspec.structs import replace
+
+from flamenco_p2p.api.middleware.read_only_visitors import failure_for
 from flamenco_p2p.api.request_context import FARM, read_record, request_id
 from flamenco_p2p.farm.hooks import Hook
 from flamenco_p2p.wire.provider import FailedCall, MachineRequest, ProviderStatus, RequestClaim
@@ -11,7 +15,11 @@ from flamenco_p2p.wire.provider import FailedCall, MachineRequest, ProviderStatu
 
 async def fetch_provider(request: web.Request) -> ProviderStatus:
     """GET /api/p2p/v1/provider"""
-    return await request.app[FARM].manager.provider.status()
+    status, shown = await request.app[FARM].manager.provider.status(), partial(failure_for, request)
+    return replace(
+        status, summary=shown(status.summary), trouble=shown(status.trouble),
+        requests=[replace(one, outcome=shown(one.outcome)) for one in status.requests],
+    )  # fmt: skip
 
 
 async def set_provider(request: web.Request) -> None:

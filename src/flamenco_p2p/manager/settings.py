@@ -8,7 +8,7 @@ setup. On a farm of several machines the manager stores what is uploaded.
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 
 import msgspec
 
@@ -22,14 +22,17 @@ from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.access.rows import parse_access
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
+from flamenco_p2p.rules.secrets import Secrets, secrets_in, secrets_of_hook
 from flamenco_p2p.rules.settings.farm_settings import (
     MQTT_BROKER,
     MQTT_PASSWORD,
+    SETTINGS,
     VARIABLES_PREFIX,
     FarmSettings,
     encode_value,
     parse_settings,
     setting_of,
+    setting_value,
 )
 from flamenco_p2p.rules.settings.variable_format import JOBS_VARIABLE
 from flamenco_p2p.rules.settings.variables import (
@@ -46,7 +49,8 @@ class Settings:
 
     `storage`: the path of the shared storage on this node; `jobs_folder`: the folder for jobs in
     it, and the value of `{jobs}`. `shared_folders`: what all machines can access, as paths here;
-    `named_folders`: the same by the name of their variable, "" for the shared storage.
+    `named_folders`: the same by the name of their variable, "" for the shared storage. `secrets`:
+    those of the farm, and this machine's `own_secrets`.
     """
 
     def __init__(
@@ -56,11 +60,13 @@ class Settings:
         *,
         platform: str,
         own_storage: str,
+        own_secrets: Collection[str] = (),
     ) -> None:
         self._proposer = proposer
         self._reads = reads
         self._platform = platform
         self._own_storage = own_storage
+        self._own_secrets = own_secrets
         self._stored: dict[str, str | None] = {}
         self._listeners: list[Callable[[], None]] = []
         self._rebuild()
@@ -68,6 +74,7 @@ class Settings:
     def _rebuild(self) -> None:
         self.now: FarmSettings = parse_settings(self._stored)
         self.access = parse_access(self._stored)
+        self.secrets = Secrets(self._known_secrets(), self.access)
         own = VariableTable(self.now.variables, manager_platform=self._platform)
         path = self.now.shared_storage_path
         self.storage = self._normalize_path(
@@ -88,6 +95,13 @@ class Settings:
         self._allowed_networks = [ipaddress.ip_network(each) for each in self.now.allowed_networks]
         for listener in self._listeners:
             listener()
+
+    def _known_secrets(self) -> Iterator[str]:
+        values = (str(setting_value(self.now, key)) for key, one in SETTINGS.items() if one.secret)
+        for value in (*self._own_secrets, *values):
+            yield from secrets_in(value)
+        for text in self.stored_below(HOOK_PREFIX).values():
+            yield from secrets_of_hook(text)
 
     def _normalize_path(self, path: str) -> str:
         """Return a folder with single separators of this platform, and none at its end."""

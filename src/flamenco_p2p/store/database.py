@@ -15,6 +15,7 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p import system_errors
+from flamenco_p2p.disk import create_private
 from flamenco_p2p.farm.errors import ProgramTooOld
 
 log = logging.getLogger(__name__)
@@ -86,6 +87,7 @@ def open_database(path: Path, kind: str, *, durable: bool) -> sqlite3.Connection
     `sqlite3.DatabaseError` if the file is damaged, `ProgramTooOld` if a newer version wrote it.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
+    create_private(path)  # SQLite gives its other files the same permissions
     db = sqlite3.connect(path, isolation_level=None, check_same_thread=False, timeout=20)
     with closed_on_error(db):
         db.execute("PRAGMA journal_mode = WAL")

@@ -18,6 +18,7 @@ from flamenco_p2p.rules.journal import (
     describe_requester,
     journal_action,
 )
+from flamenco_p2p.rules.secrets import without_quotes
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.reader import Reads, query
 from flamenco_p2p.store.rows import JobRow
@@ -71,7 +72,7 @@ class JournalQuery(Struct, frozen=True, kw_only=True):
     """Which entries are wanted; None or an empty value selects all.
 
     `who` and `search`: texts in the name of the person, and in the whole entry. `after`: an
-    entry's id.
+    entry's id. `quotes`: what failed hooks and providers have said is shown, and searched.
     """
 
     topics: tuple[Topic, ...] = ()
@@ -82,6 +83,7 @@ class JournalQuery(Struct, frozen=True, kw_only=True):
     until_ms: int | None = None
     after: bytes | None = None
     limit: int = MAX_ENTRIES
+    quotes: bool = False
 
     def matches(self, entry: JournalEntry) -> bool:
         """Return whether an entry is wanted, apart from its time."""
@@ -109,7 +111,7 @@ class Journal(Reads):
                 )
             before = (position[0], query.after)
         entries: list[JournalEntry] = []
-        for entry in _lines(db, before):
+        for entry in _lines(db, before, quotes=query.quotes):
             if entry.at_ms < query.since_ms or len(entries) == query.limit:
                 break
             if query.matches(entry):
@@ -117,9 +119,12 @@ class Journal(Reads):
         return entries
 
 
-def _lines(db: sqlite3.Connection, before: tuple[int, bytes]) -> Iterator[JournalEntry]:
+def _lines(
+    db: sqlite3.Connection, before: tuple[int, bytes], *, quotes: bool
+) -> Iterator[JournalEntry]:
     for id_, hlc, name, place, deed, about, called, detail in db.execute(JOURNAL["lines"], before):
-        requester, (topic, what) = Requester(name, place), describe_action(deed, called, detail)
+        shown = without_quotes(detail) if deed in ("hook", "provider") and not quotes else detail
+        requester, (topic, what) = Requester(name, place), describe_action(deed, called, shown)
         yield JournalEntry(
             id=id_, at_ms=hlc >> 16, asker=requester, who=describe_requester(requester), what=what,
             topic=topic,

@@ -38,7 +38,7 @@ def move_to_quarantine(path: Path, name: str = "") -> Path | None:
     if not path.exists():
         return None
     target = path.parent / QUARANTINE_FOLDER / (name or unused_name(path))
-    target.parent.mkdir(exist_ok=True)
+    target.parent.mkdir(mode=0o700, exist_ok=True)
     for side in sqlite_side_files(path):
         rename_durably(side, target.with_name(target.name + side.name[len(path.name) :]))
     rename_durably(path, target)

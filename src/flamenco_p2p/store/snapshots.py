@@ -10,7 +10,7 @@ import hashlib
 import logging
 import sqlite3
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 import msgspec
@@ -49,7 +49,7 @@ def make_snapshot(farm_db: Path, folder: Path) -> Snapshot:
     Blocks for about as long as the disk takes; the writer goes on meanwhile. Raises
     `DamagedDatabase`, or another `sqlite3.Error` or `OSError` if the disk is full.
     """
-    folder.mkdir(parents=True, exist_ok=True)
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     part = folder / "unfinished"
     _delete(part)
     try:
@@ -82,7 +82,7 @@ def stored_snapshots(folder: Path) -> list[Snapshot]:
 
 def adopt_snapshot(received: Path, folder: Path) -> Path:
     """Move a checked snapshot of another node, a file on the same disk, into the folder."""
-    folder.mkdir(parents=True, exist_ok=True)
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     with closing(open_reader(received)) as db:
         index = load_metadata(db).index
     path = folder / f"{index:019d}.{_digest(received)}.db"
@@ -142,6 +142,8 @@ def install_snapshot(
     """
     if raft_log.pending_swap is None:
         if incoming.exists() or not (folder / INCOMING).exists():
+            with suppress(OSError):  # a disk without permissions
+                incoming.chmod(0o600)  # it leaves a private folder
             flush(incoming)
             rename_durably(incoming, folder / INCOMING)
         on_step("the new one is here")

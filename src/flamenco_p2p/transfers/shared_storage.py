@@ -125,7 +125,7 @@ class SharedStorage:
             if proven.get(folder) != mark:
                 content = msgspec.json.encode({**proven, folder: mark})
                 with suppress(OSError):
-                    await asyncio.to_thread(write_atomically, self._memory, content)
+                    await asyncio.to_thread(write_atomically, self._memory, content, private=True)
         return True
 
     async def _views_of_others(self, name: str) -> list[FolderView]:

@@ -11,10 +11,11 @@ from aiohttp import web
 
 from flamenco_p2p import clock, networks
 from flamenco_p2p.api.local_user import is_from_this_machine, require_local_user
+from flamenco_p2p.api.middleware.read_only_visitors import failure_for
 from flamenco_p2p.api.own_user import is_own_user, is_proxied
-from flamenco_p2p.api.request_context import FARM, Farm, read_id, read_record, request_id
+from flamenco_p2p.api.request_context import FARM, read_id, read_record, request_id
 from flamenco_p2p.client.peer_session import PeerSession
-from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, NodeView
+from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView
 from flamenco_p2p.farm.errors import FarmError, NotAllowed
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id, parse_id
 from flamenco_p2p.rules.cluster.node_urls import why_unreachable
@@ -36,13 +37,15 @@ _GOODBYE_S: Final = 3.0
 
 async def get_cluster(request: web.Request) -> Cluster:
     """GET /api/p2p/v1/cluster"""
-    return render_cluster(request.app[FARM].cluster.view(), request.app[FARM], request.host)
+    return render_cluster(request)
 
 
-def render_cluster(view: ClusterView, farm: Farm, requested_host: str) -> Cluster:
-    """Return the farm's nodes and state; `requested_host`: the address the client used."""
+def render_cluster(request: web.Request) -> Cluster:
+    """Return the farm's nodes and state, as this caller sees them."""
+    farm = request.app[FARM]
+    view = farm.cluster.view()
     nodes = tuple(
-        _render_node(node, own=node.id == farm.node_id, requested_host=requested_host)
+        _render_node(node, own=node.id == farm.node_id, requested_host=request.host)
         for node in view.nodes
     )
     manager = None if view.manager is None else format_id(view.manager)
@@ -60,7 +63,7 @@ def render_cluster(view: ClusterView, farm: Farm, requested_host: str) -> Cluste
         provisional=view.provisional,
         age_s=view.age_s,
         strangers=tuple(_render_unknown_farm(stranger) for stranger in view.strangers),
-        notes=(*view.notes, *farm.problems()),
+        notes=(*view.notes, *(failure_for(request, one) for one in farm.problems())),
         unreachable=why_unreachable(farm.host),
         locked=farm.lock.lines.locked,
         has_provider=farm.manager.settings.has_provider,

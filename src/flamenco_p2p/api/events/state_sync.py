@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
-from functools import partial
 from typing import Final
 
 from aiohttp import hdrs, web
@@ -18,7 +17,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.api.cluster.membership import render_cluster as render_cluster
 from flamenco_p2p.api.events.event_stream import EVENT_STREAM_TYPE, WRITE_TIMEOUT_S
 from flamenco_p2p.api.events.log_position import format_log_position, parse_log_position
-from flamenco_p2p.api.middleware.read_only_visitors import READ_ONLY_VISITORS
+from flamenco_p2p.api.middleware.read_only_visitors import only_looks
 from flamenco_p2p.api.operations.query_parameters import read_task_query
 from flamenco_p2p.api.pages.farm_page import read_page
 from flamenco_p2p.api.request_context import FARM, Farm, context_of, job_in_path, read_job_id
@@ -63,8 +62,7 @@ class _StateStream:
         self, farm: Farm, request: web.Request, stream: EventStream, job: JobId | None, page: str
     ) -> None:
         self._farm = farm
-        self._host = request.host
-        self._is_read_only = partial(request.app[READ_ONLY_VISITORS].is_read_only, request)
+        self._request = request
         self._page = page
         self._stream = stream
         self._job = job
@@ -129,7 +127,7 @@ class _StateStream:
         if is_same_summary and now_s - self._checked_s < CLUSTER_POLL_S:
             return UNSET
         self._checked_s = now_s
-        cluster = render_cluster(farm.cluster.view(), farm, self._host)
+        cluster = render_cluster(self._request)
         nodes = [structs.replace(node, applied=0, lag=0, seen_s=None) for node in cluster.nodes]
         strangers = [stranger.farm for stranger in cluster.strangers]
         state = (
@@ -152,7 +150,7 @@ class _StateStream:
             news = structs.replace(
                 news, cluster=cluster, status=manager.housekeeping.status,
                 name=self._farm.name,
-                guest=self._is_read_only(),
+                guest=only_looks(self._request),
             )  # fmt: skip
         position = format_log_position(self._farm.cluster, index)
         return b"id: %s\ndata: %s\n" % (position.encode(), encode(news))

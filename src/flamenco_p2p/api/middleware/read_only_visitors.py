@@ -18,6 +18,7 @@ from flamenco_p2p.farm.access import Role
 from flamenco_p2p.farm.errors import NotAllowed
 from flamenco_p2p.networks import Networks
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
+from flamenco_p2p.rules.secrets import without_quotes
 
 WRITE_OPERATIONS: Final = frozenset(
     op.operation_id
@@ -63,3 +64,13 @@ class ReadOnlyVisitors:
 READ_ONLY_VISITORS: web.AppKey[ReadOnlyVisitors] = web.AppKey(
     "read_only_visitors", ReadOnlyVisitors
 )
+
+
+def only_looks(request: web.Request) -> bool:
+    """Return whether the caller has the role `look`, as a visitor or by a link."""
+    return request.app[READ_ONLY_VISITORS].is_read_only(request)
+
+
+def failure_for(request: web.Request, failure: str) -> str:
+    """Return why a hook, provider or notification has failed, as the caller may read it."""
+    return without_quotes(failure) if only_looks(request) else failure

@@ -112,7 +112,7 @@ class AddressBook:
         peers = tuple(map(self._stored_peer, self.nodes()))
         content = msgspec.json.encode(_StoredAddressBook(_FORMAT, peers))
         try:
-            await asyncio.to_thread(write_quickly, self._path, content)
+            await asyncio.to_thread(write_quickly, self._path, content, private=True)
             self._problem_log.resolve()
         except OSError as error:
             self._problem_log.report(error.strerror)

@@ -94,7 +94,7 @@ class _Download:
 
     def find_partial_file(self) -> None:
         """Find the partial file of an earlier try; delete all others."""
-        self._folder.mkdir(parents=True, exist_ok=True)
+        self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         for complete_file in self._folder.glob("*.db"):
             complete_file.unlink()  # downloaded, but never used
         for path in self._folder.glob("*.part"):

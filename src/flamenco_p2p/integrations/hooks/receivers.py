@@ -20,6 +20,7 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.hooks import PROVIDER, Hook
 from flamenco_p2p.farm.text import end_sentence, normalize_name
 from flamenco_p2p.files.hook_commands import find_program, load_command
+from flamenco_p2p.integrations.hooks.service import HookContext
 from flamenco_p2p.integrations.notifier import DeliveryFailed
 from flamenco_p2p.integrations.routes import route_to
 from flamenco_p2p.rules.durations import format_duration
@@ -47,7 +48,7 @@ class NothingDone(DeliveryFailed):
 async def send(
     name: str,
     hook: Hook,
-    data_dir: Path,
+    context: HookContext,
     message: HookMessage | MachineRequest,
     variables: Mapping[str, str],
 ) -> None:
@@ -55,7 +56,7 @@ async def send(
     if hook.address:
         await _post(hook, message)
     else:
-        await _run_command(name, hook, data_dir, message, variables)
+        await _run_command(name, hook, context, message, variables)
 
 
 async def _post(hook: Hook, message: HookMessage | MachineRequest) -> None:
@@ -117,9 +118,14 @@ def _quoted(text: str) -> str:
 
 
 async def _run_command(
-    name: str, hook: Hook, data_dir: Path, message: msgspec.Struct, variables: Mapping[str, str]
+    name: str,
+    hook: Hook,
+    context: HookContext,
+    message: msgspec.Struct,
+    variables: Mapping[str, str],
 ) -> None:
     """Run a command with a message as its input."""
+    data_dir = context.data_dir
     command = await asyncio.to_thread(load_command, data_dir, name)
     if command is None or command.id != hook.command_id or not command.argv:
         raise NothingDone("Its command is not on its machine. Add it there again.")
@@ -159,7 +165,8 @@ async def _run_command(
             return
         outcome = f"The command ended with status {status}"
         failure = NothingDone if status == _EXIT_TRY_LATER else DeliveryFailed
-    lines = output.decode("utf-8", "replace").splitlines()[-_KEPT_LINES:]
+    text = context.settings.secrets.mask(output.decode("utf-8", "replace"))
+    lines = text.splitlines()[-_KEPT_LINES:]
     log_name = "provider.txt" if name == PROVIDER else f"hook-{name}.txt"
     await asyncio.to_thread(_save_output, data_dir / "logs" / log_name, lines)
     last = next(filter(None, map(normalize_name, reversed(lines))), "")[:_MAX_QUOTED]
@@ -168,7 +175,7 @@ async def _run_command(
 
 def _save_output(path: Path, lines: list[str]) -> None:
     with suppress(OSError):  # the last line is reported anyway
-        path.parent.mkdir(exist_ok=True)
+        path.parent.mkdir(mode=0o700, exist_ok=True)
         path.write_text("".join(f"{line}\n" for line in lines), "utf-8", "replace")
 
 

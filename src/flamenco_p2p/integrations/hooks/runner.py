@@ -203,7 +203,7 @@ class HookRunner:
             "FLAMENCO_JOB": message.job.id,
         }  # fmt: skip
         try:
-            await send(self._name, self.hook, self._context.data_dir, message, variables)
+            await send(self._name, self.hook, self._context, message, variables)
         except DeliveryFailed as error:
             await self._record_failure(progress, event, tries, error)
             return

@@ -1,0 +1,128 @@
+"""Keep other users of this machine from reading the data folder. Everything here blocks.
+
+They must still reach a shared storage in it. On Windows they can pass through a closed folder;
+elsewhere it stays open, and its entries are closed. A umask would also close delivered frames.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+import stat
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+from flamenco_p2p.node_search import ADDRESS_FILE
+
+log = logging.getLogger(__name__)
+
+OWN_STORAGE: Final = "shared-storage"
+
+_PUBLIC_FILES: Final = (ADDRESS_FILE,)
+_LASTING_FOLDERS: Final = ("hooks", "job-files", "logs", "work", "worker")
+_PRIVATE_FOLDERS: Final = (*_LASTING_FOLDERS, "attic", "incoming", "snapshots", "submitting")
+"""Other folders hold programs or the shared storage, or people have made them, as for frames."""
+
+
+def make_private(folder: Path) -> None:
+    """Close a data folder, also one of an older version; warn if its disk refuses that."""
+    for name in _LASTING_FOLDERS:
+        with _warning(folder / name):
+            (folder / name).mkdir(mode=0o700, exist_ok=True)
+    with _warning(folder):
+        _close(folder)
+
+
+def _is_public(entry: Path) -> bool:
+    return entry.name not in _PRIVATE_FOLDERS if entry.is_dir() else entry.name in _PUBLIC_FILES
+
+
+@contextmanager
+def _warning(path: Path) -> Iterator[None]:
+    try:
+        yield
+    except FileNotFoundError:
+        pass
+    except OSError as error:
+        log.warning("other users of this machine may be able to read %s: %s", path, error.strerror)
+
+
+if sys.platform == "win32":
+    import ctypes
+    from ctypes import byref, c_int, c_ulong, c_void_p, c_wchar_p
+
+    _SECURITY: Final = ctypes.WinDLL("advapi32", use_last_error=True)
+    _FILE: Final = 1  # SE_FILE_OBJECT
+    _ACL: Final = 4  # DACL_SECURITY_INFORMATION
+    _PROTECTED_ACL: Final = c_ulong(0x80000000 | _ACL)  # it inherits nothing
+    _QUERY: Final = 8  # TOKEN_QUERY
+    _TOKEN_USER: Final = 1
+    _ALL_USERS: Final = r";(WD|BU|AU|IU|DU)\)"
+
+    def _close(folder: Path) -> None:
+        """Leave the folder to this user, the system and administrators; its entries inherit it."""
+        acl = read_acl(folder)
+        if acl.startswith("D:P") and not re.search(_ALL_USERS, acl):
+            return  # Windows would visit each file again
+        (folder / OWN_STORAGE).mkdir(exist_ok=True)
+        for entry in filter(_is_public, folder.iterdir()):
+            with _warning(entry):  # what it has inherited becomes its own
+                _write_acl(entry, re.sub(r"(\(\w+;\w*)ID", r"\1", read_acl(entry)))
+        entries = (f"(A;OICI;FA;;;{who})" for who in (_own_user(), "SY", "BA"))
+        _write_acl(folder, "D:P" + "".join(entries))
+
+    def read_acl(path: Path) -> str:
+        """Return who may use a file, in SDDL. Raises `OSError`."""
+        descriptor, text = c_void_p(), c_wchar_p()
+        get = _SECURITY.GetNamedSecurityInfoW
+        if code := get(str(path), _FILE, _ACL, None, None, None, None, byref(descriptor)):
+            raise ctypes.WinError(code)
+        convert = _SECURITY.ConvertSecurityDescriptorToStringSecurityDescriptorW
+        with _freeing(descriptor), _freeing(text):
+            _check(convert(descriptor, 1, _ACL, byref(text), None))
+            return text.value or ""
+
+    def _write_acl(path: Path, text: str) -> None:
+        descriptor, acl, flag = c_void_p(), c_void_p(), byref(c_int())
+        convert = _SECURITY.ConvertStringSecurityDescriptorToSecurityDescriptorW
+        with _freeing(descriptor):
+            _check(convert(text, 1, byref(descriptor), None))
+            _check(_SECURITY.GetSecurityDescriptorDacl(descriptor, flag, byref(acl), flag))
+            write = _SECURITY.SetNamedSecurityInfoW
+            if code := write(str(path), _FILE, _PROTECTED_ACL, None, None, acl, None):
+                raise ctypes.WinError(code)
+
+    def _own_user() -> str:
+        token, user, text = c_void_p(), (c_void_p * 32)(), c_wchar_p()
+        _check(_SECURITY.OpenProcessToken(c_void_p(-1), _QUERY, byref(token)))  # -1: this one
+        try:
+            size = c_ulong(ctypes.sizeof(user))
+            _check(_SECURITY.GetTokenInformation(token, _TOKEN_USER, user, size, byref(size)))
+        finally:
+            ctypes.windll.kernel32.CloseHandle(token)
+        with _freeing(text):
+            _check(_SECURITY.ConvertSidToStringSidW(c_void_p(user[0]), byref(text)))
+            return text.value or ""
+
+    def _check(has_worked: int) -> None:
+        if not has_worked:
+            raise ctypes.WinError(ctypes.get_last_error())
+
+    @contextmanager
+    def _freeing(pointer: c_void_p | c_wchar_p) -> Iterator[None]:
+        try:
+            yield
+        finally:
+            ctypes.windll.kernel32.LocalFree(pointer)
+
+else:
+
+    def _close(folder: Path) -> None:
+        for entry in folder.iterdir():
+            with _warning(entry):
+                mode = entry.lstat().st_mode  # others may need the file to which a link leads
+                if mode & 0o077 and not stat.S_ISLNK(mode) and not _is_public(entry):
+                    entry.chmod(stat.S_IMODE(mode) & ~0o077)
