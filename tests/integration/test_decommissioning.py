@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.studio import copy_known_blenders, final_status
-from tests.integration.terminal import LIMIT_S, Farm
+from tests.integration.terminal import LIMIT_S, Farm, environment
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
 
@@ -40,6 +40,48 @@ def test_a_signal_ends_a_node_that_restarts_after_leaving(started: Farm) -> None
     started.run("leave", "--yes")
     started.node.terminate()
     assert started.node.wait(30) == 0
+
+
+SIGNALLED_NODE = """
+import os, signal, sys, time
+from flamenco_p2p.cli import main
+def at(event, text, act):
+    once = [act]
+    sys.addaudithook(lambda e, a: e == event and text in str(a[:2]) and once and once.pop()())
+def terminate():
+    os.kill(os.getpid(), signal.SIGTERM)
+"""
+PHASES = {
+    "an import that swallows errors": (130, """
+class Lock:
+    def __del__(self):
+        signal.raise_signal(signal.SIGINT)
+signal.signal(signal.SIGINT, signal.default_int_handler)
+at("import", "cli.node.run", Lock)
+"""),
+    "a start that hangs": (0, """
+from flamenco_p2p.cli.node import signals
+signals.START_LIMIT_S = 0.1
+at("sqlite3.connect", "", lambda: (terminate(), time.sleep(300)))
+"""),
+    "the way into an update": (0, """
+from flamenco_p2p.farm.software import Build, UpdateOrder
+from flamenco_p2p.software.updater import Updater
+async def run(self):
+    build = Build(id="a" * 16, version="90.0")
+    self.ready.set_result(UpdateOrder(build=build, source="", attempt=1, trial_s=600))
+Updater.run = run
+at("os.rename", "state.json", terminate)
+"""),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("phase", PHASES)
+def test_a_signal_ends_a_node_in_any_phase(tmp_path: Path, phase: str) -> None:
+    status, code = PHASES[phase]
+    options = ("--solo", "--no-worker", "--host=127.0.0.1", "--port=0")
+    argv = (sys.executable, "-c", f"{SIGNALLED_NODE}{code}main()", *options)
+    assert subprocess.call(argv, env=environment(tmp_path), timeout=30) == status
 
 
 OLD_NODE = """

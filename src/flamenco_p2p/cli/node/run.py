@@ -27,7 +27,7 @@ from flamenco_p2p.cli.node import supervisor
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
 from flamenco_p2p.cli.node.farm_line import farm_line
 from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
-from flamenco_p2p.cli.node.signals import StopSignals
+from flamenco_p2p.cli.node.signals import StopSignals, wake_loop_on_signals
 from flamenco_p2p.cli.node.temporary_start import check_temporary
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
@@ -291,6 +291,7 @@ async def _run_node(
     config: Config, folder: DataFolder, log_file: Path, signals: StopSignals, *, open_page: bool
 ) -> FarmError | _Update | int:
     """Run the node; return its exit status, or its fatal error."""
+    wake_loop_on_signals()
     await asyncio.to_thread(_complete_installation)  # before any hint names its command
     async with _stoppable_node(config, folder, signals) as node:
         for line in _startup_lines(config, node, folder.path, log_file):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import signal
 import sys
@@ -71,6 +72,12 @@ class StopSignals:
             self._limit.start()
         else:
             self._stop(number)
+
+
+def wake_loop_on_signals() -> None:
+    """Run a handler at once, also if its signal comes just before the running loop sleeps."""
+    if sys.platform != "win32":  # there every loop does so; here one that handles any signal
+        asyncio.get_running_loop().add_signal_handler(signal.SIGURG, lambda: None)
 
 
 def _on_closed_terminal(stop: Callable[[int], object]) -> None:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import os
+import signal
+import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -12,6 +15,7 @@ from flamenco_p2p import updates
 from flamenco_p2p.cli.node.supervisor import MAX_STARTS, Supervisor
 from flamenco_p2p.farm.software import Build, UpdateOrder
 from flamenco_p2p.updates import Trial, UpdateState
+from tests.integration.api.requests import eventually
 
 FORMER, NEW = Build(id="a" * 16, version="90.0"), Build(id="b" * 16, version="91.0")
 ORDER = UpdateOrder(build=NEW, source="", attempt=1, trial_s=600)
@@ -67,6 +71,18 @@ def test_a_node_that_is_stopped_on_trial_stays_on_trial(tmp_path: Path) -> None:
     prepare(tmp_path, "change('starts', 0)")
     assert Supervisor(tmp_path, [str(tmp_path)]).run() == 0
     assert updates.read_state(tmp_path).trial == Trial(order=ORDER)
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="no signal is passed on there")
+def test_a_stop_during_the_imports_of_a_new_version_is_no_crash(tmp_path: Path) -> None:
+    prepare(tmp_path, "change('has_joined', True); time.sleep(300)")
+    supervisor = Supervisor(tmp_path, [str(tmp_path)])
+    with ThreadPoolExecutor() as threads:
+        status = threads.submit(supervisor.run)
+        eventually(lambda: updates.read_state(tmp_path).trial.has_joined, 60)
+        supervisor.pass_signal(signal.SIGTERM)
+        assert status.result() == 0
+    assert updates.read_state(tmp_path).trial.starts == 0
 
 
 def test_a_crash_after_the_trial_ends_the_node_as_any_crash_does(tmp_path: Path) -> None:
