@@ -26,6 +26,14 @@ def has_too_many_files(folder: Path) -> bool:
     return False
 
 
+def forbids_programs(path: Path) -> bool:
+    """Return whether a file or folder is on a disk that is mounted with `noexec`."""
+    if sys.platform == "linux":
+        with suppress(OSError):
+            return bool(os.statvfs(path).f_flag & os.ST_NOEXEC)
+    return False
+
+
 def file_error_text(error: Exception) -> str:
     """Return why a file cannot be used, without its path, as the end of a sentence."""
     return (getattr(error, "strerror", None) or str(error)).lower()

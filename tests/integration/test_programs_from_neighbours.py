@@ -15,15 +15,18 @@ from typing import Any
 import pytest
 
 from flamenco_p2p import updates
+from flamenco_p2p.cli.doctor.machine_facts import inspect_machine
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.node import RunningNode
 from flamenco_p2p.node_search import read_address
 from flamenco_p2p.own_wheel import wheel_contents
+from flamenco_p2p.rules.doctor.checks import run_checks
 from flamenco_p2p.software import copies
 from tests.integration.api.requests import eventually
 from tests.integration.nodes import node
 from tests.integration.studio import patiently, run_command
 from tests.integration.test_one_blender import LIMIT_S, ask, until
+from tests.small_disk import small_disk
 
 PROGRAM = (sys.executable, "-m", "flamenco_p2p.cli")
 
@@ -134,6 +137,44 @@ async def test_a_copy_has_linked_and_empty_folders_and_is_replaced_when_damaged(
             await asyncio.to_thread(lambda: shutil.rmtree(programs, ignore_errors=True))
             await submit(carl, "91.1")
             await until(has_it)
+
+
+@pytest.fixture
+def noexec_folder(tmp_path: Path) -> Iterator[Path]:
+    with small_disk(tmp_path / "bert", 256) as disk:
+        if not disk.is_mounted:
+            pytest.skip("only root mounts disks")
+        subprocess.run(["mount", "-o", "remount,noexec", disk.folder], check=True)
+        yield disk.folder
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it mounts a disk")
+async def test_why_says_what_keeps_each_machine_from_rendering(
+    tmp_path: Path, noexec_folder: Path
+) -> None:
+    good = await asyncio.to_thread(portable_blender, tmp_path / "good", "91.1")
+    own = await asyncio.to_thread(portable_blender, noexec_folder / "own", "91.1")
+    renders = {"worker": True, "use": "always"}
+    async with (
+        node(
+            tmp_path, "anna", solo=True, blenders=(good,), task_types=("misc",), **renders
+        ) as anna,
+        node(tmp_path, "bert", join=anna, blenders=(own,), **renders),
+    ):
+        await submit(anna, "91.1")
+        (job,) = (await ask(anna, "/api/v3/jobs"))["jobs"]
+        said = {}
+
+        async def names_the_disk() -> bool:
+            reason = (await ask(anna, f"/api/p2p/v1/jobs/{job['id']}/why"))["reasons"][0]
+            said.update({one["name"]: one["sentence"] for one in reason["workers"]})
+            return "Mount that disk" in reason["sentence"] and len(said) == 2
+
+        await until(names_the_disk)
+    assert "`task_types` of anna allows only: misc" in said["anna"]
+    assert "noexec; move it" in said["bert"]
+    facts, _ = await asyncio.to_thread(inspect_machine, noexec_folder, 1, asks_network=False)
+    assert any("noexec" in one.finding and one.remedy for one in run_checks(facts))
 
 
 def move_into_preferences(folder: Path, series: str) -> None:

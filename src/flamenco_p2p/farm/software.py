@@ -107,6 +107,8 @@ class MachineSoftware(Struct, frozen=True, kw_only=True):
     `build`: null if its node is too old to tell, or its files were replaced while it runs.
     `by_hand`: how to update it, if the farm leaves it alone. `copies`: the programs that it has
     from other machines. `notes`: what it copies now, and what it could not copy.
+    `why_no_worker`: why its node runs without a worker. `why_no_tasks`: why that worker does not
+    take all kinds of tasks.
     """
 
     node: str
@@ -118,6 +120,8 @@ class MachineSoftware(Struct, frozen=True, kw_only=True):
     failure: UpdateFailure | None = None
     copies: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    why_no_worker: str = ""
+    why_no_tasks: str = ""
 
 
 class MachineUpdate(Struct, frozen=True, kw_only=True):

@@ -19,7 +19,7 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.peer_software import ask_for_software, order_update
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError, Unknown
-from flamenco_p2p.farm.ids import RequestId, format_id
+from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
 from flamenco_p2p.farm.software import Build, FarmUpdate, MachineSoftware, UpdateOrder, UpdateStep
 from flamenco_p2p.rules.settings.farm_settings import UPDATE_TO
 from flamenco_p2p.rules.software import rollout
@@ -33,6 +33,7 @@ LOOK_EVERY_S: Final = 1.0
 LOOK_AGAIN_S: Final = 300.0  # while no machine waits, comes or goes
 IDLE_S: Final = 5.0
 ANSWER_WITHIN_S: Final = 4.0
+PERSON_WAITS_S: Final = 2.0
 AWAY_LIMIT_S: Final = 240.0  # for a restart, and the way back
 TOO_OLD: Final = "Its version cannot update itself: install the new one as you installed that one."
 
@@ -65,6 +66,16 @@ class Coordinator:
         }
         off = [replace(one, version=one.version or last.get(one.id, "")) for one in off]
         return farm_update(machines, off, self._wish())
+
+    async def software_of(self, worker_id: WorkerId) -> MachineSoftware | None:
+        """Return the programs of a worker's machine; None if its node does not answer soon."""
+        context = self._context
+        if (worker := context.live_state.workers.get(worker_id)) is None:
+            return None
+        if worker.node == context.node:
+            return await self._own_software()
+        node = next((one for one in context.neighbours() if one.id == worker.node), None)
+        return None if node is None else await self._ask(node, PERSON_WAITS_S)
 
     async def start(self, source: str, request: RequestId) -> None:
         """Update all machines to the version of `source`; "": to the newest. Raises `FarmError`."""
@@ -181,10 +192,12 @@ class Coordinator:
         else:
             self._updating.pop(machine.node, None)
 
-    async def _ask(self, node: NodeView) -> MachineSoftware | None:
+    async def _ask(
+        self, node: NodeView, within_s: float = ANSWER_WITHIN_S
+    ) -> MachineSoftware | None:
         with suppress(FarmError, TimeoutError):
             try:
-                async with asyncio.timeout(ANSWER_WITHIN_S):
+                async with asyncio.timeout(within_s):
                     return await ask_for_software(self._context.peers, node.url)
             except FarmSaid as error:
                 if error.answered == Unknown.status:

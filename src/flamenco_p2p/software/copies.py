@@ -24,11 +24,18 @@ from flamenco_p2p.farm.software import MorePrograms, PortableProgram
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import UseSetting, Worker
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
-from flamenco_p2p.rules.software.blender_copies import best_offer, fits, jobs_for, lacks_blender
+from flamenco_p2p.rules.software.blender_copies import (
+    NOEXEC_REMEDY,
+    best_offer,
+    fits,
+    jobs_for,
+    lacks_blender,
+)
 from flamenco_p2p.software.context import SoftwareContext
 from flamenco_p2p.software.copy_folder import CopyFolder
 from flamenco_p2p.software.local_program import LocalProgram, this_system
 from flamenco_p2p.software.offers import Offers
+from flamenco_p2p.system_errors import forbids_programs
 from flamenco_p2p.wire.files.folder_listing import is_inside
 
 if TYPE_CHECKING:
@@ -283,6 +290,12 @@ class Copies:
                 f"{context.config.name} copies {title} from {source.name}: {share:.0%}."
             )
 
+        if await asyncio.to_thread(forbids_programs, context.data_dir):
+            raise DoesNotRun(
+                f"No program can run in its data folder {context.data_dir}, as that disk is "
+                "mounted with noexec.",
+                remedy=NOEXEC_REMEDY,
+            )
         log.info("copying %s from %s", title, source.name)
         show(0)
         listed = await ask_for_listing(context.peers, source.url, copy.program.id)

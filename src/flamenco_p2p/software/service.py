@@ -6,8 +6,10 @@ import asyncio
 from pathlib import PurePath
 
 from flamenco_p2p import __version__
+from flamenco_p2p.farm.errors import NODE_LOG
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import MachineSoftware
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.rules.software.rollout import numbers
 from flamenco_p2p.software import own_build
 from flamenco_p2p.software.context import SoftwareContext
@@ -54,7 +56,34 @@ class SoftwareService:
             node=format_id(self._context.node), name=config.name, version=__version__, build=build,
             by_hand=own_build.RESTART if build is None else by_hand, step=self.updater.step,
             failure=self.updater.failure, copies=self.copies.titles, notes=self.copies.notes,
+            why_no_worker=self._why_no_worker(), why_no_tasks=self._why_no_tasks(),
         )  # fmt: skip
+
+    def _why_no_worker(self) -> str:
+        config, worker = self._context.config, self._context.worker()
+        if not config.worker:
+            return f"{config.name} was started with --no-worker, or the setting `worker = false`."
+        if worker is None or not worker.has_ended:
+            return ""
+        how = f"has failed (see {NODE_LOG})" if worker.has_failed else "was stopped"
+        return f"The worker of {config.name} {how}: restart flamenco-p2p there."
+
+    def _why_no_tasks(self) -> str:
+        config, worker = self._context.config, self._context.worker()
+        if worker is None or (found := worker.found_programs) is None:
+            return ""
+        offered = {kind for one in self._context.own_workers() for kind in one.task_types}
+        if offered != set(found.runnable_task_types(config.task_types)):
+            return ""  # the farm learns of a new program between two tasks
+        if found.blenders or BLENDER_TASK_TYPE not in config.task_types:
+            allowed = ", ".join(config.task_types) or "nothing"
+            return f"The setting `task_types` of {config.name} allows only: {allowed}."
+        copying = (
+            "it copies one once a machine with the same system has a portable one"
+            if self._context.settings.now.copy_programs
+            else "the setting `copy_programs` is off"
+        )
+        return " ".join((f"{config.name} has no working Blender; {copying}.", *found.missing))
 
     def _named(self) -> list[str]:
         named = named_blender(self._context)

@@ -22,7 +22,7 @@ from typing import Any, Final, cast
 import psutil
 
 from flamenco_p2p.clock import steady_s
-from flamenco_p2p.system_errors import file_error_text
+from flamenco_p2p.system_errors import file_error_text, forbids_programs
 from flamenco_p2p.worker.scratch_folders import scratch_variables
 
 GRACE_S: Final = 0.3
@@ -245,7 +245,7 @@ async def _start(
             **_own_group(),
         )
     except (OSError, ValueError) as error:
-        raise CannotStart(_start_error_text(argv[0], error)) from error
+        raise CannotStart(await asyncio.to_thread(_start_error_text, argv[0], error)) from error
     return child
 
 
@@ -254,6 +254,8 @@ def _start_error_text(name: str, error: OSError | ValueError) -> str:
         if "/" in name or "\\" in name:
             return f'cannot start "{name}": no such file or directory on this machine'
         return f'cannot start "{name}": executable file not found in $PATH of this machine'
+    if isinstance(error, PermissionError) and forbids_programs(Path(name)):
+        return f'cannot start "{name}": its disk is mounted with noexec; move it to another one'
     return f'cannot start "{name}": {file_error_text(error)}'
 
 

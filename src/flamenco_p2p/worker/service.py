@@ -148,6 +148,11 @@ class WorkerService:
         return None if self._worker is None else self._worker.programs
 
     @property
+    def has_ended(self) -> bool:
+        """Whether the worker has stopped or failed for as long as this node runs."""
+        return self._ended.is_set()
+
+    @property
     def has_signed_on(self) -> bool:
         """Whether the farm has accepted the worker since its start."""
         return self._worker is not None and self._worker.requests.has_signed_on

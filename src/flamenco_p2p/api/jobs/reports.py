@@ -24,6 +24,7 @@ from flamenco_p2p.farm.ids import AttemptId, format_id
 from flamenco_p2p.files.artifacts.log_search import search_logs
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.rules.workers.timeline import TIMELINE_SLOTS
+from flamenco_p2p.software.obstacles import with_causes
 from flamenco_p2p.wire.files.artifact_urls import SaidInLogs
 from flamenco_p2p.wire.jobs import job_reports as wire
 from flamenco_p2p.wire.jobs.attempts import JobErrors, TaskAttempts, render_attempts, render_errors
@@ -94,12 +95,14 @@ async def fetch_running(request: web.Request) -> RunningTasks:
 async def explain_waiting_job(request: web.Request) -> wire.WhyWaiting:
     """GET /api/p2p/v1/jobs/{job_id}/why"""
     job, reasons = await request.app[FARM].manager.job_reports.why_job(job_in_path(request))
+    reasons = await with_causes(reasons, request.app[FARM].software.coordinator.software_of)
     return wire.render_waiting_reasons(job, reasons)
 
 
 async def explain_waiting_task(request: web.Request) -> wire.WhyWaiting:
     """GET /api/p2p/v1/tasks/{task_id}/why"""
     task, job, reasons = await request.app[FARM].manager.job_reports.why_task(task_in_path(request))
+    reasons = await with_causes(reasons, request.app[FARM].software.coordinator.software_of)
     return wire.render_waiting_reasons(job, reasons, task)
 
 

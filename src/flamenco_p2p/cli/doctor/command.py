@@ -66,7 +66,7 @@ async def _collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
         facts = await probe_peers(cluster, facts, responders)
         facts = replace(facts, failing_workers=await _failing_workers(url))
     return replace(
-        facts, blenders=await _blenders(target), presence=await _presence(),
+        await _with_blenders(facts, target), presence=await _presence(),
         may_stay_awake=await asyncio.to_thread(may_stay_awake),
         macos=await asyncio.to_thread(macos_version),
     )  # fmt: skip
@@ -94,16 +94,17 @@ async def _presence() -> Presence:
         await sensor.close()
 
 
-async def _blenders(target: TargetNode) -> tuple[BlenderDevices, ...]:
-    """Return this machine's Blenders whose devices are known, without asking them."""
+async def _with_blenders(facts: DoctorFacts, target: TargetNode) -> DoctorFacts:
+    """Add the Blenders that do not start, and those whose devices are known without asking."""
     settings = await asyncio.to_thread(load_config, target.data_dir, {}, {})
     copies = await asyncio.to_thread(CopyFolder(target.data_dir).blenders)
     programs = await with_known_devices(await find_programs((*settings.config.blenders, *copies)))
-    return tuple(
+    blenders = tuple(
         BlenderDevices(version=format_version(one.version), devices=one.devices)
         for one in programs.blenders
         if one.devices is not None
     )
+    return replace(facts, blenders=blenders, unusable_blenders=programs.missing)
 
 
 def _print_findings(findings: tuple[Finding, ...]) -> None:

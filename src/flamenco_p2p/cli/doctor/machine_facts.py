@@ -23,6 +23,7 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces
 from flamenco_p2p.rules.doctor.facts import DataDisk, DoctorFacts
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
+from flamenco_p2p.system_errors import forbids_programs
 from flamenco_p2p.system_tools import output_of, text_of
 
 
@@ -95,4 +96,6 @@ def _disk(data_dir: Path) -> DataDisk | None:
     except OSError:
         return None
     network = network_filesystem(str(real_path(data_dir)), mounts())
-    return DataDisk(path=str(data_dir), free=free, network=network)
+    return DataDisk(
+        path=str(data_dir), free=free, network=network, noexec=forbids_programs(existing)
+    )

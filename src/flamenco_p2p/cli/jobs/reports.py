@@ -40,7 +40,9 @@ def why(*, what: str, as_json: bool) -> None:
         if any(one["code"] in _LACKS_PROGRAM for one in answer["reasons"]):
             with suppress(FarmError):  # an older node
                 machines = (await farm.farm_update())["machines"]
-                trouble = "\n".join(note for one in machines for note in one["notes"])
+                said = " ".join(w["sentence"] for one in answer["reasons"] for w in one["workers"])
+                notes = (note for one in machines for note in one["notes"] if note not in said)
+                trouble = "\n".join(notes)
         return label(job), answer, trouble
 
     name, answer, trouble = call_farm(request)

@@ -25,6 +25,7 @@ from flamenco_p2p.rules.doctor.facts import (
 from flamenco_p2p.rules.doctor.firewalls import firewall_remedy
 from flamenco_p2p.rules.doctor.permissions import check_local_network, check_sleep
 from flamenco_p2p.rules.file_sizes import size_text
+from flamenco_p2p.rules.software.blender_copies import NOEXEC_REMEDY
 from flamenco_p2p.rules.workers.render_devices import describe_cycles, describe_eevee
 from flamenco_p2p.rules.workers.unknown_use import REMEDIES
 
@@ -100,6 +101,15 @@ def _check_disk(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _check_rendering(facts: DoctorFacts) -> Iterator[Finding]:
+    if facts.disk is not None and facts.disk.noexec:
+        yield Finding(
+            "rendering", "warning",
+            f"The data folder {facts.disk.path} is on a disk that is mounted with noexec, so a "
+            "Blender that is copied from another machine cannot run.",
+            NOEXEC_REMEDY,
+        )  # fmt: skip
+    for why in facts.unusable_blenders:
+        yield Finding("rendering", "warning", why)
     for blender in facts.blenders:
         name, devices = f"Blender {blender.version}", blender.devices
         if devices.problem:

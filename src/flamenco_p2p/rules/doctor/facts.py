@@ -47,6 +47,7 @@ class DataDisk:
     path: str
     free: int
     network: str | None = None
+    noexec: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,6 +130,7 @@ class DoctorFacts:
     firewalls: tuple[Firewall, ...] | None = ()
     disk: DataDisk | None = None
     blenders: tuple[BlenderDevices, ...] = ()
+    unusable_blenders: tuple[str, ...] = ()  # why, in sentences
     presence: Presence | None = None
     may_stay_awake: bool | None = None
     macos: int = 0

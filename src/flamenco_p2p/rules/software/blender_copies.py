@@ -13,6 +13,11 @@ from flamenco_p2p.farm.workers import InstalledBlender, Worker
 from flamenco_p2p.rules.jobs.blender_needs import blender_fits, platform_fits
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable, job_sort_key, opens_file
 
+NOEXEC_REMEDY = (
+    "Mount that disk with `exec`, or move the data folder to another disk (--data-dir), and "
+    "restart the node; or install Blender on that machine."
+)
+
 
 def jobs_for(worker: Worker, jobs: Iterable[Job]) -> list[Job]:
     """Return the waiting jobs that a worker could render with the right Blender, in their order."""

@@ -84,7 +84,7 @@ function describeMachines(code, workers, all, job) {
   const [one, many] = OBSTACLES[code] ?? [code, code];
   const allNames = workers.map(({ name }) => name);
   const names = workers.length <= MAX_NAMED
-    ? workers.map(({ id, name }, at) => html`${at ? (at === workers.length - 1 ? ' and ' : ', ') : ''}<a href=${`/machines/${id}`}>${name}</a>`)
+    ? workers.map(({ id, name, sentence }, at) => html`${at ? (at === workers.length - 1 ? ' and ' : ', ') : ''}<a href=${`/machines/${id}`} title=${sentence}>${name}</a>`)
     : html`<a href=${`/machines?${new URLSearchParams({ q: allNames.join(', ') })}`} title=${allNames.join(', ')}>${workers.length} of ${all} machines</a>`;
   const tag = code === 'tag' ? ` “${tagOf(job)}”` : '';
   const ends = workers.flatMap(({ until }) => (until ? [Date.parse(until)] : []));
