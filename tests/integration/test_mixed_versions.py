@@ -16,6 +16,10 @@ from typing import Any
 import aiohttp
 import pytest
 
+from flamenco_p2p.api import app
+from flamenco_p2p.client import connection
+from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster import maintenance
 from flamenco_p2p.cluster.replication import consistency_check
 from flamenco_p2p.farm.software import UpdateStep
@@ -269,3 +273,28 @@ def spoil(path: Path) -> int:
     """Change rows directly, as defective memory might; return how many."""
     with closing(opened(path, "rw")) as db, db:
         return db.execute("UPDATE workers SET address = 'flipped'").rowcount
+
+
+async def test_a_request_that_a_node_does_not_know_names_the_machine_to_update(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def refusal(running: RunningNode) -> str:
+        async with FarmClient(running.url) as farm:
+            with pytest.raises(FarmSaid) as raised:
+                await farm.known_ids(["a"])
+        assert raised.value.answered == 404
+        return str(raised.value)
+
+    known = [one for one in app.OPERATIONS if one.path != "/api/p2p/v1/imports/known"]
+    async with AsyncExitStack() as stack:
+        with monkeypatch.context() as older:
+            older.setattr(app, "OPERATIONS", known)
+            anna = await stack.enter_async_context(node(tmp_path, "anna", solo=True))
+            carl = await stack.enter_async_context(node(tmp_path, "carl", join=anna))
+        bert = await stack.enter_async_context(node(tmp_path, "bert", join=anna))
+        assert await bert.cluster.wait_for_manager(WITHIN_S)
+        assert "Update flamenco-p2p on “anna”" in await refusal(bert)
+        monkeypatch.setattr(connection, "__version__", "90.0.0")
+        said = await refusal(carl)
+        assert "“carl”" in said
+        assert "“bert”" not in said

@@ -17,6 +17,7 @@ from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import decode_text, normalize_name
+from flamenco_p2p.wire.older_nodes import if_new
 
 BOOLEAN_WORDS: Final = {
     "true": True, "yes": True, "on": True, "false": False, "no": False, "off": False,
@@ -103,8 +104,10 @@ def _find_setting(all_settings: list[AnyJson], key: str) -> AnyJson:
     for setting in all_settings:
         if setting["key"] == key:
             return setting
+    advice = if_new(call_farm(FarmClient.update_advice))
     raise Refused(
-        f"There is no setting “{key}”.", remedy="List all settings with `flamenco-p2p settings`."
+        f"There is no setting “{key}”.",
+        remedy=f"List all settings with `flamenco-p2p settings`.{advice}",
     )
 
 

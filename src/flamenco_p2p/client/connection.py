@@ -17,15 +17,18 @@ from yarl import URL
 from flamenco_p2p import __version__
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.trust import trust_for
+from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.rules.errors.certificate_errors import certificate_problem
 from flamenco_p2p.system_errors import connection_error_text
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
+from flamenco_p2p.wire.older_nodes import may_need_update, update_advice, with_advice
 
 USUAL_LIMIT_S: Final = 20.0
 """More than the 10 s for which a node holds a request while there is no manager."""
 
 _CONNECT_LIMIT_S: Final = 5.0
 _SILENCE_LIMIT_S: Final = 60.0  # for streams; a node sends something at least every 30 s
+_CLUSTER_PATH: Final = "/api/p2p/v1/cluster"
 _USE_HTTP: Final = "Write the address with http://, unless a proxy adds HTTPS."
 
 T = TypeVar("T")
@@ -114,15 +117,35 @@ class Connection:
         if body is not None:
             sent["Content-Type"] = kind
         async with self._request(method, path, limit_s, sent, body) as response:
-            return Answer(self.url, response.status, response.headers, await response.read())
+            return await self._answer(path, response)
+
+    async def _answer(self, path: str, response: aiohttp.ClientResponse) -> Answer:
+        status, body = response.status, await response.read()
+        if may_need_update(status, body) and path != _CLUSTER_PATH:
+            body = with_advice(status, body, await self.update_advice())
+        return Answer(self.url, status, response.headers, body)
+
+    async def update_advice(self) -> str:
+        """Return the remedy if the node or its manager is older than this program; else ""."""
+        from flamenco_p2p.rules.software.rollout import numbers  # commands start without them
+        from flamenco_p2p.wire.farm_info import Cluster
+
+        try:
+            farm = (await self.call("GET", _CLUSTER_PATH)).must_be(200).read_as(Cluster)
+        except FarmError:  # another program, or a wrong address
+            return ""
+        manager = None if farm.manager is None else farm.manager.id
+        itself = f"http://{URL(self.url).host_port_subcomponent}/"  # as a node lists itself
+        asked = (one for one in farm.nodes if one.id == manager or one.url == itself)
+        own = numbers(__version__)
+        return update_advice({one.name: one.version for one in asked if numbers(one.version) < own})
 
     @asynccontextmanager
     async def stream(self, path: str) -> AsyncIterator[AsyncIterator[bytes]]:
         """Read an answer of any length in chunks. Raises `FarmUnreachable`, `FarmSaid`."""
         async with self._request("GET", path, limit_s=None, headers={}, body=None) as response:
             if response.status != 200:
-                body = await response.read()
-                Answer(self.url, response.status, response.headers, body).must_be(200)
+                (await self._answer(path, response)).must_be(200)
             yield response.content.iter_any()
 
     @asynccontextmanager

@@ -42,6 +42,10 @@ class FarmClient(
         answer = await self._node.call("GET", "/api/v3/version")
         return answer.must_be(200).read_as(FarmVersion)
 
+    async def update_advice(self) -> str:
+        """Return which machines to update, if the node or its manager is older; else ""."""
+        return await self._node.update_advice()
+
     async def farm_status(self) -> str:
         """Return the status of the farm."""
         return str((await self.farm_overview())["status"])

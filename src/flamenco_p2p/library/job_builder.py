@@ -35,6 +35,7 @@ from flamenco_p2p.submit.job_settings import (
 from flamenco_p2p.submit.output_folder_check import is_path_of_other_system
 from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
 from flamenco_p2p.wire.jobs.submissions import WantedWay
+from flamenco_p2p.wire.older_nodes import if_new
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
     BlenderRequirement,
@@ -116,7 +117,8 @@ async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
             raise
         known = ", ".join(job_type["name"] for job_type in await farm.job_types())
         raise Refused(
-            f"The farm has no job type “{name}”.", remedy=f"It has: {known or 'none'}."
+            f"The farm has no job type “{name}”.",
+            remedy=f"It has: {known or 'none'}.{if_new(await farm.update_advice())}",
         ) from None
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
@@ -13,6 +13,7 @@ from msgspec import UNSET
 
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.library import job_builder, scene_output
 from flamenco_p2p.library.lookup import find_tag
 from flamenco_p2p.library.node_submission import find_existing_output
@@ -92,6 +93,25 @@ def submitted_id(submission: Submission, without_files: str = "") -> str:
     if submission.job_id is UNSET:
         raise Refused("The submission was stopped.", remedy="Submit again.")
     return submission.job_id
+
+
+def newer_fields(job: Mapping[str, Any]) -> list[str]:
+    """Return those fields of a job to submit that an older manager skips without a word."""
+    given = [key for key in ("overrides", "owner") if job.get(key)]
+    return [*given, "conditions"] if any(job.get("conditions", {}).values()) else given
+
+
+async def ignored_fields_note(farm: FarmClient, job: str, given: Sequence[str]) -> str:
+    """Return which of its `newer_fields` a submitted job lacks, with the remedy; "" if none."""
+    if not (advice := await farm.update_advice()):
+        return ""
+    details = await farm.job_details(job)
+    if not (ignored := [key for key in given if not details.get(key)]):
+        return ""
+    return (
+        f"The job runs without its {join_names(ignored)}: the farm's manager has an older version. "
+        f"{advice} To stop the job: flamenco-p2p pause {job}"
+    )
 
 
 async def load_submitted(target: Connectable, job: str, submission: Submission) -> SubmittedJob:

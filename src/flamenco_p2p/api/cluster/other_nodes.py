@@ -8,6 +8,7 @@ import aiohttp
 from aiohttp import hdrs, web
 
 from flamenco_p2p.api.cluster.load_history import NODE_CLIENT
+from flamenco_p2p.api.middleware.manager_client import relayed_body
 from flamenco_p2p.api.request_context import FARM, read_body
 from flamenco_p2p.client.lines import NotAMember
 from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown, WrongNode
@@ -44,7 +45,8 @@ async def forward_to_node(request: web.Request, url: str) -> web.Response:
         ) as response:
             if response.status == WrongNode.status:
                 raise NotAMember
-            body = await response.read()
+            node = parse_id(request.match_info["node_id"])
+            body = await relayed_body(response, request.app[FARM].cluster, node)
             return web.Response(
                 body=body, status=response.status, content_type=response.content_type
             )

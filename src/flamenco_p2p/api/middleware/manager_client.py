@@ -19,6 +19,7 @@ from aiohttp import AddrInfoType, hdrs, web
 from msgspec import Struct
 from yarl import URL
 
+from flamenco_p2p import __version__
 from flamenco_p2p.api.operations.definition import RoutingPolicy
 from flamenco_p2p.api.operations.table import routing_of
 from flamenco_p2p.api.request_context import (
@@ -39,10 +40,13 @@ from flamenco_p2p.api.request_context import (
 from flamenco_p2p.api.streaming import disconnect
 from flamenco_p2p.background import background
 from flamenco_p2p.client.lines import lines_of
+from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.farm.cluster import Manager
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.rules.software.rollout import numbers
 from flamenco_p2p.wire.access import CALLER_HEADER, format_caller
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
+from flamenco_p2p.wire.older_nodes import lacks_route, may_need_update, update_advice, with_advice
 
 NOT_MANAGER: Final = "X-Flamenco-Not-Manager"
 APPLIED_INDEX: Final = "X-Farm-Index"
@@ -133,8 +137,11 @@ class ManagerClient:
         if answer.status == 421:  # it is not the manager, or another node has its address
             return None
         if _is_short_response(answer):
-            short = web.Response(body=await answer.read(), status=answer.status)
+            body = await relayed_body(answer, self._cluster, forwarded.manager.id)
+            short = web.Response(body=body, status=answer.status)
             short.headers.update(_response_headers(answer))
+            if body:  # it may have changed
+                short.headers[hdrs.CONTENT_LENGTH] = str(len(body))
             await self._wait_until_applied(answer)
             return short
         response = web.StreamResponse(status=answer.status, headers=_response_headers(answer))
@@ -194,6 +201,22 @@ class ManagerClient:
         no_linger = struct.pack("hh" if sys.platform == "win32" else "ii", 1, 0)
         created.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, no_linger)
         return created
+
+
+async def relayed_body(
+    answer: aiohttp.ClientResponse, cluster: ClusterStatus, node: bytes | None
+) -> bytes:
+    """Return another node's answer; if that node is too old for the request, it says so."""
+    status, body = answer.status, await answer.read()
+    if not may_need_update(status, body):
+        return body
+    older = {
+        one.name: one.version
+        for one in cluster.nodes()
+        if one.id == node
+        and (lacks_route(status, body) or numbers(one.version) < numbers(__version__))
+    }
+    return with_advice(status, body, update_advice(older))
 
 
 def _has_streamed_body(request: web.Request) -> bool:

@@ -168,7 +168,6 @@ async def _tasks(job: str, farm: FarmClient) -> list[MovedTask]:
     except FarmSaid as error:
         if error.answered != Unknown.status:
             raise
-        raise Refused(
-            "A job was deleted meanwhile, or this farm cannot export yet.",
-            remedy="Try again; if that does not help, update flamenco-p2p on its machines.",
-        ) from None
+        if any(one["id"] == job for one in await farm.jobs()):
+            raise
+        raise Refused("A job was deleted meanwhile.", remedy="Try again.") from None

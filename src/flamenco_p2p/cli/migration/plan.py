@@ -11,12 +11,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from flamenco_p2p.cli.migration import manager_folder
-from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.compiler.errors import ScriptFailed
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.compiler.job_types import find_scripts
-from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import list_some, normalize_name
 from flamenco_p2p.rules.settings.farm_settings import MQTT_PASSWORD
@@ -94,14 +92,7 @@ class Planner:
     async def plan(self, farm: FarmClient) -> Plan:
         """Return the plan; change nothing. Raises `FarmError`."""
         self._plan = plan = Plan()
-        try:
-            self._known = await farm.known_ids([*self._ids()])
-        except FarmSaid as error:
-            if error.answered != Unknown.status:
-                raise
-            raise Refused(
-                "This farm cannot import yet.", remedy="Update flamenco-p2p on its machines."
-            ) from None
+        self._known = await farm.known_ids([*self._ids()])
         is_set = {one["key"] for one in await farm.settings() if one["is_set"]}
         changes = setting_changes(
             self._configuration, await farm.configuration_file(),

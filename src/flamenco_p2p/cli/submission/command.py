@@ -252,23 +252,23 @@ def submit(
             submitted = node_requests.submit_with_scene(
                 target, submission, may_lack_files=missing_ok is None, quiet=as_json
             )
-    _report(target, submitted, job.get("conditions", {}), wait=wait, as_json=as_json)
+    _report(target, submitted, job, wait=wait, as_json=as_json)
 
 
 def _report(
-    target: TargetNode, submitted: SubmittedJob, conditions: Any, *, wait: bool, as_json: bool
+    target: TargetNode, submitted: SubmittedJob, sent: Any, *, wait: bool, as_json: bool
 ) -> None:
     """Tell about the job. Imports take time from its first frame, so only needed ones are made."""
     from flamenco_p2p.cli.submission.confirmation import confirm_submission
 
     if not wait:
-        confirm_submission(target, submitted, conditions, wait=False, quiet=as_json)
+        confirm_submission(target, submitted, sent, wait=False, quiet=as_json)
         if as_json:
             print_json(submitted.with_local_paths(submitted.job))
         return
     from flamenco_p2p.cli.submission import outcome  # first, so that Ctrl+C then gets an answer
 
-    confirm_submission(target, submitted, conditions, wait=True, quiet=as_json)
+    confirm_submission(target, submitted, sent, wait=True, quiet=as_json)
     status = outcome.wait_until_finished(target, submitted, quiet=as_json)
     if as_json:
         print_json(submitted.with_local_paths(outcome.current_job(target, submitted.job)))

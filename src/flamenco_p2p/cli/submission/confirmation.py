@@ -13,14 +13,17 @@ from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.answers import Job
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.library.submission import ignored_fields_note, newer_fields
 from flamenco_p2p.library.submitted_job import SubmittedJob
 
 
 def confirm_submission(
-    target: TargetNode, submitted: SubmittedJob, conditions: AnyJson, *, wait: bool, quiet: bool
+    target: TargetNode, submitted: SubmittedJob, sent: AnyJson, *, wait: bool, quiet: bool
 ) -> None:
     """Print where the job's results go and, unless it is followed with `wait`, why it waits."""
-    _note_ignored_conditions(target, submitted, conditions)
+    given = newer_fields(sent)
+    if given and (note := call_node(target, ignored_fields_note, submitted.job.id, given)):
+        print_note(note)
     if quiet:
         return
     job = submitted.job
@@ -36,17 +39,6 @@ def confirm_submission(
             print_note(line)
         if job.status == "queued" and (why := call_node(target, why_waiting, job.id)):
             print_note(why)
-
-
-def _note_ignored_conditions(target: TargetNode, submitted: SubmittedJob, sent: AnyJson) -> None:
-    """Say so if a job lacks the conditions that it was submitted with: older managers skip them."""
-    if not any(sent.values()):
-        return
-    if "conditions" not in call_node(target, FarmClient.job_details, submitted.job.id):
-        print_note(
-            "The job neither waits nor has limits: the farm's manager has an older flamenco-p2p. "
-            f"To stop it: flamenco-p2p pause {short_id(submitted.job.id)}"
-        )
 
 
 def _previous_duration_text(target: TargetNode, job: Job) -> str:
