@@ -17,8 +17,10 @@ from flamenco_p2p.config import (
     Config,
     load_config,
     parse_host,
+    secrets_withheld,
     write_template,
 )
+from flamenco_p2p.updates import command_for
 
 
 def written(folder: Path, text: str) -> Path:
@@ -219,3 +221,15 @@ def test_names_are_normalized_but_paths_are_not(tmp_path: Path) -> None:
 def test_settings_may_be_below_a_heading(tmp_path: Path) -> None:
     settings = load_config(written(tmp_path, "port = 81\n[node]\nworker = false"), {}, {})
     assert (settings.config.port, settings.config.worker, settings.warnings) == (81, False, ())
+
+
+def test_only_the_node_and_its_next_version_get_the_code(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("FLAMENCO_P2P_CODE", "7KQ2-M9XD")
+    monkeypatch.setenv("FLAMENCO_P2P_MANAGER", "http://127.0.0.1:8080")
+    with secrets_withheld() as environ:
+        assert load_config(tmp_path, environ, {}).config.code == "7KQ2-M9XD"
+        assert "FLAMENCO_P2P_CODE" not in os.environ
+        assert "FLAMENCO_P2P_MANAGER" in os.environ  # it is no link
+    assert command_for(None, [])[1]["FLAMENCO_P2P_CODE"] == "7KQ2-M9XD"

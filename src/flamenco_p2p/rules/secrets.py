@@ -50,7 +50,7 @@ def secrets_in(value: str) -> Iterator[str]:
         address = urlsplit(value)
         if address.path.strip("/") or address.query:
             yield value
-        yield address.password or ""
+        yield address.password or address.username or ""  # a token may stand alone
         yield from _tokens("", address.path)
         for pair in address.query.split("&"):
             name, _, text = pair.partition("=")

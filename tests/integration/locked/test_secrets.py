@@ -192,10 +192,12 @@ def paths_for_look(scene: Scene, job: str) -> Iterator[str]:
 
 
 def answers_to(link: str, scene: Scene, job: str, *nodes: Farm) -> dict[str, str]:
-    return {
-        node.url + path: node.ask("GET", link + path).body.decode(errors="replace")
+    answers = {
+        node.url + path: node.ask("GET", link + path)
         for path, node in product(paths_for_look(scene, job), nodes)
     }
+    assert not [at for at, one in answers.items() if one.status == 401 or one.status >= 500]
+    return {at: one.body.decode(errors="replace") for at, one in answers.items()}
 
 
 def test_no_secret_reaches_the_role_look_or_other_users(scene: Scene, tmp_path: Path) -> None:
@@ -248,6 +250,7 @@ def test_no_secret_reaches_the_role_look_or_other_users(scene: Scene, tmp_path: 
     for words in ("PATH=", "whole ***, and cut ***", "status 75: “…”", "answers “…”"):
         assert words in "".join(seen.values())
     assert "PATH=" in seen["stream 0"]
+    assert "status 500: “…”" in while_waiting[f"{anna.url}{P2P}/jobs/{job}/why"]
     guess = f"{P2P}/journal?search={foreign['output of hook']}"
     assert [len(anna.ask("GET", who + guess).json()["lines"]) for who in ("", look)] == [1, 0]
     assert known.found_in(for_owner()) == set()

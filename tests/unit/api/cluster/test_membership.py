@@ -15,11 +15,14 @@ from aiohttp import web
 
 from flamenco_p2p.api.cluster import membership, reachability
 from flamenco_p2p.api.middleware.error_responses import error_middleware
+from flamenco_p2p.api.middleware.read_only_visitors import READ_ONLY_VISITORS, ReadOnlyVisitors
 from flamenco_p2p.api.request_context import FARM, Farm, responding
 from flamenco_p2p.farm.access import Access
 from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, NodeView
 from flamenco_p2p.farm.ids import FarmId, JobId, NodeId, RequestId, format_id
 from flamenco_p2p.manager.workers.machines import Machines
+from flamenco_p2p.networks import Networks
+from flamenco_p2p.rules.settings.farm_settings import FarmSettings
 from tests.unit.loopback import served
 
 ANNA, BERT, WIM = NodeId(b"a" * 16), NodeId(b"b" * 16), NodeId(b"w" * 16)
@@ -109,7 +112,7 @@ async def node() -> AsyncIterator[Node]:
             lock=SimpleNamespace(lines=SimpleNamespace(locked=False), access=Access()),
             manager=SimpleNamespace(
                 job_control=node.job_control,
-                settings=SimpleNamespace(has_provider=False),
+                settings=SimpleNamespace(has_provider=False, now=FarmSettings()),
                 machines=Machines(Mock(reads=Mock(job=node.job), files=node, nodes=list)),
             ),
             token=TOKEN,
@@ -118,6 +121,7 @@ async def node() -> AsyncIterator[Node]:
             problems=lambda: ("The broker is away.",),
         ),
     )
+    app[READ_ONLY_VISITORS] = ReadOnlyVisitors(app[FARM], Networks())
     app.router.add_get("/cluster", responding(membership.get_cluster))
     app.router.add_post("/accept", responding(membership.accept_farm))
     app.router.add_post("/homes", responding(membership.add_trusted_networks))

@@ -72,8 +72,8 @@ async def test_changes_are_saved_after_a_delay_and_at_the_end(
         address_book.write_quickly,
     )
 
-    def write(path: Path, content: bytes) -> None:
-        really_write(path, content)
+    def write(path: Path, content: bytes, **how: bool) -> None:
+        really_write(path, content, **how)
         loop.call_soon_threadsafe(written.set)
 
     monkeypatch.setattr(address_book, "write_quickly", write)
