@@ -17,9 +17,12 @@ from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import local_node_token, node_options, target_node
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.data_folder import read_node_id
+from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.hooks import PROVIDER
 from flamenco_p2p.files.hook_commands import HookCommand, load_command
 from flamenco_p2p.rules.provider.demand import rough_duration
+from flamenco_p2p.rules.provider.usage import DEFAULT_HOURS
+from flamenco_p2p.rules.settings.farm_settings import PROVIDER_HOURS
 from flamenco_p2p.rules.settings.validation import MAX_COUNT
 
 
@@ -49,6 +52,9 @@ def _show(*, as_json: bool) -> None:
     else:
         print_line("No provider is set. Set one: flamenco-p2p provider set ADDRESS | -- COMMAND…")
     print_line(f"Temporary machines: {status['running']} of at most {status['max_machines']}.")
+    if "hours_today" in status:  # a manager of version 0.2.0 does not count them
+        limit = f" of at most {most}" if (most := status["hours_per_day"]) else ", without a limit"
+        print_line(f"Machine hours today: {status['hours_today']:g}{limit}.")
     for line in (status["summary"], *status["trouble"].splitlines()):
         print_line(line)
     rows = [
@@ -79,6 +85,14 @@ def _own_command(status: AnyJson) -> HookCommand | None:
     help="Run at most N temporary machines at once. Default: as before, at first 10.",
 )
 @click.option(
+    "--hours-per-day",
+    "hours",
+    type=click.IntRange(0, MAX_COUNT),
+    metavar="N",
+    help="Let all of them together run for N hours a day; 0: no limit. "
+    f"Default: as before, at first {DEFAULT_HOURS}.",
+)
+@click.option(
     "--on", "machine", metavar="MACHINE", help="Call ADDRESS from this machine. Default: this one."
 )
 @header_option
@@ -88,6 +102,7 @@ def set_(
     *,
     receiver: tuple[str, ...],
     most: int | None,
+    hours: int | None,
     machine: str | None,
     headers: tuple[str, ...],
     timeout: str | None,
@@ -98,17 +113,25 @@ def set_(
     ADDRESS gets a POST with JSON. COMMAND gets the JSON as its input, and the number of machines in
     FLAMENCO_MACHINES. No request is sent twice.
     """
+    if hours is not None and "hours_today" not in call_farm(FarmClient.provider):
+        raise Refused(
+            "The manager's version cannot limit the hours.",
+            remedy="`flamenco-p2p versions` shows which machines to update.",
+        )
     hook = hook_for(PROVIDER, receiver, machine=machine, headers=headers, timeout=timeout)
     node = hook.node or call_farm(FarmClient.needed_files, []).node
-    if most is not None:  # first, so that no request exceeds it
-        call_farm(FarmClient.change_settings, {"provider.max_machines": most})
+    limits = {"provider.max_machines": most, PROVIDER_HOURS: hours}
+    if given := {key: value for key, value in limits.items() if value is not None}:
+        call_farm(FarmClient.change_settings, given)  # first, so that no request exceeds them
     call_farm(FarmClient.set_provider, msgspec.to_builtins(hook) | {"node": node})
     _show(as_json=as_json)
-    if most is None and any(word.partition("=")[0] == "--max" for word in receiver):
-        print_note(
-            "Note: --max goes to your command, and leaves the limit as it is. To set the limit, "
-            "write it before the two dashes: flamenco-p2p provider set --max N -- COMMAND…"
-        )
+    for option, value in (("--max", most), ("--hours-per-day", hours)):
+        if value is None and any(word.partition("=")[0] == option for word in receiver):
+            print_note(
+                f"Note: {option} goes to your command, and leaves the limit as it is. To set the "
+                f"limit, write it before the two dashes: flamenco-p2p provider set {option} N -- "
+                "COMMAND…"
+            )
 
 
 @provider.command()

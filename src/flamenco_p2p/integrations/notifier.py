@@ -29,7 +29,7 @@ from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text
-from flamenco_p2p.rules.journal import JOB_END_ACTIONS, NOTIFIED_ACTIONS, Topic
+from flamenco_p2p.rules.journal import JOB_END_ACTIONS, NOTIFIED_ACTIONS, REQUESTS_STOPPED
 from flamenco_p2p.rules.notifications.messages import JobNews, is_quiet_time
 from flamenco_p2p.store.journal import Journal, JournalQuery
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -51,6 +51,7 @@ MAX_PAUSE_S: Final = 3600.0  # also if a service wants a longer one
 class DeliveryFailed(Exception):
     """Why a message was not delivered, as the end of a sentence without secrets.
 
+    What the other side has said stands in “ ” after a colon, where `without_quotes` finds it.
     `pause_s`: how long the service wants to hear nothing.
     """
 
@@ -281,8 +282,12 @@ class Notifier:
     async def _entries_near(self, at_ms: int) -> list[JournalEntry]:
         """Return the entries to notify of that may have been written since a time, oldest first."""
         since_ms = max(at_ms, clock.now_ms() - MAX_NEWS_AGE_MS) - MAX_DECISION_MS
-        entries = await self._journal.lines(JournalQuery(topics=(Topic.JOBS,), since_ms=since_ms))
-        return [entry for entry in reversed(entries) if entry.deed in NOTIFIED_ACTIONS]
+        entries = await self._journal.lines(JournalQuery(since_ms=since_ms))
+        return [
+            entry
+            for entry in reversed(entries)
+            if entry.deed in NOTIFIED_ACTIONS or entry.what.startswith(REQUESTS_STOPPED)
+        ]
 
     async def _describe_all(self, entries: Sequence[JournalEntry]) -> list[JobNews]:
         return [

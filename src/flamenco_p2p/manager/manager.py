@@ -177,7 +177,7 @@ class Manager:
         )
         self.job_reports = JobReports(
             context, self.ready_tasks, self.file_availability, self.sleep_scheduler,
-            self.worker_availability, self.fair_queue, self.forecast,
+            self.worker_availability, self.fair_queue, self.forecast, self.provider,
         )  # fmt: skip
         self.repairs = Repairs(context, self.job_control, self.job_reports)
         self.worker_history = WorkerHistory(self.live_state)
@@ -295,6 +295,8 @@ class Manager:
         self.second_attempts.reset()
         self.comparisons.reset()
         self.trials.reset()
+        if self.settings.access.locks:
+            self.waiting_room.take_over()
         self._set_managing(managing=True)
         self.wake_ups.resume()
         self.wake_ups.wake(WORK_AVAILABLE)

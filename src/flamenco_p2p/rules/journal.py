@@ -82,6 +82,8 @@ ACTIONS: Final[Mapping[str, tuple[Topic, str]]] = {
 JOB_END_ACTIONS: Final = {JobStatus.COMPLETED: "completed", JobStatus.FAILED: "failed"}
 NOTIFIED_ACTIONS: Final = frozenset({*JOB_END_ACTIONS.values(), "to-look-at"})
 """Actions that people get notifications about."""
+REQUESTS_STOPPED: Final = "stopped requesting machines"
+"""Begins the entries of the action "provider" that people get notifications about."""
 
 _DESIRED_STATE_ACTIONS: Final = {
     DesiredState.ACTIVE: "active", DesiredState.PAUSED: "paused", DesiredState.CANCELED: "canceled",

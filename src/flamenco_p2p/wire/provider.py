@@ -65,6 +65,8 @@ class ProviderStatus(Struct, frozen=True, kw_only=True):
     calls it. `running`: temporary machines, also those that are not connected; `silent`: the ids of
     their workers. `wanted`: how many more the queue could use. `summary`: what happens next, and
     why. `trouble`: what a person should know, in lines. `requests`: the last ones, newest first.
+    `hours_today`: of all temporary machines; `hours_per_day`: their limit, or 0. `can_resume`:
+    whether resuming ends some of the trouble.
     """
 
     is_set: bool
@@ -78,3 +80,6 @@ class ProviderStatus(Struct, frozen=True, kw_only=True):
     summary: str
     trouble: str
     requests: list[ShownRequest]
+    hours_today: float = 0.0
+    hours_per_day: int = 0
+    can_resume: bool = False

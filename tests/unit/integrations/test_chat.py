@@ -25,6 +25,7 @@ from tests.unit.certificates import self_signed
 from tests.unit.integrations.notifying_node import speaking, until
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
+from tests.unit.manager.test_provider import ends_in_its_first_task, with_work
 
 
 class Room:
@@ -89,6 +90,20 @@ async def test_a_job_that_waits_for_approval_is_reported(tmp_path: Path) -> None
         )
         await farm.replica.propose(paused)
         assert "waits for approval of the test frames of “7”" in await room.messages.get()
+
+
+async def test_the_stop_of_requests_for_machines_is_reported(tmp_path: Path) -> None:
+    room, app = Room(), web.Application()
+    app.router.add_post("/hook", room.receive)
+    async with small_farm(tmp_path) as farm, served(app) as url, managing(farm):
+        await (await with_work(farm)).set(**{"chat.webhook": f"{url}/hook"})
+        assert await room.messages.get() == WELCOME_MESSAGE
+        for _ in range(3):
+            await ends_in_its_first_task(farm)
+        await farm.manager.provider.check(clock.now_ms())
+        message = await room.messages.get()
+        assert message.startswith("The farm stopped requesting machines: 3 machines in a row")
+        assert message.endswith("provider resume http://anna/machines")
 
 
 async def test_jobs_that_end_in_quiet_hours_are_reported_afterwards(

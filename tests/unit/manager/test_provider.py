@@ -17,12 +17,15 @@ from flamenco_p2p.farm.hooks import Hook
 from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId, format_id
 from flamenco_p2p.farm.workers import TEMPORARY_MARK
 from flamenco_p2p.manager.workers.machines import TEMPORARY_SILENCE_MS
+from flamenco_p2p.store.journal import Journal, JournalQuery
 from flamenco_p2p.wire.provider import FailedCall, MachineRequest
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once, small_farm
 
 ANNA = NodeView(id=NodeId(b"a" * 16), name="anna", online=True)
 CLOUD = NodeView(id=NodeId(b"c" * 16), name="cloud", online=True, temporary=True)
 START_MS = 600_000
+MINUTE_MS = 60_000
+HOURS = "provider.hours_per_day"
 
 
 @pytest.fixture(autouse=True)
@@ -150,6 +153,117 @@ async def test_machines_that_cannot_work_are_a_failure(farm: SmallFarm) -> None:
         await leaves(farm, worker)
     assert await asked(farm) == 1
     assert "3 of 3 joined, but none could work" in (await farm.manager.provider.status()).trouble
+
+
+async def ends_in_its_first_task(farm: SmallFarm) -> None:
+    await farm.gets(worker := await temporary(farm, works=False))
+    await farm.manager.provider.check(clock.now_ms() + 2 * MINUTE_MS)
+    await leaves(farm, worker)
+
+
+async def stops_in_the_journal(farm: SmallFarm) -> int:
+    return len(await Journal(farm.reads).lines(JournalQuery(search="stopped requesting")))
+
+
+async def test_machines_that_finish_nothing_stop_the_requests_whoever_manages(
+    tmp_path: Path,
+) -> None:
+    async with small_farm(tmp_path) as farm:
+        await set_provider(farm)
+        job = await farm.job(Task())
+        for _ in range(3):
+            assert await asked(farm) == 1
+            await ends_in_its_first_task(farm)
+        assert await farm.manager.provider.claim(format_id(ANNA.id)) is None
+    async with small_farm(tmp_path) as farm:
+        farm.nodes.append(ANNA)
+        assert [await asked(farm), await asked(farm)] == [0, 0]
+        trouble = (await farm.manager.provider.status()).trouble
+        assert re.search("3 machines in a row .* without finishing.*provider resume", trouble)
+        assert trouble in (await farm.manager.job_reports.why_job(job))[1][0].remedy
+        assert await stops_in_the_journal(farm) == 1
+        await farm.manager.provider.resume()
+        assert await asked(farm) == 1
+
+
+async def test_a_machine_that_has_finished_something_ends_the_row(farm: SmallFarm) -> None:
+    await with_work(farm)
+    for _ in range(2):
+        await ends_in_its_first_task(farm)
+        await ends_in_its_first_task(farm)
+        worker = await temporary(farm)
+        await farm.manager.provider.check(clock.now_ms())
+        await leaves(farm, worker)
+    assert await asked(farm) == 3
+
+
+async def test_machines_whose_work_is_no_longer_wanted_stop_nothing(farm: SmallFarm) -> None:
+    await with_work(farm)
+    for _ in range(3):
+        await ends_in_its_first_task(farm)
+        await farm.set(farm_paused=True)
+        assert await asked(farm) == 0
+        await farm.set(farm_paused=False)
+    assert await asked(farm) == 3
+
+
+async def test_the_hours_of_a_day_are_limited_whoever_manages(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now_ms = round(clock.local_now().replace(hour=8).timestamp() * 1000)
+    monkeypatch.setattr(clock, "now_ms", lambda: now_ms)
+
+    async def hours_after(*minutes: int) -> float:
+        nonlocal now_ms
+        for some in minutes:
+            now_ms += some * MINUTE_MS
+            await farm.manager.provider.check(now_ms)
+        return (await farm.manager.provider.status()).hours_today
+
+    async with small_farm(tmp_path) as farm:
+        await (await with_work(farm)).set(**{HOURS: 1})
+        workers = [await temporary(farm) for _ in range(2)]
+        assert await hours_after(0, 6, 6, 3) == 0.5
+        nodes = farm.nodes
+    async with small_farm(tmp_path) as farm:
+        farm.nodes.extend(nodes)
+        assert await hours_after(3, 6, 6, 0) == 1
+        for worker in workers:
+            request = farm.manager.live_state.workers[worker].requested
+            assert request is not None
+            assert (request.status, request.is_lazy) == ("offline", True)
+            await leaves(farm, worker)
+        assert await asked(farm) == 0
+        await farm.manager.provider.resume()
+        assert await asked(farm) == 0
+        assert HOURS in (await farm.manager.provider.status()).trouble
+        assert await stops_in_the_journal(farm) == 1
+        assert [await hours_after(60), await hours_after(20 * 60)] == [1, 0]
+        assert await asked(farm) == 3
+        await temporary(farm)
+        assert await hours_after(0, 8 * 60) < 0.2  # the farm was off, so the machine has left
+
+
+async def test_only_a_new_provider_gets_a_limit_of_hours(farm: SmallFarm) -> None:
+    provider = farm.manager.provider
+    await set_provider(farm)
+    assert (await provider.status()).hours_per_day == 48
+    await farm.set(**{HOURS: None})  # as version 0.2.0 has stored it
+    await set_provider(farm)
+    assert (await provider.status()).hours_per_day == 0
+    await provider.delete(clock.fresh_request_id())
+    await farm.set(**{HOURS: 0})
+    await set_provider(farm)
+    assert (await provider.status()).hours_per_day == 0
+
+
+async def test_no_request_is_promised_while_the_last_call_lasts(
+    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("flamenco_p2p.manager.provider.requests.CLAIM_WITHIN_S", -1)
+    assert await asked(await with_work(farm)) == 3
+    await farm.manager.provider.check(clock.now_ms() + START_MS)
+    assert "last call has not ended" in (await farm.manager.provider.status()).summary
 
 
 async def test_none_is_requested_while_one_is_idle(farm: SmallFarm) -> None:

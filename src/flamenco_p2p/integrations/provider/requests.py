@@ -19,6 +19,7 @@ from flamenco_p2p.disk import write_atomically
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.hooks import PROVIDER, Hook
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.files.hook_commands import command_file
 from flamenco_p2p.integrations.hooks.service import HookContext
 from flamenco_p2p.integrations.notifier import DeliveryFailed
 from flamenco_p2p.manager.provider.requests import ProviderRequests
@@ -30,6 +31,10 @@ log = logging.getLogger(__name__)
 ROUND_S = 2.0
 _MARK: Final = "provider-call"  # has the id of a request until the end of its call is settled
 _INTERRUPTED: Final = FailedCall(trouble="The call was interrupted, as its node has stopped.")
+# A person has looked at the provider, so as after `resume`, its successor waits for no machines.
+_REPLACED: Final = FailedCall(
+    trouble="The call was ended, as the provider was set again or switched off.", started_none=True
+)
 _MAX_JOINED: Final = 5
 _MAX_TROUBLE: Final = 1000
 
@@ -81,7 +86,7 @@ class ProviderCaller:
                 return
         await asyncio.to_thread(_write_mark, self._mark, request.id)
         join = [urlsplit(url).netloc for url in self._urls()[:_MAX_JOINED]]
-        if (failure := await self._send(hook, structs.replace(request, join=join))) is None:
+        if (failure := await self._call(hook, structs.replace(request, join=join))) is None:
             await asyncio.to_thread(_write_mark, self._mark, "")
             return
         log.warning("the request for machines has failed: %s", failure.trouble)
@@ -96,6 +101,22 @@ class ProviderCaller:
             self._unreported = None
             await asyncio.to_thread(_write_mark, self._mark, "")
 
+    async def _call(self, hook: Hook, request: MachineRequest) -> FailedCall | None:
+        """Send a request, for as long as this is the provider."""
+        # A new command changes only its file, and nothing in the farm.
+        file, ended = command_file(self._context.data_dir, PROVIDER), asyncio.Event()
+        written = await asyncio.to_thread(_written_ns, file)
+        async with asyncio.TaskGroup() as group:
+            call = group.create_task(self._send(hook, request))
+            call.add_done_callback(lambda _: ended.set())
+            while not await clock.wait_for(ended, ROUND_S):
+                is_rewritten = await asyncio.to_thread(_written_ns, file) != written
+                if is_rewritten or self._requests.provider() != hook:
+                    call.cancel()
+                    break
+                self.problem = self._requests.trouble(await self._requests.ledger())
+        return _REPLACED if call.cancelled() else call.result()
+
     async def _send(self, hook: Hook, request: MachineRequest) -> FailedCall | None:
         await asyncio.to_thread(import_module, "flamenco_p2p.integrations.hooks.receivers")
         from flamenco_p2p.integrations.hooks.receivers import NothingDone, send
@@ -106,11 +127,18 @@ class ProviderCaller:
             "FLAMENCO_DURATION": str(request.duration_s), "FLAMENCO_JOIN": ",".join(request.join),
         }  # fmt: skip
         try:
-            await send(PROVIDER, hook, self._context.data_dir, request, variables)
+            await send(PROVIDER, hook, self._context, request, variables)
         except DeliveryFailed as error:
             trouble = str(error)[:_MAX_TROUBLE]
             return FailedCall(trouble=trouble, started_none=isinstance(error, NothingDone))
         return None
+
+
+def _written_ns(path: Path) -> int:
+    try:
+        return path.stat().st_mtime_ns
+    except OSError:
+        return 0
 
 
 def _write_mark(path: Path, id_: str) -> None:

@@ -12,6 +12,7 @@ from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.lookup import find_job, find_task
+from flamenco_p2p.manager.provider.requests import ProviderRequests
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
@@ -39,9 +40,11 @@ class JobReports(ManagerPart):
         worker_availability: WorkerAvailability,
         fair_queue: FairQueue,
         forecast: Forecast,
+        provider: ProviderRequests,
     ) -> None:
         super().__init__(context)
         self._forecast = forecast
+        self._provider = provider
         self._fair_queue = fair_queue
         self._ready_tasks = ready_tasks
         self._file_availability = file_availability
@@ -105,6 +108,7 @@ class JobReports(ManagerPart):
 
     async def _scheduling_context(self, job: Job, *tasks: Task) -> FarmContext:
         """Return what explains why these tasks wait, of which each has another type."""
+        provider_trouble = await self._provider.trouble_for(job.id)
         ahead, place = self._fair_queue.place_of(job)
         waiting_jobs = self._live_state.waiting_jobs
         workers = sorted(
@@ -126,6 +130,7 @@ class JobReports(ManagerPart):
             tasks_ahead=sum(other.tally.ready for other in ahead),
             place=place,
             has_provider=self._settings.has_provider,
+            provider_trouble=provider_trouble,
             sharers=self._fair_queue.sharers(job, ahead),
             condition=waiting_jobs.full_reason(job) or self._fair_queue.limit_reason(job),
             is_held=job.id in waiting_jobs.held and not job.tally.active,

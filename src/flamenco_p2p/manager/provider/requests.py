@@ -11,6 +11,7 @@ import hashlib
 import logging
 from collections.abc import Callable
 from contextlib import suppress
+from datetime import datetime, time, timedelta
 from functools import partial
 from typing import Final
 from urllib.parse import urlsplit
@@ -19,21 +20,32 @@ import msgspec
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.decisions import ChangeSettings, RemoveWorker, SaveHookProgress
-from flamenco_p2p.farm.errors import Conflict, Refused
+from flamenco_p2p.farm.decisions import (
+    ChangeSettings,
+    RemoveWorker,
+    RequestWorkerStatus,
+    SaveHookProgress,
+)
+from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.events import TaskChanged, WorkerChanged
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER, Hook
-from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
+from flamenco_p2p.farm.ids import JobId, RequestId, WorkerId, format_id
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.hooks import require_level
 from flamenco_p2p.manager.provider.demand import QueueDemand
+from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.manager.workers.machines import TEMPORARY_SILENCE_MS
 from flamenco_p2p.rules.hooks import check_hook
+from flamenco_p2p.rules.journal import REQUESTS_STOPPED
 from flamenco_p2p.rules.provider import ledger as rules
+from flamenco_p2p.rules.provider import usage
 from flamenco_p2p.rules.provider.demand import Demand, rough_duration
 from flamenco_p2p.rules.provider.ledger import Ledger, Request
+from flamenco_p2p.rules.secrets import without_quotes
+from flamenco_p2p.rules.settings.farm_settings import PROVIDER_HOURS
 from flamenco_p2p.rules.settings.validation import MAX_COUNT
 from flamenco_p2p.store.reads.hooks import progress_text
 from flamenco_p2p.wire.json import rfc3339
@@ -43,7 +55,11 @@ log = logging.getLogger(__name__)
 
 PATIENCE_S = 10.0
 """How long tasks wait for the farm's own machines, which also measure them meanwhile."""
-PROVEN_AFTER_MS: Final = 60_000  # of one task; a machine that cannot work returns it sooner
+CLAIM_WITHIN_S = 10.0
+"""While a request is due, its machine asks for it more often, unless a call holds it up."""
+PROVEN_AFTER_MS: Final = 60_000
+"""A machine that cannot work returns its task sooner. So long frames hold up no further request;
+`usage.judged` sees whether they are finished."""
 MAX_JOBS: Final = 20  # in a request
 _KEY: Final = HOOK_PREFIX + PROVIDER
 
@@ -59,6 +75,8 @@ class ProviderRequests(ManagerPart):
         self._is_provisional = is_provisional
         self._lock = asyncio.Lock()
         self._waiting_since_s: float | None = None
+        self._unclaimed_since_s = clock.steady_s()
+        self._counts_machines = False
         self._have_completed: set[WorkerId] = set()
 
     def provider(self) -> Hook | None:
@@ -92,9 +110,13 @@ class ProviderRequests(ManagerPart):
                 "A permanent machine of the farm has to call the provider.",
                 remedy="Choose one of `flamenco-p2p nodes`.",
             )
+        if not self._settings.has_provider and not self._settings.is_set(PROVIDER_HOURS):
+            limit = {PROVIDER_HOURS: usage.DEFAULT_HOURS}
+            await self._settings.change(limit, derive_request_id(request))
         values: dict[str, str | None] = {_KEY: msgspec.json.encode(hook).decode()}
         await self._proposer.propose(ChangeSettings(values=values), request=request)
         await self._change(rules.resumed)
+        self._unclaimed_since_s = clock.steady_s()
 
     async def delete(self, request: RequestId) -> None:
         """Ask for no more machines. The ledger stays, as requested ones may still come."""
@@ -115,7 +137,7 @@ class ProviderRequests(ManagerPart):
         if demand.machines:
             summary += f" The queue could use {count_noun(demand.machines, 'more machine')}."
         if hook is not None and (demand.machines or ledger.open):
-            summary += f" {self._reason_to_wait(hook, ledger) or 'A request follows.'}"
+            summary += f" {self._reason_to_wait(hook, ledger) or self._outlook()}"
         trouble = "\n".join(filter(None, (self.trouble(ledger) if hook else "", self._silence())))
         return ProviderStatus(
             is_set=hook is not None, host=urlsplit(hook.address if hook else "").hostname or "",
@@ -123,7 +145,10 @@ class ProviderRequests(ManagerPart):
             running=len(self.demand.temporary_workers()),
             silent=[format_id(one.id) for one in self.demand.silent_workers()],
             max_machines=settings.provider_max_machines, wanted=demand.machines, summary=summary,
-            trouble=trouble,
+            trouble=trouble, hours_per_day=settings.provider_hours,
+            hours_today=round(ledger.hours.today_ms(clock.now_ms()) / usage.HOUR_MS, 2),
+            can_resume=bool(self._silence()) or ledger.is_stopped
+            or bool(trouble and not self._is_spent(ledger)),
             requests=[
                 ShownRequest(
                     id=one.id, time=rfc3339(one.at_ms), machines=one.machines, reason=one.reason,
@@ -136,7 +161,27 @@ class ProviderRequests(ManagerPart):
 
     def trouble(self, ledger: Ledger) -> str:
         """Return what a person should know about the last requests, or ""."""
+        if stop := self._stop(ledger):
+            return f"No more machines are requested: {stop}"
         return rules.trouble_of(ledger, is_needed=bool(self.demand.waiting_jobs()))
+
+    async def trouble_for(self, job: JobId) -> str:
+        """Return the trouble, if this job waits for the provider's machines."""
+        if self._settings.has_provider and any(one.id == job for one in self.demand.waiting_jobs()):
+            return without_quotes(self.trouble(await self.ledger()))  # everybody may read it
+        return ""
+
+    def _stop(self, ledger: Ledger) -> str:
+        until = _local(ledger.hours.ends_ms) if self._is_spent(ledger) else None
+        return rules.stop_of(ledger, until)
+
+    def _is_spent(self, ledger: Ledger) -> bool:
+        return ledger.hours.reach(self._settings.now.provider_hours, clock.now_ms())
+
+    def _outlook(self) -> str:
+        if clock.steady_s() - self._unclaimed_since_s <= CLAIM_WITHIN_S:
+            return "A request follows."
+        return "The provider's last call has not ended. Setting the provider again ends it."
 
     def _silence(self) -> str:
         seen_ms = [
@@ -146,13 +191,14 @@ class ProviderRequests(ManagerPart):
         ]
         if not seen_ms:
             return ""
-        until = clock.utc_datetime(max(seen_ms) + TEMPORARY_SILENCE_MS).astimezone()
+        until = _local(max(seen_ms) + TEMPORARY_SILENCE_MS)
         return rules.silence_of(len(seen_ms), until)
 
     # --- for the machine that calls the provider
 
     async def claim(self, node: str) -> MachineRequest | None:
         """Record a request and return it, if one is due and this node is to send it."""
+        self._unclaimed_since_s = clock.steady_s()
         async with self._lock:
             hook, text = self.provider(), await self._ledger_text()
             ledger = rules.parse_ledger(text)
@@ -160,9 +206,10 @@ class ProviderRequests(ManagerPart):
                 return None
             room = 1 if ledger.failures else self._room()  # one is enough to fail again
             demand, jobs = await self.demand.now(room)
-            if not demand.machines:
-                return None
             present = [_short(one.id) for one in self.demand.temporary_workers()]
+            # A machine that has just left is judged first: it may be one too many.
+            if not demand.machines or not ledger.results.begun.issubset(present):
+                return None
             request = Request(
                 id=format_id(clock.fresh_request_id()), at_ms=clock.now_ms(),
                 machines=demand.machines, reason=demand.reason, duration_s=demand.duration_s,
@@ -191,6 +238,8 @@ class ProviderRequests(ManagerPart):
             return f"{node.name}, which calls the provider, is off."
         if self._is_provisional():
             return "Nothing is requested while the farm is provisional."
+        if self._is_spent(ledger):
+            return "The limit of hours is reached."
         is_full = self._room() <= 0  # then the end of the cooling time brings no request
         cooling_ms = 0 if is_full else settings.provider_cooling_ms
         if why := rules.reason_to_wait(ledger, clock.now_ms(), cooling_ms):
@@ -210,22 +259,51 @@ class ProviderRequests(ManagerPart):
     # --- the ledger
 
     async def check(self, now_ms: int) -> None:
-        """Note since when tasks wait, and what has become of the open request."""
-        if self.provider() is None:
-            self._waiting_since_s = None
-            return
-        is_needed = bool(self.demand.waiting_jobs())
+        """Note since when tasks wait, and what has become of the open request and the machines."""
+        is_set, workers = self.provider() is not None, self.demand.temporary_workers()
+        is_needed = is_set and bool(self.demand.waiting_jobs())
         self._waiting_since_s = (self._waiting_since_s or clock.steady_s()) if is_needed else None
-        if not self._lock.locked():  # an estimate must not hold up the other checks
-            with suppress(Conflict):
-                await self._change(partial(self._with_machines, now_ms, is_needed=is_needed))
+        if self._lock.locked():  # an estimate must not hold up the other checks
+            return
+        if not (is_set or workers or self._counts_machines):
+            return
+        with suppress(Conflict, Unknown):
+            ledger = await self._change(partial(self._observed, now_ms, is_needed=is_needed))
+            self._counts_machines = bool(ledger.hours.running)
+            if ledger.open or not is_needed:
+                self._unclaimed_since_s = clock.steady_s()
+            if ledger.hours.is_spent:
+                await self._send_away(workers)
 
-    def _with_machines(self, now_ms: int, ledger: Ledger, *, is_needed: bool) -> Ledger:
-        if (request := ledger.open) is None:
-            return ledger
+    async def _send_away(self, workers: list[Worker]) -> None:
+        """Let machines leave after their tasks; they would stay for as long as there is work."""
+        decisions = (
+            RequestWorkerStatus(worker=one.id, status=WorkerStatus.OFFLINE, is_lazy=True)
+            for one in workers
+            if one.status is WorkerStatus.AWAKE and one.requested is None
+        )
+        await asyncio.gather(*map(self._proposer.propose, decisions))
+
+    def _observed(self, now_ms: int, ledger: Ledger, *, is_needed: bool) -> Ledger:
+        is_set = self._settings.has_provider
+        if not (is_set or ledger.hours.running or ledger.open):
+            return ledger  # after `provider off`, only its last machines still count
         leases = {
             one.id: self._live_state.leases_of(one.id) for one in self.demand.temporary_workers()
         }
+        present, busy = [*map(_short, leases)], [_short(one) for one in leases if leases[one]]
+        midnight = datetime.combine(_local(now_ms).date() + timedelta(days=1), time()).timestamp()
+        hours = usage.counted(
+            ledger.hours, now_ms, running=len(present), midnight_ms=int(midnight) * 1000,
+            limit=self._settings.now.provider_hours if is_set else 0,
+        )  # fmt: skip
+        results = usage.judged(
+            ledger.results, present=present, busy=busy, is_needed=is_needed,
+            finished=[_short(one) for one in leases if one in self._have_completed],
+        )  # fmt: skip
+        ledger = rules.with_usage(ledger, hours, results)
+        if (request := ledger.open) is None:
+            return ledger
         proven = [
             _short(worker)
             for worker, own in leases.items()
@@ -234,20 +312,25 @@ class ProviderRequests(ManagerPart):
             or not (is_needed or own)
         ]
         return rules.with_machines(
-            ledger, present=[*map(_short, leases)], proven=proven,
-            busy=[_short(worker) for worker, own in leases.items() if own],
+            ledger, present=present, proven=proven, busy=busy,
             is_expired=abs(now_ms - request.at_ms) >= self._settings.now.provider_start_ms,
         )  # fmt: skip
 
-    async def _change(self, change: Callable[[Ledger], Ledger], note: str = "") -> None:
+    async def _change(self, change: Callable[[Ledger], Ledger], note: str = "") -> Ledger:
         async with self._lock:
             text = await self._ledger_text()
             before = rules.parse_ledger(text)
             if (after := change(before)) != before:
-                if after.failures > before.failures:
+                if (
+                    after.is_stopped > before.is_stopped
+                    or after.hours.is_spent > before.hours.is_spent
+                ):
+                    note = f"{REQUESTS_STOPPED}: {without_quotes(self._stop(after))}"
+                elif after.failures > before.failures:
                     outcome = rules.outcome_of(after.requests[0])
                     note = f"got no work from requested machines: {outcome}"
                 await self._store(text, after, note)
+            return after
 
     async def _ledger_text(self) -> str:
         return await self._reads.ask(partial(progress_text, hook=PROVIDER))
@@ -262,6 +345,10 @@ class ProviderRequests(ManagerPart):
         )  # fmt: skip
         if note:
             log.info("the farm %s", note)
+
+
+def _local(at_ms: int) -> datetime:
+    return clock.utc_datetime(at_ms).astimezone()
 
 
 def _short(worker: WorkerId) -> str:

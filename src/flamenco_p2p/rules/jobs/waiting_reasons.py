@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from flamenco_p2p.farm.activity import Cause, stop_text
 from flamenco_p2p.farm.ids import WorkerId
@@ -134,7 +134,10 @@ def task_waiting_reasons(job: Job, facts: TaskFacts, context: FarmContext) -> tu
 
 
 def _with_condition(reasons: list[Reason], context: FarmContext) -> list[Reason]:
-    """Add what keeps some tasks of a job from machines that are free."""
+    """Add what keeps some tasks of a job from machines that are free, or could be requested."""
+    if reasons and context.provider_trouble:
+        remedy = f"{reasons[-1].remedy} {context.provider_trouble}".lstrip()
+        reasons = [*reasons[:-1], structs.replace(reasons[-1], remedy=remedy)]
     if context.condition is None or not reasons:
         return reasons
     return [context.condition, *(one for one in reasons if one.code is not Code.SOON)]

@@ -47,6 +47,7 @@ class FarmContext(Struct, frozen=True, kw_only=True):
     tasks_ahead: int = 0
     farm_is_paused: bool = False
     has_provider: bool = False
+    provider_trouble: str = ""
     held_back: bool = False
     missing_files_reason: str = ""
     declined: Mapping[WorkerId, str] = {}

@@ -122,6 +122,7 @@ def job_owner_address(job: JobSpec, machines: Collection[str]) -> str:
 
 def mail_subject(entries: Sequence[JournalEntry]) -> str:
     """Return the subject of a mail: one line, whatever a job's name is."""
+    entries = [one for one in entries if one.deed == "provider"][-1:] or entries  # the most urgent
     if len(entries) != 1:
         failed = sum(entry.deed == "failed" for entry in entries)
         return f"News about {len(entries)} jobs" + (f", {failed} failed" if failed else "")

@@ -1,1 +1,1 @@
-"""Machines on demand: `demand` how many the queue could use, `ledger` what was requested."""
+"""Machines on demand: `demand` counts them, `ledger` has the requests, `usage` what they bring."""

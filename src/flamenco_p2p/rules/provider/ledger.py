@@ -15,6 +15,7 @@ from msgspec import Struct, structs
 
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.rules.provider.demand import rough_duration
+from flamenco_p2p.rules.provider.usage import MAX_WASTED, Hours, Results
 
 MAX_FAILURES: Final = 3
 KEPT_REQUESTS: Final = 10
@@ -40,6 +41,7 @@ class Ledger(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     `refusals`: how many calls in a row have certainly started no machine.
     `before` and `arrived`: the temporary workers from before the open request, and since then.
+    Version 0.2.0 ignores `hours` and `results`, and drops them when it writes.
     """
 
     requests: tuple[Request, ...] = ()
@@ -47,6 +49,8 @@ class Ledger(Struct, frozen=True, kw_only=True, omit_defaults=True):
     refusals: int = 0
     before: tuple[str, ...] = ()
     arrived: tuple[str, ...] = ()
+    hours: Hours = Hours()
+    results: Results = Results()
 
     @property
     def open(self) -> Request | None:
@@ -56,7 +60,7 @@ class Ledger(Struct, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def is_stopped(self) -> bool:
         """Whether no request follows until a person says so."""
-        return self.failures >= MAX_FAILURES
+        return self.failures >= MAX_FAILURES or self.results.wasted >= MAX_WASTED
 
 
 def parse_ledger(text: str) -> Ledger:
@@ -122,8 +126,16 @@ def with_machines(
     return structs.replace(_with(ledger, request), arrived=tuple(sorted(arrived)))
 
 
+def with_usage(ledger: Ledger, hours: Hours, results: Results) -> Ledger:
+    """Return the ledger with these. A machine that comes late and works makes up for a failure."""
+    if results.finished - ledger.results.finished and not ledger.is_stopped:
+        ledger = structs.replace(ledger, failures=0)
+    return structs.replace(ledger, hours=hours, results=results)
+
+
 def resumed(ledger: Ledger) -> Ledger:
     """Return the ledger after a person has looked at the provider: a failed call is settled."""
+    ledger = structs.replace(ledger, results=structs.replace(ledger.results, wasted=0))
     if (request := ledger.open) is not None and request.trouble:
         return _closed(ledger, request, 0)
     return structs.replace(ledger, failures=0, refusals=0)
@@ -135,7 +147,9 @@ def _with(ledger: Ledger, request: Request) -> Ledger:
 
 def _closed(ledger: Ledger, request: Request, failures: int) -> Ledger:
     request = structs.replace(request, is_open=False)
-    return Ledger(requests=(request, *ledger.requests[1:]), failures=failures)
+    return structs.replace(
+        _with(ledger, request), failures=failures, refusals=0, before=(), arrived=()
+    )
 
 
 def outcome_of(request: Request) -> str:
@@ -148,15 +162,35 @@ def outcome_of(request: Request) -> str:
     return f"{joined}." if request.has_worked else f"{joined}, but none could work."
 
 
+def stop_of(ledger: Ledger, spent_until: datetime | None) -> str:
+    """Return why the farm requests no machines, and how to go on; or "".
+
+    `spent_until`: the end of the day, if its hours are used up.
+    """
+    if ledger.results.wasted >= MAX_WASTED:
+        return (
+            f"{ledger.results.wasted} machines in a row have ended without finishing a task. If a "
+            "task takes longer than a machine lives, let machines live longer or make tasks "
+            "smaller. Then: flamenco-p2p provider resume"
+        )
+    if ledger.is_stopped:
+        outcome = next((f" {outcome_of(one)}" for one in ledger.requests if not one.is_open), "")
+        return (
+            f"{MAX_FAILURES} requests in a row have brought no work.{outcome} Look for machines "
+            "that still run at the provider, then: flamenco-p2p provider resume"
+        )
+    if spent_until is not None:
+        return (
+            f"the day's machine hours are used up until {spent_until:%H:%M %Z}. Temporary machines "
+            "leave after their tasks. To allow more: flamenco-p2p settings "
+            "provider.hours_per_day HOURS"
+        )
+    return ""
+
+
 def trouble_of(ledger: Ledger, *, is_needed: bool) -> str:
     """Return what a person should know about the last requests, or "". `is_needed`: tasks wait."""
     outcome = next((f" {outcome_of(one)}" for one in ledger.requests if not one.is_open), "")
-    if ledger.is_stopped:
-        return (
-            f"No more machines are requested: {MAX_FAILURES} requests in a row have brought no "
-            f"work.{outcome} Look for machines that still run at the provider, then: "
-            "flamenco-p2p provider resume"
-        )
     if (request := ledger.open) is not None and request.trouble and not request.has_worked:
         return (
             f"The request for machines has failed. {request.trouble} Some may start anyway, so "

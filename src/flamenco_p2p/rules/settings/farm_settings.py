@@ -35,6 +35,7 @@ MQTT_PASSWORD: Final = "mqtt.client.password"  # noqa: S105 -- the name of a set
 SHARED_STORAGE: Final = "shared_storage_path"
 ALLOWED_NETWORKS: Final = "callers"
 FARM_PAUSED: Final = "farm_paused"
+PROVIDER_HOURS: Final = "provider.hours_per_day"
 UPDATE_TO: Final = "update_to"
 
 
@@ -116,6 +117,9 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
         level=9)
     provider_max_machines: int = _extension(10, "provider.max_machines", _Kind.COUNT,
         "How many temporary machines the provider may run at once; 0: ask for none.", level=9)
+    provider_hours: int = _extension(0, PROVIDER_HOURS, _Kind.COUNT,
+        "How many hours a day all temporary machines may run together; 0: no limit. A new provider "
+        "sets it to 48.", level=10)
     provider_finish_ms: int = _extension(900_000, "provider.finish_within", _Kind.DURATION,
         "Ask for as many machines as finish the queue in this time; 0s: one for each task.",
         level=9)

@@ -19,10 +19,15 @@ export function onDemand() {
   const status = farm.cluster?.has_provider && cachedGet(PATH, performance.now(), INTERVAL_MS).data;
   if (!status) return '';
   return html`<section class="usage on-demand"><h2>On demand <a class="small" href="/settings/on-demand">Limits</a></h2>
-    <p class="small">${counted(status.running, 'temporary machine')} of at most ${status.max_machines}. ${status.summary}</p>
-    ${status.trouble ? html`<p class="small"><span class="fails">${status.trouble}</span> <button @click=${resume}>Resume requests</button></p>` : ''}
+    <p class="small">${counted(status.running, 'temporary machine')} of at most ${status.max_machines}. ${hoursText(status)} ${status.summary}</p>
+    ${status.trouble ? html`<p class="small"><span class="fails">${status.trouble}</span> ${status.can_resume === false ? '' : html`<button @click=${resume}>Resume requests</button>`}</p>` : ''}
     <ul>${each(status.requests.slice(0, MAX_REQUESTS), (/** @type {any} */ one) => one.id, (one) => html`<li class="small">
       <time-ago class="dim" at=${one.time}></time-ago><span>${counted(one.machines, 'machine')} requested. ${one.outcome} <span class="dim">${one.reason}</span></span></li>`)}</ul></section>`;
+}
+
+/** @param {{hours_today?: number, hours_per_day?: number}} status A manager of version 0.2.0 counts no hours. */
+function hoursText({ hours_today: used, hours_per_day: most }) {
+  return used === undefined ? '' : `Machine hours today: ${used}${most ? ` of at most ${most}` : ', without a limit'}.`;
 }
 
 async function resume() {

@@ -34,7 +34,7 @@ export const SECTIONS = [
   {
     id: 'on-demand', name: 'Machines on demand',
     words: 'A provider starts machines when tasks wait, within these limits. The command “flamenco-p2p provider set” names it.',
-    settings: { 'provider.max_machines': 'Most temporary machines', 'provider.finish_within': 'Finish the queue within' },
+    settings: { 'provider.max_machines': 'Most temporary machines', 'provider.hours_per_day': 'Machine hours a day', 'provider.finish_within': 'Finish the queue within' },
     advanced: { 'provider.cooling_time': 'Time between requests', 'provider.start_time': 'Time for machines to join' },
   },
   {
