@@ -5,6 +5,8 @@
 #
 # LAUNCH-TEMPLATE names the instance type, a system with Docker, and a network from which the
 # machines and the farm reach each other. IMAGE is where you have pushed the image of `Dockerfile`.
+# For an image in ECR, the system needs `aws`, and the template a role that may read the image.
+# The template's own user data does not run: this script replaces it.
 # A locked farm needs LINK-FILE: a file with a link of the role "everything" in its first line.
 # Whoever can read the instances' user data can use that link.
 set -eu
@@ -15,11 +17,25 @@ if [ $# -gt 2 ]; then
   read -r link _ <"$3" || [ -n "$link" ] || { echo "There is no link in $3."; exit 1; }
 fi
 
+registry=${image%%/*} login=
+case $registry in *.dkr.ecr.*)
+  region=${registry#*.dkr.ecr.}
+  login="aws ecr get-login-password --region '${region%%.*}' | docker login --username AWS --password-stdin '$registry'"
+esac
+
 # Whatever happens there, a machine powers off, which terminates it: when the node has ended,
-# when it could not be started, and after twelve hours.
+# when it does not run after ten minutes, and after twelve hours. On some systems Docker starts only
+# after the user data has ended, so that runs a second time, as a service.
 boot="#!/bin/sh
-shutdown -h +720
-docker run --rm --network host --stop-timeout 100 --env FLAMENCO_P2P_JOIN='$FLAMENCO_JOIN' \\
+if [ \$# = 0 ]; then
+  shutdown -h +720
+  systemd-run --no-block --on-active=10m /bin/sh -c 'timeout 60 docker top farm || shutdown -h now' &&
+    systemd-run --no-block -p Wants=docker.service -p After=docker.service /bin/sh \"\$0\" node ||
+    shutdown -h now
+  exit
+fi
+$login
+docker run --rm --name farm --network host --stop-timeout 100 --env FLAMENCO_P2P_JOIN='$FLAMENCO_JOIN' \\
   --env FLAMENCO_P2P_CODE='$link' '$image' \\
   --warning-url http://169.254.169.254/latest/meta-data/spot/instance-action
 shutdown -h now"

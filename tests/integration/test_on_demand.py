@@ -10,14 +10,17 @@ import sys
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
+import kubernetes_validate
+import psutil
 import pytest
+import yaml
 from aiohttp import web
 
 from flamenco_p2p.integrations.provider.end_warning import wait_for_warning
 from tests.forked_nodes import start_process
 from tests.integration.api.requests import eventually
 from tests.integration.running import ROOT
-from tests.integration.studio import Studio, save_scene, studio_in
+from tests.integration.studio import Studio, patiently, save_scene, studio_in
 from tests.integration.terminal import LIMIT_S, command, environment
 from tests.integration.terminal import Farm as Terminal
 from tests.integration.test_hooks import Receiver, submit
@@ -104,6 +107,30 @@ def test_a_call_that_the_end_of_the_node_cuts_off_is_a_failed_one(
         assert "provider resume" in " ".join(studio.run("provider").split())
 
 
+def test_a_hung_command_ends_with_its_provider_and_the_next_one_is_asked(
+    studio: Studio, tmp_path: Path
+) -> None:
+    (children := tmp_path / "children").touch()
+
+    def running() -> list[bool]:
+        alive = {
+            one.pid for one in psutil.process_iter(["status"]) if one.info["status"] != "zombie"
+        }
+        return [int(pid) in alive for pid in children.read_text().split()]
+
+    hangs = ("--", "sh", "-c", 'sleep 600 & echo $! >>"$0"; wait', children)
+    studio.run("settings", "provider.cooling_time", "0s")
+    submit(studio, "shot")
+    assert "today: 0 of at most 48." in studio.run("provider", "set", *hangs)
+    patiently(lambda: running() == [True], 30)
+    assert "today: 0 of at most 5." in studio.run("provider", "set", "--hours-per-day", 5, *hangs)
+    patiently(lambda: running() == [False, True], 30)
+    studio.run("provider", "off")
+    patiently(lambda: running() == [False, False], 30)
+    studio.run("provider", "set", *hangs)
+    patiently(lambda: running() == [False, False, True], 30)
+
+
 def test_a_command_is_checked_and_shown_and_a_late_limit_gets_a_hint(
     studio: Studio, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -187,3 +214,52 @@ def test_the_example_says_whether_machines_may_have_started(
     assert done.returncode == status
     assert "--count 1:7 --client-token r1" in done.stdout
     assert "FLAMENCO_P2P_CODE='http://anna:8080/as/key' 'farm-image'" in done.stdout
+
+
+def run_with_stand_ins(folder: Path, programs: dict[str, str], *argv: object) -> tuple[int, str]:
+    """Run a script that finds no other programs than these; return its status and output."""
+    for name, code in programs.items():
+        (folder / name).write_text(f"#!/bin/sh\n{code}\n")
+        (folder / name).chmod(0o755)
+    variables = {
+        "FLAMENCO_MACHINES": "7",
+        "FLAMENCO_REQUEST": "r1",
+        "FLAMENCO_JOIN": "[::1]:80,b:80",
+    }
+    done = subprocess.run(
+        ["/bin/sh", *map(str, argv)], env={"PATH": str(folder), **variables}, cwd=folder,
+        stdout=subprocess.PIPE, text=True, check=False,
+    )  # fmt: skip
+    return done.returncode, done.stdout
+
+
+def test_an_instance_uses_docker_only_after_its_boot_and_always_powers_off(tmp_path: Path) -> None:
+    registry = "1.dkr.ecr.eu-west-1.example"
+    aws = 'while [ "$1" != --user-data ]; do shift; done; printf %s "$2" >boot'
+    script = ROOT / "examples" / "start_on_ec2.sh"
+    run_with_stand_ins(tmp_path, {"aws": aws}, script, "render", f"{registry}/farm")
+    system = {
+        "aws": 'echo "password of $4"', "shutdown": 'echo "off $2"', "timeout": 'shift; "$@"',
+        "docker": 'echo "docker $1"; [ "$1" = login ] && read -r it && echo "$it for $5"',
+        "systemd-run": ":",
+    }  # fmt: skip
+    assert run_with_stand_ins(tmp_path, system, "boot") == (0, "off +720\n")
+    services = {"systemd-run": 'while [ "$1" != /bin/sh ]; do shift; done; "$@"'}
+    assert run_with_stand_ins(tmp_path, services, "boot")[1].splitlines() == [
+        "off +720", "docker top", "off now",
+        "docker login", f"password of eu-west-1 for {registry}", "docker run", "off now",
+    ]  # fmt: skip
+    assert "off now" in run_with_stand_ins(tmp_path, {"systemd-run": "exit 1"}, "boot")[1]
+
+
+def test_the_job_for_kubernetes_fits_its_schema_and_pods_do_not_pile_up(tmp_path: Path) -> None:
+    argv = (ROOT / "examples" / "start_on_kubernetes.sh", "render", "registry:5000/farm")
+    status, text = run_with_stand_ins(tmp_path, {"kubectl": '[ "$1" = get ] || /bin/cat'}, *argv)
+    job = yaml.safe_load(text)
+    assert (status, job["spec"]["parallelism"]) == (0, 7)
+    version = kubernetes_validate.utils.latest_version()
+    kubernetes_validate.validate(job, version, strict=True)
+    job["spec"]["template"]["spec"]["hostNetwrok"] = True
+    with pytest.raises(kubernetes_validate.ValidationError):
+        kubernetes_validate.validate(job, version, strict=True)
+    assert run_with_stand_ins(tmp_path, {"kubectl": "echo pod/waiting"}, *argv)[0] == 75
