@@ -29,8 +29,8 @@ def frames_folder(settings: Mapping[str, Any], output_folder: str) -> str:
     if not isinstance(path, str):
         return output_folder
     folder = settings.get("video_folder") or os.path.dirname(path)  # noqa: PTH120
-    folder = folder.replace("{outputs}", output_folder) if output_folder else folder
-    return output_folder if "{" in folder else folder
+    folder = folder.replace("{outputs}", output_folder, 1) if output_folder else folder
+    return output_folder if folder.startswith("{") else folder
 
 
 def open_folder(path: str) -> None:

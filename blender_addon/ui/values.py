@@ -66,7 +66,7 @@ def update_shown(scene, job_type, given):
     texts = {key: str(value) for key, value in found.items()}
     output = scene_output(scene, job_type, given)
     # A new folder's name is not known yet, so only the place where it will be is shown.
-    new_folder = texts.get(OUTPUT_PATH, "").partition("{")[0]
+    new_folder = texts.get(OUTPUT_PATH, "").partition("{timestamp}")[0]
     texts[OUTPUT] = new_folder if output is None else output.shown_path
     texts[SKIPS] = "" if output is None or output.overwrite else "yes"
     places = {} if output is None else output.node_folders

@@ -13,6 +13,7 @@ from aiohttp import web
 from PIL import Image
 
 from flamenco_p2p import api, cli
+from flamenco_p2p.api.app import route_of
 from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.cluster.persistence import disk_reserve
 from flamenco_p2p.farm.patterns import _LazyPattern
@@ -54,7 +55,9 @@ def compile_patterns() -> None:
             assert one.pattern
     blender_issues._compiled_patterns()
     for operation in OPERATIONS:
-        web.UrlDispatcher().add_resource(operation.path)  # `re` keeps the compiled pattern
+        web.UrlDispatcher().add_resource(
+            route_of(operation.path)
+        )  # `re` keeps the compiled pattern
 
 
 def run(module: str) -> None:

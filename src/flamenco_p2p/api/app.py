@@ -40,6 +40,11 @@ EMPTY_RESPONSES = {
 }
 
 
+def route_of(path: str) -> str:
+    """Return a path for aiohttp, whose variables would not match a name with braces."""
+    return path.replace("}", ":[^/]+}")
+
+
 def make_app(farm: Farm) -> web.Application:
     """Return the application."""
     forwarding = Forwarding(farm)
@@ -68,7 +73,7 @@ def make_app(farm: Farm) -> web.Application:
     app[FARM], app[READ_ONLY_VISITORS], app[RESPONSE_CACHE] = farm, visitors, ResponseCache()
     app[STORAGE_CHECKS] = StorageChecks()
     for operation in OPERATIONS:
-        name, path = operation.operation_id, operation.path
+        name, path = operation.operation_id, route_of(operation.path)
         handle = handler(operation.handler)
         app.router.add_route(operation.method, path, handle, name=name)
         is_stream = 101 in operation.responses or EVENT_STREAM in operation.responses.values()

@@ -48,6 +48,7 @@ async def wait_for_results(
     `notice` gets why it takes longer; `say` gets what people should know afterwards.
     """
     while True:
+        files = None
         try:
             async with target.connect() as farm:
                 files = await farm.job_files(job)
@@ -64,7 +65,7 @@ async def wait_for_results(
                     )
                     return
         except FarmSaid as error:
-            if error.answered == 404:
+            if error.answered == 404 and files is None:
                 return  # the job was deleted
             notice(str(error))
         except FarmError:

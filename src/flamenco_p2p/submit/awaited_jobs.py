@@ -54,7 +54,7 @@ async def find_awaited_jobs(
         outputs = files["outputs"]
         awaited = AwaitedJob(
             id=job_id, name=job["name"], root=root.as_posix().encode(errors="surrogateescape"),
-            folders=saved_folders(job.get("settings", {})),
+            folders=saved_folders(job.get("settings", {}), job["name"]),
             is_delivered=job["status"] == "completed" and outputs["delivered"] >= outputs["files"],
         )  # fmt: skip
         found.append(awaited)

@@ -21,6 +21,7 @@ from blender_addon.core.open_folder import frames_folder, newest_frame
         ("{outputs}/######", "/home/anna/render", "/home/anna/render"),
         ("/shared/render/shot/######", "", "/shared/render/shot"),
         ("{outputs}/shot/######", "", ""),  # delivered to another machine
+        ("{outputs}/shot {v2}/######", "/render", "/render/shot {v2}"),
         ("{storage}/shot/######", "", ""),
         (None, "/home/anna/render", "/home/anna/render"),
         (None, "", ""),

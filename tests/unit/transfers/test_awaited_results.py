@@ -113,8 +113,9 @@ async def test_the_artists_machine_keeps_delivered_results_for_the_waiting_job(
         ({"render_output_path": "{outputs}/shot/today/####"}, ("shot/today",)),
         ({"render_output_path": "{outputs}/a/{layer}/#", "node_folders": "x=z"}, ("a", "z")),
         ({"node_folders": "x=.&y=", "other_files": "mist/m_####.exr"}, ("", "mist")),
+        ({"render_output_path": "{outputs}/shot {v2}/today/#"}, ("shot {v2}/today",)),
         ({"result": "{outputs}/cache"}, ()),
     ],
 )
 def test_only_the_folders_into_which_a_job_saves_are_awaited(settings, folders) -> None:
-    assert saved_folders(settings) == folders
+    assert saved_folders(settings, "shot {v2}") == folders

@@ -84,7 +84,7 @@ class AwaitedFiles(Struct, frozen=True, kw_only=True):
         return JobId(parse_id(self.job_id) or b"")
 
 
-def saved_folders(settings: Mapping[str, Any]) -> tuple[str, ...]:
+def saved_folders(settings: Mapping[str, Any], name: str = "") -> tuple[str, ...]:
     """Return the folders below its output folder into which a job with these settings saves."""
     frames, video = (str(settings.get(key) or "") for key in (OUTPUT_PATH_SETTING, "video_folder"))
     folders = [
@@ -95,10 +95,13 @@ def saved_folders(settings: Mapping[str, Any]) -> tuple[str, ...]:
     for _, folder in parse_qsl(str(settings.get("node_folders") or "")):
         folders.append("" if folder == "." else folder)
     folders += map(posixpath.dirname, str(settings.get("other_files") or "").splitlines())
-    folders = [
-        posixpath.dirname(one.partition("{")[0]) if "{" in one else one for one in folders
-    ]  # variables have other values in each task
-    return tuple(dict.fromkeys(folders))
+
+    def before_variables(folder: str) -> str:
+        """Variables have other values in each task; braces in the job's `name` are text."""
+        at = folder.replace(name, "_" * len(name)).find("{")
+        return folder if at < 0 else posixpath.dirname(folder[:at])
+
+    return tuple(dict.fromkeys(map(before_variables, folders)))
 
 
 def read_list(content: bytes) -> list[AwaitedFiles]:
