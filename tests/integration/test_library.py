@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import os
+import pickle
 import re
 import signal
 import socket
@@ -15,6 +16,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
 from flamenco_p2p import AsyncFarm, AsyncJob, Farm, FarmError, Job
@@ -51,6 +53,7 @@ def test_the_manual_runs_while_the_manager_is_killed(tmp_path: Path, scene: byte
     home.mkdir()
     copy_known_blenders(home / ".cache")
     (home / "shot.blend").write_bytes(scene)
+    manual = manual.replace("shot 7", "shot {7}")  # braces stay text in paths and addresses
     blocks = re.findall(r"```python\n(.*?)```", manual, re.DOTALL)
     with three_nodes(tmp_path, rendering=("ben",)) as farm:
         manager = farm.manager()
@@ -74,7 +77,7 @@ def test_the_manual_runs_while_the_manager_is_killed(tmp_path: Path, scene: byte
         assert "Traceback" not in output
         assert "['completed', 'completed']" in output
         names = [job.name for job in Farm(farm.url(rest)).jobs()]
-    assert sorted(names) == ["Anna", "Ben", "hello", "shot", "shot 7"]
+    assert sorted(names) == ["Anna", "Ben", "hello", "shot", "shot {7}"]
     assert len([*(home / "render").rglob("*.png")]) == 2
     assert len([*(home / "frames").rglob("*.png")]) == 3
     assert len([*(home / "copies").rglob("*.png")]) == 2
@@ -157,6 +160,10 @@ def test_a_wrong_argument_is_named(idle: str) -> None:
         "name must": lambda: farm.submit(name=7),
         "metadata['shot'] must": lambda: farm.submit(metadata={"shot": 7}),
         "frames must": lambda: farm.submit(frames=[1.5]),
+        "settings['message'] must": lambda: farm.submit(settings={"message": ["a"]}),
+        "paused must": lambda: farm.submit(paused="no"),
+        "not True": lambda: farm.submit(priority=True),
+        "after must": lambda: farm.submit(after=7),
         "status must": lambda: farm.jobs(status=["paused"]),
         "task must": lambda: job.log("echo"),
         "timeout must": lambda: job.wait("3"),
@@ -169,6 +176,53 @@ def test_a_wrong_argument_is_named(idle: str) -> None:
         with pytest.raises(FarmError, match="no topic"):
             next(farm.events(topic))
     assert next(farm.events(f"/jobs/{job.id}", f"/tasklog/{job.tasks()[0].id}"))
+
+
+def test_values_are_taken_as_programs_have_them(idle: str) -> None:
+    farm: Any = Farm(idle, patience=None)
+    defaults = dict.fromkeys(script_submission.SubmitOptions.__annotations__)
+    settings = {"message": np.str_("a"), "sleep_duration_seconds": None}
+    given = {"type": "echo-sleep-test", "settings": settings, "priority": np.int64(7)}
+    job = farm.submit(**defaults | given | {"paused": np.True_})
+    assert (job.name, job.priority, job.status) == ("echo-sleep-test", 7, "paused")
+    assert job.set_priority(np.uint8(9)).priority == 9
+    assert script_submission.frames_text(np.arange(1, 4)) == "1-3"
+    assert farm.jobs(status=None) == [pickle.loads(pickle.dumps(job)).refresh()]  # noqa: S301
+
+
+def test_wrong_values_raise_errors_that_cross_processes(idle: str) -> None:
+    farm = Farm(idle)
+    for wrong in (
+        {"frames": "1-x"}, {"frames": range(10**30)}, {"name": "\udcff"}, {"file": "a\0.blend"},
+        {"after": "nothing"}, {"max_machines": -1}, {"priority": 10**5000}, {"way": "other"},
+    ):  # fmt: skip
+        with pytest.raises(FarmError) as raised:
+            farm.submit(type="echo-sleep-test", settings=ECHO, **wrong)
+        error = raised.value
+        copy = pickle.loads(pickle.dumps(error))  # noqa: S301
+        assert (type(copy), str(copy), vars(copy)) == (type(error), str(error), vars(error))
+
+
+def test_a_wait_names_the_job_that_holds_up_a_chain(
+    idle: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("TZ", "UTC")  # the node would read the file of a named zone in its loop
+    farm, echo = Farm(idle), {"type": "echo-sleep-test", "settings": ECHO}
+    first = farm.submit(**echo, name="first", owner="ben", not_before=timedelta(hours=1))
+    second = farm.submit(**echo, after=first)
+    third = farm.submit(**echo, after=[second.id], not_before="tomorrow 8pm")
+    assert (first.data["owner"], [*first.data["conditions"]]) == ("ben", ["not_before"])
+    with pytest.raises(TimeoutError):
+        third.wait(0, give_up=True)
+    assert first.cancel().wait(0).status == "canceled"
+    with pytest.raises(TimeoutError, match="“first”, which was canceled"):
+        farm.wait([first, second], 0)
+    assert "“first”, which was canceled" in caplog.text
+    with pytest.raises(FarmError, match="“first” must be completed first, but was canceled"):
+        third.wait(give_up=True)
+    for job in (second, third):
+        farm.job(job.id).cancel()
+    assert [job.status for job in farm.wait(iter((second, third)))] == ["canceled"] * 2
 
 
 def test_a_tilde_is_the_home_folder(

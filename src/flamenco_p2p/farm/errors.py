@@ -27,6 +27,14 @@ class FarmError(Exception):
         self.problem = problem
         self.remedy = remedy
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """Let it cross processes without `__init__`, whose arguments differ between subclasses."""
+        return _without_init, (type(self), *self.args), vars(self)
+
+
+def _without_init(kind: type[FarmError], *args: object) -> FarmError:
+    return kind.__new__(kind, *args)
+
 
 class Refused(FarmError):
     """The request is invalid, or not possible now."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Sequence
 from contextlib import aclosing
+from datetime import timedelta
 from pathlib import Path
 from typing import Any, TypeVar, Unpack
 
@@ -14,8 +15,17 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.data_folder import default_folder
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.library import script_submission
-from flamenco_p2p.library.arguments import AnyPath, check_topics, node_address, path_text, require
-from flamenco_p2p.library.async_job import AsyncJob
+from flamenco_p2p.library.arguments import (
+    AnyPath,
+    check_topics,
+    jobs_in,
+    node_address,
+    path_text,
+    plain,
+    require,
+    seconds,
+)
+from flamenco_p2p.library.async_job import AsyncJob, wait_for_all
 from flamenco_p2p.library.events import Event, all_events
 from flamenco_p2p.library.lookup import find_job_or_deleted
 from flamenco_p2p.library.members import Members
@@ -39,8 +49,9 @@ class AsyncFarm:
         address: str | Sequence[str] | None = None,
         *,
         data_dir: AnyPath | None = None,
-        patience: float = 60.0,
+        patience: float | timedelta | None = 60.0,
     ) -> None:
+        address, data_dir = plain("address", address), plain("data_dir", data_dir)
         if not address and data_dir is None:
             address = os.environ.get("FLAMENCO_P2P_MANAGER")
         named = data_dir or os.environ.get("FLAMENCO_P2P_DATA_DIR")
@@ -48,7 +59,7 @@ class AsyncFarm:
         is_one = isinstance(address, str) or not isinstance(address, Iterable)
         addresses: Iterable[Any] = ([address] if is_one else address) if address else ()
         targets = [TargetNode(folder, node_address(one)) for one in addresses]
-        require("patience", patience, int | float, "a number of seconds")
+        patience = seconds("patience", patience, 60.0)
         self._members = Members(targets or [TargetNode(folder, is_named=bool(named))], patience)
 
     async def submit(
@@ -60,20 +71,32 @@ class AsyncFarm:
 
     async def job(self, name: str) -> AsyncJob:
         """Return the job with this id, beginning of an id or name; "last": the newest one."""
-        require("name", name, str, "a text")
+        name = require("name", name, str, "a text")
         if parse_id(name) is not None:
             found = await self.call(lambda farm: farm.job_now(name))
         else:
             found = await self.call(lambda farm: find_job_or_deleted(farm, name))
         return await AsyncJob(self._members, found).refresh()  # which finds its folder
 
-    async def jobs(self, *, status: str = "", search: str = "") -> list[AsyncJob]:
+    async def jobs(self, *, status: str | None = "", search: str | None = "") -> list[AsyncJob]:
         """Return jobs, oldest first: all, or those with a status, or that a search finds."""
-        require("status", status, str, 'one status, such as "active"')
-        require("search", search, str, "a text")
+        status = require("status", status, str | None, 'one status, such as "active"')
+        search = require("search", search, str | None, "a text")
         query = {key: text for key, text in (("status", status), ("search", search)) if text}
         found = await self.call(lambda farm: farm.jobs(query))
         return [AsyncJob(self._members, job) for job in found]
+
+    async def wait(
+        self,
+        jobs: Iterable[AsyncJob],
+        timeout: float | timedelta | None = None,  # noqa: ASYNC109 -- as without await
+        *,
+        give_up: bool = False,
+    ) -> list[AsyncJob]:
+        """Wait for all these jobs as `wait` does for one, and return them."""
+        listed = jobs_in(jobs, AsyncJob)
+        await wait_for_all(listed, timeout, give_up=give_up)
+        return listed
 
     async def job_types(self) -> list[dict[str, Any]]:
         """Return the job types with their settings, as the API describes them."""

@@ -6,7 +6,7 @@ import asyncio
 import logging
 import math
 import os
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping
 from contextlib import aclosing, suppress
 from datetime import timedelta
 from pathlib import Path
@@ -18,8 +18,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.library.arguments import AnyPath, path_text, require
+from flamenco_p2p.farm.errors import Conflict, FarmError, Refused, Unknown
+from flamenco_p2p.library.arguments import AnyPath, path_text, require, seconds
 from flamenco_p2p.library.events import FINAL_STATUSES, all_events
 from flamenco_p2p.library.job_builder import output_folder
 from flamenco_p2p.library.lookup import find_tag
@@ -30,11 +30,13 @@ from flamenco_p2p.library.script_submission import Frames, frames_text
 from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.files.undelivered import delivery_trouble
+from flamenco_p2p.rules.queue.waiting import follows_failure
 
 log = logging.getLogger("flamenco_p2p")
 
 _POLL_INTERVAL_S: Final = 2.0  # events only make it faster
 _MIN_INTERVAL_S: Final = 0.1
+_FIRST_LOOK_S: Final = 5.0  # for a node to say that there is nothing to wait for
 _REASON: Final = "asked for by a script"
 
 
@@ -140,7 +142,14 @@ class AsyncJob(JobFields):
 
         While no node answers, it waits.
         """
-        changed, last = asyncio.Event(), None
+        last = None
+        async with aclosing(self._polls()) as polls:
+            async for _ in polls:
+                if last != (last := (self.status, self.done, self.total)):
+                    yield self
+
+    async def _polls(self) -> AsyncGenerator[None, None]:
+        changed = asyncio.Event()
         # A task group would cancel the caller's code between two items.
         listener = asyncio.get_running_loop().create_task(self._listen(changed))
         try:
@@ -148,8 +157,7 @@ class AsyncJob(JobFields):
                 changed.clear()
                 await self._members.call(self._load, patience_s=math.inf)
                 is_finished = self.is_finished
-                if last != (last := (self.status, self.done, self.total)):
-                    yield self
+                yield
                 if is_finished:
                     return
                 await asyncio.sleep(_MIN_INTERVAL_S)
@@ -164,33 +172,66 @@ class AsyncJob(JobFields):
                 if event.name == "connected" or event.data.get("id") == self.id:
                     changed.set()
 
-    async def wait(self, timeout: float | timedelta | None = None) -> Self:  # noqa: ASYNC109 -- as without await
+    async def wait(
+        self,
+        timeout: float | timedelta | None = None,  # noqa: ASYNC109 -- as without await
+        *,
+        give_up: bool = False,
+    ) -> Self:
         """Wait until it is finished and its results are in `folder`.
 
         Raises `TimeoutError` after `timeout` seconds; the job continues. A failure of the job
-        raises nothing: look at `status`.
+        raises nothing: look at `status`. If a job before it has failed, a warning says so; with
+        `give_up`, a `FarmError` does.
         """
-        if isinstance(timeout, timedelta):
-            timeout = timeout.total_seconds()
-        require("timeout", timeout, int | float | None, "a number of seconds")
-        delay = ""
+        await wait_for_all([self], timeout, give_up=give_up)
+        return self
+
+    async def _wait(self, began_s: float, timeout_s: float, *, give_up: bool) -> None:
+        delay, end_s = "", began_s + timeout_s
+        limit = asyncio.timeout(max(end_s - clock.steady_s(), _FIRST_LOOK_S))
+
+        def must_wait() -> None:
+            if not limit.expired():
+                limit.reschedule(asyncio.get_running_loop().time() + end_s - clock.steady_s())
 
         def notice(why: str) -> None:
             nonlocal delay
             log.info(delay := why)
+            must_wait()
 
         try:
-            async with asyncio.timeout(timeout), aclosing(self.changes()) as changes:
-                async for _ in changes:
-                    pass
+            async with limit, aclosing(self._polls()) as polls:
+                try:
+                    await self._members.answering()
+                except FarmError:
+                    must_wait()
+                async for _ in polls:
+                    if delay != (delay := await self._why_held_up()) and delay:
+                        if give_up:
+                            raise Conflict(f"“{self.name}” is held up. {delay}")
+                        log.warning("“%s” is held up. %s", self.name, delay)
+                    if not self.is_finished:
+                        must_wait()
                 await self._members.call(self._find_output, patience_s=math.inf)
                 await wait_for_results(self._members, self.id, self._output, notice, log.warning)
         except TimeoutError:
-            state = f"“{self.name}” is {self.status}: {self.done} of {self.total} are done."
-            if self._members.is_lost:
-                state = f"no node of the farm answers. At the last answer, {state}"
-            raise TimeoutError(f"After {timeout} s, {state} {delay}".rstrip()) from None
-        return self
+            raise TimeoutError(f"After {timeout_s} s, {self._state()} {delay}".rstrip()) from None
+
+    def _state(self) -> str:
+        state = f"“{self.name}” is {self.status}: {self.done} of {self.total} are done."
+        if self._members.is_lost:
+            return f"no node of the farm answers. At the last answer, {state}"
+        return state
+
+    async def _why_held_up(self) -> str:
+        """Return which job before it has failed, was canceled or deleted; else ""."""
+        if not self.is_finished and self.data.get("summary", {}).get("waits_for"):
+            with suppress(FarmError):  # the next poll tells
+                for one in (await self._members.call(lambda f: f.why_job(self.id)))["reasons"]:
+                    if follows_failure(one["code"], one.get("remedy", "")):
+                        return f"{one['sentence']} {one['remedy']}"
+        return ""
 
     async def _find_output(self, farm: FarmClient) -> None:
         """Learn the output folder of a job that another script on this machine has submitted."""
@@ -227,9 +268,9 @@ class AsyncJob(JobFields):
 
         return await self._members.call(request)
 
-    async def tasks(self, status: str = "") -> list[Task]:
+    async def tasks(self, status: str | None = "") -> list[Task]:
         """Return its tasks: all, or those with a status."""
-        require("status", status, str, 'one status, such as "failed"')
+        status = require("status", status, str | None, 'one status, such as "failed"')
         query = {"status": status} if status else None
         tasks = await self._members.call(lambda farm: farm.job_tasks(self.id, query))
         return msgspec.convert(tasks, list[Task])
@@ -271,12 +312,12 @@ class AsyncJob(JobFields):
 
     async def set_priority(self, priority: int) -> Self:
         """Set its priority, 0 to 100."""
-        require("priority", priority, int, "a number from 0 to 100")
+        priority = require("priority", priority, int, "a number from 0 to 100")
         return await self._change(lambda farm: farm.set_job_priority(self.id, priority))
 
     async def set_tag(self, tag: str | None) -> Self:
         """Give it only to machines with the tag of this name; None: to all."""
-        require("tag", tag, str | None, "a text or None")
+        tag = require("tag", tag, str | None, "a text or None")
 
         async def request(farm: FarmClient) -> None:
             await farm.set_job_tag(self.id, (await find_tag(farm, tag))["id"] if tag else None)
@@ -297,3 +338,13 @@ class AsyncJob(JobFields):
     async def _change(self, request: Callable[[FarmClient], Awaitable[object]]) -> Self:
         await self._members.call(request)
         return await self.refresh()
+
+
+async def wait_for_all(
+    jobs: Iterable[AsyncJob], limit: float | timedelta | None, *, give_up: bool
+) -> None:
+    """Wait for one job after the other, so that hundreds of them load the farm like one."""
+    require("give_up", give_up, bool | int | None, "True or False")
+    began_s, timeout_s = clock.steady_s(), seconds("timeout", limit, math.inf)
+    for job in jobs:
+        await job._wait(began_s, timeout_s, give_up=give_up)

@@ -15,16 +15,18 @@ from collections.abc import (
     Callable,
     Coroutine,
     Generator,
+    Iterable,
     Iterator,
     Sequence,
 )
 from concurrent.futures import Future, wait
 from contextlib import contextmanager
+from datetime import timedelta
 from functools import wraps
 from typing import Any, Concatenate, Final, ParamSpec, TypeVar, Unpack
 
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.library.arguments import AnyPath
+from flamenco_p2p.library.arguments import AnyPath, jobs_in
 from flamenco_p2p.library.async_farm import AsyncFarm
 from flamenco_p2p.library.async_job import AsyncJob, JobFields
 from flamenco_p2p.library.events import Event
@@ -153,7 +155,7 @@ class Farm:
         address: str | Sequence[str] | None = None,
         *,
         data_dir: AnyPath | None = None,
-        patience: float = 60.0,
+        patience: float | timedelta | None = 60.0,
     ) -> None:
         self._farm = AsyncFarm(address, data_dir=data_dir, patience=patience)
         _run(self._farm._members.answering())
@@ -166,9 +168,26 @@ class Farm:
         """Return the job with this id, beginning of an id or name; "last": the newest one."""
         return Job(_run(self._farm.job(name)))
 
-    def jobs(self, *, status: str = "", search: str = "") -> list[Job]:
+    def jobs(self, *, status: str | None = "", search: str | None = "") -> list[Job]:
         """Return jobs, oldest first: all, or those with a status, or that a search finds."""
         return [Job(job) for job in _run(self._farm.jobs(status=status, search=search))]
+
+    def wait(
+        self,
+        jobs: Iterable[Job],
+        timeout: float | timedelta | None = None,
+        *,
+        give_up: bool = False,
+    ) -> list[Job]:
+        """Wait for all these jobs as `wait` does for one, and return them."""
+        listed = jobs_in(jobs, Job)
+        twins = [job._twin() for job in listed]
+        try:
+            _run(self._farm.wait(twins, timeout, give_up=give_up))
+        finally:
+            for job, twin in zip(listed, twins, strict=True):
+                job.data, job._output = twin.data, twin._output
+        return listed
 
     def job_types(self) -> list[dict[str, Any]]:
         """Return the job types with their settings, as the API describes them."""

@@ -7,9 +7,13 @@ import logging
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
+from datetime import datetime, timedelta
 from functools import partial
+from itertools import islice
+from numbers import Number
 from pathlib import Path
-from typing import Any, Final, SupportsIndex, TypedDict
+from types import UnionType
+from typing import Any, Final, Protocol, SupportsIndex, TypedDict, cast, get_args, runtime_checkable
 
 import msgspec
 from msgspec import UNSET, Raw, structs
@@ -21,16 +25,20 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import OverrideValue
 from flamenco_p2p.library import job_builder, scene_output
 from flamenco_p2p.library.addon_consent import with_consent
-from flamenco_p2p.library.arguments import AnyPath, path_text, require
+from flamenco_p2p.library.arguments import AnyPath, path_text, plain, require
+from flamenco_p2p.library.conditions import TypedConditions
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.submission import (
+    ignored_fields_note,
     lacks_only_files,
+    newer_fields,
     prepare_job,
     replacing_files,
     submitted_id,
 )
 from flamenco_p2p.library.target import TargetNode
+from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.frames.overrides import check_overrides
 from flamenco_p2p.submit.job_settings import OpenScene
@@ -41,13 +49,30 @@ log = logging.getLogger("flamenco_p2p")
 _PROBE_INTERVAL_S: Final = 1.0
 _MAX_SILENT_PROBES: Final = 5  # a node that restarts is back sooner
 _PATH_SETTINGS: Final = ("blendfile", "render_output_root", "render_output_path")
-_KINDS: Final[Mapping[str, tuple[type, str]]] = {
-    **dict.fromkeys(("type", "name", "comment", "tag", "way"), (str, "a text")),
-    **dict.fromkeys(("settings", "metadata", "overrides"), (Mapping, "a dictionary")),
+_SWITCHES: Final = (
+    "paused", "test", "still", "same_blender_only", "allow_cpu", "missing_ok", "with_addons",
+    "by_frame",
+)  # fmt: skip
+_KINDS: Final[Mapping[str, tuple[type | UnionType, str]]] = {
+    **dict.fromkeys(("type", "name", "comment", "tag", "way", "owner"), (str, "a text")),
+    **dict.fromkeys(("settings", "metadata", "overrides", "conditions"), (dict, "a dictionary")),
+    **dict.fromkeys(_SWITCHES, (bool | int, "True or False")),
     "priority": (int, "a number from 0 to 100"),
+    "max_machines": (int, "a whole number"),
+    "output": (str | os.PathLike, "a path"),
+    "not_before": (str | datetime | timedelta, 'a text such as "20:00", a datetime or a timedelta'),
 }
 
-Frames = str | int | Iterable[int]
+Frames = str | SupportsIndex | Iterable[SupportsIndex]
+
+
+@runtime_checkable
+class AnyJob(Protocol):
+    """A `Job` or an `AsyncJob`."""
+
+    @property
+    def id(self) -> str:
+        """Its id."""
 
 
 class SubmitOptions(TypedDict, total=False):
@@ -62,6 +87,12 @@ class SubmitOptions(TypedDict, total=False):
     metadata: Mapping[str, AnyPath]
     overrides: Mapping[str, OverrideValue]
     conditions: Mapping[str, Any]
+    after: AnyJob | str | Iterable[AnyJob | str] | None
+    by_frame: bool
+    not_before: str | datetime | timedelta | None
+    max_machines: int
+    limits: str | Iterable[str]
+    owner: str
     paused: bool
     test: bool
     still: bool
@@ -78,11 +109,52 @@ class SubmitOptions(TypedDict, total=False):
 def frames_text(frames: Frames) -> str:
     """Return frames as people type them."""
     if isinstance(frames, str):
-        return frames
-    numbers = [*frames] if isinstance(frames, Iterable) else [frames]
-    for number in numbers:
-        require("Each of frames", number, SupportsIndex, "a whole number")
-    return format_frames(numbers)
+        return str(plain("frames", frames))
+    return format_frames(
+        require("Each of frames", one, int, "a whole number") for one in _listed("frames", frames)
+    )
+
+
+def _listed(name: str, value: Any) -> list[Any]:
+    """Return one value or several as a list. Raises `Refused` for a huge or endless sequence."""
+    is_one = isinstance(value, str | bytes) or getattr(value, "ndim", None) == 0
+    if is_one or not isinstance(value, Iterable):
+        return [value]
+    if len(values := [*islice(value, MAX_FRAMES + 1)]) > MAX_FRAMES:
+        raise Refused(f"{name} has more than {MAX_FRAMES:,} values.", remedy="Check its end.")
+    return values
+
+
+def _checked(options: Mapping[str, object]) -> SubmitOptions:
+    """Return the options in plain types, without those that are None."""
+    if unknown := sorted(options.keys() - SubmitOptions.__optional_keys__):
+        known = ", ".join(SubmitOptions.__annotations__)
+        raise TypeError(f"submit() has no option “{unknown[0]}”. It has: {known}.")
+    given = {
+        name: require(name, value, *_KINDS[name]) if name in _KINDS else value
+        for name, value in options.items()
+        if value is not None
+    }
+    if given.get("way", "auto") not in (ways := get_args(WantedWay)):
+        raise Refused(f"There is no way “{given['way']}”.", remedy=f"Use {', '.join(ways)}.")
+    switches = {name: bool(given[name]) for name in _SWITCHES if name in given}
+    return cast("SubmitOptions", given | switches)
+
+
+def _conditions(options: SubmitOptions) -> TypedConditions:
+    start = options.get("not_before")
+    if isinstance(start, timedelta):
+        start = f"{max(0, start.total_seconds()):.0f}s"
+    earlier = _listed("after", options.get("after", ()))
+    names = (one.id if isinstance(one, AnyJob) else one for one in earlier)
+    limits = _listed("limits", options.get("limits", ()))
+    return TypedConditions(
+        after=tuple(require("after", one, str, "a job, or its name or id") for one in names),
+        by_frame=options.get("by_frame", False),
+        not_before=start.isoformat() if isinstance(start, datetime) else start,
+        max_machines=options.get("max_machines"),
+        limits=tuple(require("Each of limits", one, str, "a text") for one in limits),
+    )
 
 
 async def submit(members: Members, file: AnyPath | None, options: SubmitOptions) -> tuple[str, str]:
@@ -90,12 +162,23 @@ async def submit(members: Members, file: AnyPath | None, options: SubmitOptions)
 
     Raises `FarmError`; `TypeError` for an unknown option, or a value of the wrong type.
     """
-    if unknown := sorted(options.keys() - SubmitOptions.__optional_keys__):
-        known = ", ".join(SubmitOptions.__annotations__)
-        raise TypeError(f"submit() has no option “{unknown[0]}”. It has: {known}.")
-    for name, value in options.items():
-        if name in _KINDS and not (name == "tag" and value is None):
-            require(name, value, *_KINDS[name])
+    options = _checked(options)
+    fields: dict[str, Any] = {"owner": options["owner"]} if options.get("owner") else {}
+    conditions = _without_none(options.get("conditions", {}))
+    if named := _conditions(options):
+        conditions |= await members.call(named.for_api)
+    if conditions:
+        fields["conditions"] = conditions
+    job, output = await _submit(members, file, options, fields)
+    given = newer_fields(fields | {"overrides": _overrides(options)})
+    if given and (note := await members.call(lambda farm: ignored_fields_note(farm, job, given))):
+        log.warning(note)
+    return job, output
+
+
+async def _submit(
+    members: Members, file: AnyPath | None, options: SubmitOptions, fields: dict[str, Any]
+) -> tuple[str, str]:
     metadata = _metadata(options.get("metadata", {}))
     request = await asyncio.to_thread(_request, file, options)
     scene = await asyncio.to_thread(job_builder.check_request, request)
@@ -105,10 +188,8 @@ async def submit(members: Members, file: AnyPath | None, options: SubmitOptions)
         job = await members.call(
             lambda farm: prepare_job(farm, request, scene, open_scene, lambda _: None, log.warning)
         )
-        if conditions := options.get("conditions"):
-            job["conditions"] = dict(conditions)
         job["metadata"] |= metadata
-        return job
+        return job | fields
 
     if scene is None:
         job = await prepare(None)
@@ -136,23 +217,46 @@ async def submit(members: Members, file: AnyPath | None, options: SubmitOptions)
         return await _submit_files(members, wanted, key, may_lack_files="missing_ok" not in options)
 
 
+def _without_none(values: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in values.items() if value is not None}
+
+
 def _metadata(given: Mapping[str, AnyPath]) -> dict[str, str]:
-    for key, value in given.items():
-        require("Each key of metadata", key, str, "a text")
-        require(f"metadata[{key!r}]", value, str | os.PathLike, "a text")
-    return {key: os.fspath(value) for key, value in given.items()}
+    return {
+        key: require(
+            f"metadata[{key!r}]", os.fspath(one) if isinstance(one, os.PathLike) else one, str,
+            "a text",
+        )
+        for key, one in given.items()
+    }  # fmt: skip
 
 
-def _setting_text(key: str, value: object) -> str:
-    if isinstance(value, os.PathLike) or (key in _PATH_SETTINGS and isinstance(value, str)):
+def _setting_text(key: str, value: Any) -> str:
+    if isinstance(value, os.PathLike) or key in _PATH_SETTINGS:
         return path_text(key, value)
-    return str(value)
+    if key == "frames":
+        return frames_text(value)
+    wanted = "a text, a number, True or False"
+    return str(require(f"settings[{key!r}]", value, str | bool | Number, wanted))
+
+
+def _overrides(options: SubmitOptions) -> dict[str, Any]:
+    overrides = _without_none(options.get("overrides", {}))
+    for key, value in overrides.items():
+        name = f"overrides[{key!r}]"
+        if isinstance(value, os.PathLike):
+            overrides[key] = path_text(name, value)
+        elif not isinstance(value, str):
+            for one in value if isinstance(value, tuple) else [value]:
+                require(name, one, bool | int | float, "a text, a number or numbers")
+    return overrides
 
 
 def _request(file: AnyPath | None, options: SubmitOptions) -> job_builder.JobRequest:
     path = None if file is None else Path(path_text("file", file))
     settings = {
-        key: _setting_text(key, value) for key, value in options.get("settings", {}).items()
+        key: _setting_text(key, value)
+        for key, value in _without_none(options.get("settings", {})).items()
     }
     if "frames" in options:
         settings["frames"] = frames_text(options["frames"])
@@ -174,12 +278,12 @@ def _request(file: AnyPath | None, options: SubmitOptions) -> job_builder.JobReq
         paused=options.get("paused", False), comment=options.get("comment", ""),
         tag=options.get("tag", ""), same_blender_only=options.get("same_blender_only", False),
         allow_cpu=options.get("allow_cpu", False), scene_output=to_scene,
-        overrides=check_overrides(options.get("overrides", {})),
+        overrides=check_overrides(_overrides(options)),
     )  # fmt: skip
 
 
 def _whole_folders(folders: Iterable[AnyPath]) -> tuple[str, ...]:
-    listed = [folders] if isinstance(folders, str | os.PathLike) else folders
+    listed = _listed("with_folders", folders)
     paths = tuple(os.path.abspath(path_text("with_folders", one)) for one in listed)  # noqa: PTH100 -- symlinks stay
     if missing := [path for path in paths if not Path(path).is_dir()]:
         raise Refused(f"There is no folder {missing[0]}.", remedy="Check with_folders.")

@@ -109,6 +109,12 @@ def with_cause(reason: Reason, earlier: Iterable[Unfinished]) -> Reason:
     )
 
 
+def follows_failure(code: str, remedy: str) -> bool:
+    """Return whether a reason says that an earlier job has failed, was canceled or deleted."""
+    has_cause = code in (Code.AFTER, Code.NOT_BEFORE) and remedy.startswith(("Requeue", "Restore"))
+    return has_cause or code == Code.HELD_UP
+
+
 def start_reason(start: datetime, now: datetime) -> Reason:
     """Return that a job waits for a time."""
     return Reason(

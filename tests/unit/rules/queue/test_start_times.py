@@ -19,6 +19,9 @@ NOW = datetime(2030, 3, 30, 12, 0, 30, tzinfo=ZoneInfo("Europe/Amsterdam"))  # s
         ("20:00", "2030-03-30T20:00:00+01:00"), ("8:00", "2030-03-31T08:00:00+02:00"),
         ("12:00", "2030-03-30T12:00:00+01:00"), ("24h", "2030-03-31T13:00:30+02:00"),
         ("2030-12-24 20:00", "2030-12-24T20:00:00+01:00"), ("now", None),
+        ("8pm", "2030-03-30T20:00:00+01:00"), ("12:30 AM", "2030-03-31T00:30:00+01:00"),
+        ("tomorrow 8:00", "2030-03-31T08:00:00+02:00"), ("12pm", "2030-03-30T12:00:00+01:00"),
+        ("Tomorrow at 8pm", "2030-03-31T20:00:00+02:00"),
         ("1d", "2030-03-31T13:00:30+02:00"), ("2 days 1h", "2030-04-01T14:00:30+02:00"),
     ],
 )  # fmt: skip
@@ -27,7 +30,7 @@ def test_a_time_of_day_is_the_next_one(text: str, expected: str | None) -> None:
     assert (start and start.isoformat()) == expected
 
 
-@pytest.mark.parametrize("text", ["25:00", "20", "tonight", "9999999999h"])
+@pytest.mark.parametrize("text", ["25:00", "20", "tonight", "13pm", "tomorrow", "9999999999h"])
 def test_other_texts_are_refused(text: str) -> None:
     with pytest.raises(Refused, match="not a time"):
         parse_start_time(text, NOW)
