@@ -241,6 +241,24 @@ def test_an_export_imports_without_a_difference(studio: Studio, old: Path, tmp_p
         assert (tmp_path / "again" / name).read_bytes() == (back / name).read_bytes()
 
 
+def test_jobs_that_still_wait_are_exported_paused(
+    studio: Studio, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("TZ", "UTC")  # the node would read the file of a named zone in its loop
+    echo = ("submit", "--type", "echo-sleep-test", "--set", "message=a", "--name")
+    studio.run(*echo, "a", "--max-machines", "1")
+    studio.run(*echo, "b", "--after", "a")
+    studio.run(*echo, "c", "--not-before", "tomorrow 8pm")
+    studio.run(*echo, "gone")
+    studio.run(*echo, "d", "--after", "gone")
+    studio.run("delete", "gone", "--yes")
+    said = studio.run("export", tmp_path / "back")
+    assert (said.count("is exported paused"), said.count("any number of machines")) == (3, 1)
+    query = "SELECT DISTINCT j.name, j.status, t.status FROM jobs j JOIN tasks t ON job_id = j.id"
+    held = [(name, "paused", "paused") for name in "bcd"]
+    assert sorted(sql(tmp_path / "back", query)) == [("a", "queued", "queued"), *held]
+
+
 def test_an_exported_job_keeps_its_remarks(studio: Studio, tmp_path: Path) -> None:
     studio.run("submit", "--type", "echo-sleep-test", "--name", "dark", "--set", "message=a")
     worker = studio.worker("anna", "misc")

@@ -109,14 +109,19 @@ class _Export:
                 "The passwords of workers. They register anew, and need their tags and schedules "
                 "again; the old entries show them."
             )
-        jobs = await self._call(FarmClient.jobs)
-        for job in jobs:
+        jobs = {job["id"]: job for job in await self._call(FarmClient.jobs)}
+        for job in jobs.values():
             if not rows.can_leave(job):
                 self.left.append(
                     f"The unfinished job “{job['name']}” ({job['id']}): the farm copies its files."
                 )
             elif "delete_requested_at" not in job:
                 tasks = await self._call(partial(_tasks, job["id"]))
+                if awaited := ", ".join(rows.awaited_by(job, jobs, clock.local_now())):
+                    why = f"Flamenco cannot wait for {awaited}. Queue it there when it is due."
+                    job = job | {"status": "paused", "activity": f"Paused, as {why}"}
+                    tasks = rows.paused(tasks)
+                    self.left.append(f"“{job['name']}” ({job['id']}) is exported paused, as {why}")
                 await asyncio.to_thread(self._add_job, job, tasks)
 
     def _add_tag(self, id_: str, name: str, description: str) -> None:

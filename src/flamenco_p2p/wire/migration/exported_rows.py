@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.wire.migration.records import MovedTask
@@ -41,7 +42,32 @@ def job_losses(job: AnyJson, tasks: Sequence[MovedTask]) -> list[str]:
     losses = ["will render without its overrides"] if job.get("overrides") else []
     if any(task.type == "pause" and task.status is not TaskStatus.COMPLETED for task in tasks):
         losses.append("waits after its test frames until you mark its pause task as completed")
+    conditions = job.get("conditions", {})
+    if conditions.get("max_machines") or conditions.get("limits"):
+        losses.append("will use any number of machines")
     return losses
+
+
+def awaited_by(job: AnyJson, jobs: Mapping[str, AnyJson], now: datetime) -> list[str]:
+    """Return the jobs and the time that a job still waits for. `jobs`: all of them, by id."""
+    if job["status"] in _ENDED:
+        return []
+    conditions = job.get("conditions", {})
+    earlier = [jobs.get(link["job_id"]) for link in conditions.get("after", ())]
+    awaited = [f"“{one['name']}”" for one in earlier if one and one["status"] != "completed"]
+    if None in earlier and job.get("summary", {}).get("is_held_up"):
+        awaited.append("a deleted job")
+    if (text := conditions.get("not_before")) and (start := datetime.fromisoformat(text)) > now:
+        awaited.append(f"{start.astimezone(now.tzinfo):%Y-%m-%d %H:%M %Z}")
+    return awaited
+
+
+def paused(tasks: Sequence[MovedTask]) -> list[MovedTask]:
+    """Return tasks as a paused job has them."""
+    return [
+        replace(task, status=TaskStatus.PAUSED) if task.status is TaskStatus.QUEUED else task
+        for task in tasks
+    ]
 
 
 def job_row(job: AnyJson, tasks: Sequence[MovedTask], tag: int | None) -> Row:
