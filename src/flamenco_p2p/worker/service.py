@@ -197,11 +197,11 @@ class WorkerService:
         await self._ended.wait()
 
     async def _run_worker(self) -> State:
-        if self._stopping:  # before `stop` could cancel the search
-            return State.OFFLINE
         more = self._more_programs
         async with asyncio.TaskGroup() as searching:
             self._search = search = searching.create_task(find_programs(self.config.blenders, more))
+            if self._stopping:  # `stop` came too early to cancel it
+                search.cancel()
         if search.cancelled():
             return State.OFFLINE
         programs = search.result()
