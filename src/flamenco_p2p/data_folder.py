@@ -252,6 +252,12 @@ class DataFolder:
         """Create a new identity at the next start, because another machine has the same one."""
         replace(self.path / NODE_FILE, self.path / f"{NODE_FILE}.old")
 
+    def renew_key(self) -> None:
+        """Use a new key from the next start on. The id stays, since jobs and files name it."""
+        if (file := _read_node_file(self.path / NODE_FILE)) is not None:
+            file.private_key = secrets.token_hex(_PRIVATE_KEY_BYTES)
+            self._write_node_file(file, "")
+
     def write_address(self, url: str) -> None:
         """Save this node's address for commands on this machine."""
         write_quickly(self.path / ADDRESS_FILE, f"{url}\n".encode())

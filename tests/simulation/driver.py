@@ -38,6 +38,8 @@ from flamenco_p2p.raft.effects import (
 )
 from flamenco_p2p.raft.tick_schedule import TICK_S
 from flamenco_p2p.raft.types import Entry, GenerationId, HardState, MemberId
+from flamenco_p2p.rules.access.newcomers import record_of
+from flamenco_p2p.rules.access.rows import parse_access
 from tests.simulation.checks.while_running import Violation
 from tests.simulation.state import Farm, Rows, clamp, generation_of, pack_rows
 from tests.simulation.workload import Operation
@@ -66,6 +68,7 @@ class Driver:
         self._stamp = 0
         self._fetched: dict[str, Farm] = {}
         self._reading: tuple[int, list[Rows]] = (-1, [])
+        self._record: tuple[str, ...] = ()
         self._waiting: dict[int, tuple[GenerationId, int, Operation]] = {}
         self._delayed: list[tuple[Entry, Operation]] = []
         self._handlers: dict[type, Callable[[Any], None]] = {
@@ -265,7 +268,8 @@ class Driver:
                     farm.apply(log.entries[index])
             rows = farm.changed_after(effect.known_index)
             self._machine.note(f"sends {len(rows)} rows changed after {effect.known_index}")
-            size = max(5, len(rows) // CHUNKS)
+            self._record = record_of(parse_access(farm.access), self._machine.id)
+            size = max(5, len(rows) // CHUNKS, sum(key[0] == "access" for key, _ in rows))
             chunks = [rows[at : at + size] for at in range(0, len(rows), size)] or [[]]
             self._reading = (effect.transfer, chunks)
         transfer, chunks = self._reading
@@ -275,15 +279,18 @@ class Driver:
                 number=effect.number,
                 payload=pack_rows(chunks[effect.number]),
                 final=effect.number == len(chunks) - 1,
+                record=self._record,
             )
             self._machine.later(self._rng.uniform(0.0005, 0.01), answer)
 
     def _take_rows(self, effect: PrepareRows) -> None:
+        farm = self._machine.disk.database.live
+        payload = farm.own_jobs_only(effect.payload) if effect.from_newcomer else effect.payload
         answer = RowsPrepared(
             source=effect.source,
             transfer=effect.transfer,
             number=effect.number,
-            payload=clamp(effect.payload, self._machine.wall_ms()),
+            payload=clamp(payload, self._machine.wall_ms()),
         )
         self._machine.later(self._rng.uniform(0.0005, 0.01), answer)
 

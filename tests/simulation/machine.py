@@ -5,6 +5,7 @@ The node can start, crash, stall, sleep and leave. While it stalls, events wait 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from random import Random
 
@@ -57,6 +58,7 @@ class Environment:
     names: Names
     machines: list[Machine]
     checks: Checks
+    after_step: Callable[[Machine], None] = lambda _: None
 
 
 class Machine:
@@ -135,7 +137,7 @@ class Machine:
         )
         core = Core(node=self.id, initial_state=initial_state, rng=self.rng, now=self.clock())
         self._driver = Driver(self, core)
-        self._process(FARM)
+        self.process(FARM)
         self._report_health(self.starts)
         for other in self._others():
             self.env.world.after(
@@ -199,7 +201,7 @@ class Machine:
         if self.awake:
             self.leaving = True
             self.note("wants to leave")
-            self._process(LeaveRequested())
+            self.process(LeaveRequested())
 
     def _wake(self, start: int) -> None:
         """Handle the waiting events; after sleep, also report that the node is back."""
@@ -213,13 +215,14 @@ class Machine:
         self.note(f"continues with {len(inbox)} waiting events")
         for event in inbox:
             if self.starts == start:
-                self._process(event)
+                self.process(event)
 
     def _tick(self, start: int) -> None:
         if start != self.starts:
             return
         if self._driver is not None and self.awake:
             self._driver.tick()
+            self.env.after_step(self)
         self.env.world.after(self.rng.uniform(*TICKS_S), self._tick, start)
 
     def _checkpoint(self, start: int) -> None:
@@ -228,7 +231,7 @@ class Machine:
         if self.awake:
             first = self.disk.checkpoint(cut=self.rng.random() < 0.5)
             if first is not None:
-                self._process(LogCompacted(first))
+                self.process(LogCompacted(first))
         self.env.world.after(self.rng.uniform(*CHECKPOINTS_S), self._checkpoint, start)
 
     # --- events
@@ -259,8 +262,10 @@ class Machine:
             if type(event) is not Received or self.rng.random() < self._kept_share:
                 self._inbox.append(event)
         else:
-            self._process(event)
+            self.process(event)
 
-    def _process(self, event: Event) -> None:
+    def process(self, event: Event) -> None:
+        """Pass an event to the core now."""
         if self._driver is not None:
             self._driver.process(event)
+            self.env.after_step(self)

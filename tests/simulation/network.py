@@ -28,6 +28,7 @@ class Network:
         self._cuts: Counter[Link] = Counter()
         self._slow: dict[Link, float] = {}
         self._encode_messages = options.coded
+        self.admits: Callable[[int, int], bool] = lambda _source, _target: True
         self.loss = options.loss
         self.double = options.double
         self.stray = options.stray
@@ -47,7 +48,11 @@ class Network:
         """Send a message; it arrives never, once or twice."""
         link = (source, target)
         rng = self._rng
-        if self._cuts.get(link) or (self.loss and rng.random() < self.loss):
+        if (
+            self._cuts.get(link)
+            or not self.admits(*link)
+            or (self.loss and rng.random() < self.loss)
+        ):
             return
         if self._encode_messages:
             decoded = decode(encode(envelope))
@@ -58,13 +63,18 @@ class Network:
         delay = low + (high - low) * rng.random() + self._slow.get(link, 0.0)
         if self.stray and rng.random() < self.stray:
             delay += rng.uniform(0.1, 2.0)
-        self._world.after(delay, self._machines[target], envelope)
+        self._world.after(delay, self._deliver, link, envelope)
         if self.double and rng.random() < self.double:
-            self._world.after(delay + rng.uniform(0, 1), self._machines[target], envelope)
+            self._world.after(delay + rng.uniform(0, 1), self._deliver, link, envelope)
+
+    def _deliver(self, link: Link, envelope: Envelope) -> None:
+        if self.admits(*link):
+            self._machines[link[1]](envelope)
 
     def reaches(self, source: int, target: int) -> bool:
         """Return whether a request and its answer get through now."""
-        return not (self._cuts.get((source, target)) or self._cuts.get((target, source)))
+        is_cut = self._cuts.get((source, target)) or self._cuts.get((target, source))
+        return not is_cut and self.admits(source, target)
 
     def cut(self, links: Iterable[Link]) -> Callable[[], None]:
         """Cut links; return a function that restores just these."""

@@ -5,14 +5,14 @@ A change of one option does not affect the others, so that runs can be reduced.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 
 FAULTS = (
     "halves", "thirds", "one way", "leader alone", "crash", "crash some", "crash all",
     "suspend", "stall", "leave", "sleep", "slow disk", "wall jump", "slow link", "disconnect",
 )  # fmt: skip
-PROFILES = ("generations", "raft", "many", "quiet")
+PROFILES = ("generations", "raft", "many", "quiet", "locks")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,9 +53,7 @@ class Options:
 def derive(seed: int, profile: str = "generations") -> Options:
     """Return the options of a seed."""
     rng = Random(f"options/{profile}/{seed}")
-    return {"generations": _generations, "raft": _raft, "many": _many, "quiet": _quiet}[profile](
-        seed, rng
-    )
+    return (_generations, _raft, _many, _quiet, _locks)[PROFILES.index(profile)](seed, rng)
 
 
 def _fault_kinds(rng: Random) -> tuple[str, ...]:
@@ -86,6 +84,13 @@ def _generations(seed: int, rng: Random) -> Options:
         coded=seed % 4 == 0,
         client_s=(0.02, 0.2),
     )
+
+
+def _locks(seed: int, rng: Random) -> Options:
+    """Return options for a small farm that is locked, loses laptops and gets them back."""
+    nodes, pause_s = rng.choice((2, 3, 3, 4, 5)), rng.choice((4.0, 8.0, 16.0))
+    options = replace(_generations(seed, rng), profile="locks", start="together", duration_s=90.0)
+    return replace(options, nodes=nodes, pause_s=pause_s, client_s=(0.05, 0.4))
 
 
 def _raft(seed: int, rng: Random) -> Options:

@@ -11,6 +11,7 @@ from tests.simulation.checks import after_faults
 from tests.simulation.checks.while_running import Checks, Violation
 from tests.simulation.faults.protocol_step_faults import StepFaults
 from tests.simulation.faults.random_faults import Faults
+from tests.simulation.locks import Locks
 from tests.simulation.machine import Environment, Machine
 from tests.simulation.network import Network
 from tests.simulation.options import Options
@@ -61,6 +62,7 @@ class Run:
         step_faults.attach(self.env)
         self.workload = Workload(self.env)
         self.faults = Faults(self.env)
+        self.locks = Locks(self.env, self.workload) if options.profile == "locks" else None
         self.healed_s = 0.0
         self.failovers_s: list[float] = []
 
@@ -75,6 +77,8 @@ class Run:
             self.faults.start()
             world.run(self.options.duration_s)
         self.faults.heal()
+        if self.locks is not None:
+            self.locks.bring_all_back()
         self.healed_s = after_faults.wait_for_one_generation(self.env)
         self.env.checks.counts["healed"] += 1
         self.workload.busy = False

@@ -6,7 +6,8 @@ matter, and a lost row shows.
 
 Rows: ("job", id) -> (1,): a latch. ("task", job, number) -> (epoch, done): the greater epoch wins,
 then done. ("gone", id) -> (hlc,): a tombstone, after which all rows of the job are gone for ever.
-("register", name) -> (hlc, value): the last writer wins.
+("register", name) -> (hlc, value): the last writer wins. ("access", name, text, …) -> (1,): a latch
+with rows of the real lock.
 """
 
 from __future__ import annotations
@@ -65,12 +66,13 @@ def generation_of(metadata: SnapshotMetadata) -> GenerationId:
 class Farm:
     """A database at one index. `digest`: of all rows and the indices of their last changes."""
 
-    __slots__ = ("_children", "digest", "metadata", "newest", "rows", "stamps")
+    __slots__ = ("_children", "access", "digest", "metadata", "newest", "rows", "stamps")
 
     def __init__(self) -> None:
         self.metadata = SnapshotMetadata()
         self.rows: dict[Key, Value] = {}
         self.stamps: dict[Key, int] = {}  # index of the last change
+        self.access: dict[str, str] = {}
         self.digest = 0
         self.newest = 0  # the greatest timestamp
         self._children: dict[int | str, tuple[Key, ...]] = {}
@@ -81,6 +83,7 @@ class Farm:
         copied.metadata = self.metadata
         copied.rows = self.rows.copy()
         copied.stamps = self.stamps.copy()
+        copied.access = self.access
         copied.digest = self.digest
         copied.newest = self.newest
         copied._children = self._children.copy()
@@ -94,8 +97,14 @@ class Farm:
         self.metadata = apply_to_metadata(self.metadata, entry)
 
     def changed_after(self, known: int) -> Rows:
-        """Return the rows changed after an index, in the order of their changes."""
-        return [(key, self.rows[key]) for key, index in self.stamps.items() if index > known]
+        """Return the rows changed after an index: the lock's, then by their changes."""
+        rows = [(key, self.rows[key]) for key, index in self.stamps.items() if index > known]
+        return sorted(rows, key=lambda row: row[0][0] != "access")
+
+    def own_jobs_only(self, payload: bytes) -> bytes:
+        """Return what is merged of a newcomer's rows."""
+        rows = [row for row in unpack_rows(payload) if row[0][0] in ("job", "task")]
+        return pack_rows([row for row in rows if ("job", row[0][1]) not in self.rows])
 
     def _merge(self, key: Key, value: Value, index: int) -> None:
         kind = key[0]
@@ -109,6 +118,8 @@ class Farm:
             self._drop(("job", key[1]))
             for task in self._children.pop(key[1], ()):
                 self._drop(task)
+        elif kind == "access":
+            self.access = self.access | dict(zip(key[1::2], key[2::2], strict=True))
         elif kind == "task" and before is None:
             self._children[key[1]] = (*self._children.get(key[1], ()), key)
         if kind in ("gone", "register"):

@@ -23,11 +23,13 @@ SEEDS_PER_PROFILE = {
     "raft": max(15, SEEDS // 2),
     "many": max(3, SEEDS // 20),
     "quiet": max(3, SEEDS // 20),
+    "locks": SEEDS // 2,
 }
 PLANTED_BUGS = (
     "joins without sending rows",
     "driver sends before the write is durable",
     "seal does not stop proposals",
+    "merges into a newcomer",
 )
 ROOT = Path(__file__).parent.parent.parent
 pytestmark = pytest.mark.timeout(600 + 6 * SEEDS)  # ten times as long as on an idle machine

@@ -25,7 +25,8 @@ QUIET_S = (6.0, 20.0)  # long enough for rare heartbeats
 class Operation:
     """One command. `stamped`: the leader puts a timestamp before `value`.
 
-    `written`: the row in the log. `acknowledged_at`: when the client was answered.
+    `written`: the row in the log. `acknowledged_at`: when the client was answered. `outside`: it
+    was sent to a machine that is not in the farm.
     """
 
     number: int
@@ -36,6 +37,7 @@ class Operation:
     written: tuple[Key, Value] = ((), ())
     acknowledged_at: float | None = None
     acknowledged_by: str = ""
+    outside: bool = False
 
     def rows(self, stamp: int) -> Rows:
         """Return the rows of the log entry."""
@@ -49,6 +51,7 @@ class Workload:
     def __init__(self, env: Environment) -> None:
         self.operations: list[Operation] = []
         self.busy = True
+        self.is_outside = lambda _machine: False
         self._env = env
         self._rng: Random = env.world.rng("clients")
         self._pace = env.options.client_s
@@ -70,9 +73,13 @@ class Workload:
         client_machine = rng.choice(env.machines)
         manager = self._manager(client_machine)
         if manager is not None:
-            operation = self._random_operation(client_machine)
-            self.operations.append(operation)
-            manager.propose(operation)
+            self.send(manager, self._random_operation(client_machine))
+
+    def send(self, manager: Machine, operation: Operation) -> None:
+        """Send a request, and record it."""
+        operation.outside = self.is_outside(manager)
+        self.operations.append(operation)
+        manager.propose(operation)
 
     def _manager(self, client_machine: Machine) -> Machine | None:
         """Return the machine that the client's machine takes for the manager, if reachable."""

@@ -91,6 +91,9 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
     MACHINE is its name or fingerprint. It can be left out if only one asks.
     """
     state = _locked_access()
+    while state.get("more_requests") and not _matches(machine, state["requests"]):
+        time.sleep(_POLL_S)
+        state = _locked_access()
     requests = state["requests"]
     if not requests:
         raise Refused(
@@ -284,19 +287,21 @@ def _find(
     text: str | None, candidates: Sequence[AnyJson], noun: str, label: Callable[[AnyJson], str]
 ) -> AnyJson:
     """Return the one with this name, fingerprint or beginning of an id. Raises `Refused`."""
-    matches = [*candidates]
-    if text is not None:
-        names = {normalize_name(text), text.upper()}
-        matches = [one for one in matches if names & {one["name"], one.get("fingerprint") or None}]
-        matches = matches or [
-            one for one in candidates if len(text) > 3 and one["id"].startswith(text)
-        ]
+    matches = _matches(text, candidates)
     if len(matches) == 1:
         return matches[0]
     if not matches:
         raise Refused(f"There is no {noun} “{text}”.", remedy="See `flamenco-p2p access`.")
     listed = ", ".join(f"{short_id(one['id'])}: {label(one)}" for one in matches)
     raise Refused(f"There are several: {listed}.", remedy="Give the id of one.")
+
+
+def _matches(text: str | None, candidates: Sequence[AnyJson]) -> list[AnyJson]:
+    if text is None:
+        return [*candidates]
+    names = {normalize_name(text), text.upper()}
+    named = [one for one in candidates if names & {one["name"], one.get("fingerprint") or None}]
+    return named or [one for one in candidates if len(text) > 3 and one["id"].startswith(text)]
 
 
 def _applicant(one: AnyJson) -> str:
@@ -315,7 +320,8 @@ def _state_of(one: AnyJson) -> str:
         return "must be updated first"
     if one["replaced"]:
         return "off, replaced: the next lock leaves it out"
-    return ("on" if one["online"] else "off") + (", outside" if one["outside"] else "")
+    kinds = filter(one.get, ("outside", "temporary"))
+    return ", ".join(("on" if one["online"] else "off", *kinds))
 
 
 def _print_machines(state: AnyJson) -> None:

@@ -90,7 +90,7 @@ class ClusterService:
         )  # fmt: skip
         self._bus = bus
         self._port = port
-        self._forget_identity = data.forget_identity
+        self._data = data
         self._reader_lock = ReaderLock()
         self.reads = FarmReads(
             folder / "farm.db", self._reader_lock,
@@ -289,13 +289,12 @@ class ClusterService:
 
     def on_duplicate_id(self, node: NodeId) -> None:
         """Restart with a new identity, because another machine has this node's."""
-        self._forget_identity()
+        self._data.forget_identity()
         why = "Another machine uses this node's identity, because the data folder was copied."
         self.fail(NodeRestarting(why, remedy="This node restarts with a new identity."))
 
     def _on_access_changed(self) -> None:
-        self.membership.set_invited_by(self.lock.joining)
-        self.membership.keep_name(self.lock.access.name)
+        self.membership.set_access(self.lock.access, self.lock.locks, self.lock.joining)
         relay, was_outside = self.transport.relay, self.membership.is_outside
         relay.outside = self.lock.access.outside_nodes()
         relay.is_needed = self.membership.is_outside = self.lock.is_outside
@@ -304,7 +303,7 @@ class ClusterService:
         self.transport.on_access_changed()
 
     async def _renew_key(self) -> None:
-        await asyncio.to_thread(self._forget_identity)
+        await asyncio.to_thread(self._data.renew_key)
         why = "The farm has removed this machine's key."
         self.fail(NodeRestarting(why, remedy="This node restarts with a new one."))
 

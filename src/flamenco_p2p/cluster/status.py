@@ -233,8 +233,8 @@ class ClusterStatus:
         members = {node_id_of(m.member_id): m for m in self.replica.members()}
         newest = max((m.match_index for m in members.values()), default=self.replica.applied_index)
         learners = [n for n, m in members.items() if not m.voter and m.silence_s < OFFLINE_AFTER_S]
-        standbys = set(sorted(n for n in learners if not membership.is_temporary(n))[:STANDBYS])
-        known = membership.farm_info.nodes.items()  # a newcomer brings those of its former farm
+        standbys = set(sorted(n for n in learners if not membership.never_votes(n))[:STANDBYS])
+        known = membership.farm_info.nodes.items()  # a newcomer has those of its former farm
         admitted = (node for node, (_, key) in known if self._lines.admits(key))
         nodes = {self._node, *admitted, *membership.transport.connected()}
         for node in sorted(nodes):
@@ -253,6 +253,7 @@ class ClusterStatus:
                 copied_from=None if greeting is None else greeting.copied_from,
                 clock_ahead_s=None if peer is None else peer.clock_ahead_s,
                 temporary=membership.is_temporary(node), relayed=peer is not None and peer.relayed,
+                public_key=b"" if greeting is None else greeting.public_key,
             )  # fmt: skip
 
     def _node_state(self, node: NodeId, member: Member | None) -> tuple[int, bool, str]:

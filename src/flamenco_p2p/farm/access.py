@@ -32,13 +32,23 @@ class Role(IntEnum):
 class AdmittedMachine(Struct, frozen=True, kw_only=True):
     """A machine of a locked farm. `node`: its id. `outside`: it is on a distant network.
 
-    `temporary`: its row is deleted when it has left.
+    `temporary`: its row is deleted when it has left. `applied`: it came after the farm was locked.
     """
 
     node: str
     name: str
     outside: bool = False
     temporary: bool = False
+    applied: bool = False
+
+
+class Admission(Struct, frozen=True, kw_only=True):
+    """A key that a lock has let in, and whether it has `removed` that key since."""
+
+    lock: str
+    key: bytes
+    machine: AdmittedMachine
+    removed: bool
 
 
 class Link(Struct, frozen=True, kw_only=True):
@@ -59,7 +69,9 @@ class Access(Struct, frozen=True, kw_only=True):
 
     `locks`: ids of those in force; parts of a split farm may each have made one. `ended`: of those
     that were unlocked. `machines` and `removed`: by public key. `links` and `used_ms`: by id.
-    `name`: of the farm when it was last locked; "" if it never was.
+    `name`: of the farm when it was last locked; "" if it never was. `admissions`: of all locks,
+    ended ones too, oldest lock first. `unlocks`: each a lock, and the key of the machine that has
+    ended it, in hexadecimal; "" in rows of version 0.2.0.
     """
 
     locks: frozenset[str] = frozenset()
@@ -69,6 +81,13 @@ class Access(Struct, frozen=True, kw_only=True):
     links: dict[str, Link] = field(default_factory=dict)
     used_ms: dict[str, int] = field(default_factory=dict)
     name: str = ""
+    admissions: dict[NodeId, list[Admission]] = field(default_factory=dict)
+    unlocks: frozenset[tuple[str, str]] = frozenset()
+
+    def is_outside(self, node: NodeId) -> bool:
+        """Return whether a node was last admitted as an outside one; that outlasts its lock."""
+        last = self.admissions.get(node, ())[-1:]
+        return any(one.machine.outside and not one.removed for one in last)
 
     def outside_nodes(self) -> frozenset[NodeId]:
         """Return the nodes that are outside."""

@@ -41,6 +41,7 @@ class NodeView(Struct, frozen=True, kw_only=True):
     clock_ahead_s: float | None = None
     temporary: bool = False
     relayed: bool = False
+    public_key: bytes = b""
 
 
 class ForeignFarmView(Struct, frozen=True, kw_only=True):

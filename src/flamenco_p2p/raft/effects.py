@@ -8,12 +8,13 @@ it.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import Enum
 
 from msgspec import Struct
 
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.raft.messages import Envelope
+from flamenco_p2p.raft.messages import AccessRecord, Envelope
 from flamenco_p2p.raft.types import (
     Entry,
     EntryKind,
@@ -72,12 +73,13 @@ class SnapshotFetchFailed(Struct, frozen=True):
 
 
 class RowsRead(Struct, frozen=True):
-    """Answers `ReadRows`."""
+    """Answers `ReadRows`. `record`: from the same tables as the rows."""
 
     transfer: int
     number: int
     payload: bytes
     final: bool
+    record: AccessRecord = ()
 
 
 class RowsPrepared(Struct, frozen=True):
@@ -96,10 +98,15 @@ class LogCompacted(Struct, frozen=True):
 
 
 class FarmIdentity(Struct, frozen=True):
-    """The node's farm: tags of all its ids, and its name."""
+    """The node's farm: tags of all its ids, and its name.
+
+    `record`: this node's. `is_newcomer`: whether a node with a record has a history from outside.
+    """
 
     farms: tuple[bytes, ...]
     name: str
+    record: AccessRecord = ()
+    is_newcomer: Callable[[NodeId, AccessRecord], bool] = lambda _node, _record: False
 
 
 class Health(Struct, frozen=True):
@@ -258,6 +265,7 @@ class PrepareRows(Struct, frozen=True):
     transfer: int
     number: int
     payload: bytes
+    from_newcomer: bool = False
 
 
 class ReadIndexResult(Struct, frozen=True):

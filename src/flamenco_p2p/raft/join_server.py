@@ -117,9 +117,9 @@ class JoinServer:
                 self._acknowledge_chunk(message.sender, rows)
             return
         self._incoming[key] = IncomingTransfer(rows.number, s.now, rows)
-        s.add_effect(
-            PrepareRows(node_id_of(message.sender), rows.transfer, rows.number, rows.payload)
-        )
+        source = node_id_of(message.sender)
+        is_newcomer = s.farm_identity.is_newcomer(source, rows.record)
+        s.add_effect(PrepareRows(source, rows.transfer, rows.number, rows.payload, is_newcomer))
 
     def on_rows_prepared(self, event: RowsPrepared) -> None:
         """Propose a prepared chunk."""
@@ -137,7 +137,9 @@ class JoinServer:
 
     def _on_rows_committed(self, sender: MemberId, incoming: IncomingTransfer) -> None:
         rows = incoming.rows
-        if rows.final and rows.sealed:
+        # A newcomer's generation is not absorbed: admitted machines may have a part of its log.
+        is_newcomer = self._state.farm_identity.is_newcomer(node_id_of(sender), rows.record)
+        if rows.final and rows.sealed and not is_newcomer:
             payload = encode(AbsorbedPayload(rows.generation, rows.sealed))
             self._leadership.append_protocol_entry(
                 EntryKind.ABSORBED, payload, lambda: self._finish_chunk(sender, incoming)

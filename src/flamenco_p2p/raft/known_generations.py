@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from msgspec import structs
+
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft.generation_order import is_preferred
 from flamenco_p2p.raft.messages import Beacon, BeaconReport, Envelope
@@ -72,9 +74,16 @@ class KnownGenerations:
         self._last_beacon = s.now
         identity = s.farm_identity
         beacon = Beacon(
-            s.hard_state.lineage, identity.farms, identity.name, s.log.unused, s.sealed, members
-        )
-        s.broadcast(beacon, but)
+            s.hard_state.lineage, identity.farms, identity.name, s.log.unused, s.sealed, members,
+            identity.record,
+        )  # fmt: skip
+        newcomers = [*filter(self._is_of_newcomer, self._seen.values())]
+        s.broadcast(beacon, but | {node_id_of(one.leader) for one in newcomers})
+        for one in newcomers:
+            s.send(one.leader, _preferred_to(one.beacon, beacon), skip_log_sync=True)
+
+    def _is_of_newcomer(self, other: KnownGeneration) -> bool:
+        return self._state.farm_identity.is_newcomer(node_id_of(other.leader), other.beacon.record)
 
     def on_beacon(self, message: Envelope, beacon: Beacon) -> MemberId | None:
         """Keep a beacon; return the sender if it leads the own generation."""
@@ -111,7 +120,7 @@ class KnownGenerations:
                 continue
             if candidate.beacon.sealed or not self._is_same_farm(candidate.beacon):
                 continue
-            if s.now < self._avoided.get(gid, (0.0, 0))[0]:
+            if s.now < self._avoided.get(gid, (0.0, 0))[0] or self._is_of_newcomer(candidate):
                 continue
             if only_better and not self.is_better(candidate):
                 continue
@@ -133,6 +142,16 @@ class KnownGenerations:
             return True
         unused = beacon.unused or self._state.log.unused
         return unused and beacon.name == identity.name
+
+
+def _preferred_to(other: Beacon, own: Beacon) -> Beacon:
+    """Return a beacon that makes the other generation merge into the own one, whatever their order.
+
+    It shows the own one as a child with a majority, which every version follows. The true lineage
+    comes with `JoinAccepted`.
+    """
+    child = structs.replace(own.lineage[-1], has_majority=True)
+    return structs.replace(own, lineage=(*other.lineage, child), unused=False)
 
 
 def _is_better_beacon(a: Beacon, b: Beacon) -> bool:

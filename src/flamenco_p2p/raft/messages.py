@@ -15,6 +15,8 @@ VERSION = 1
 MAX_MESSAGE_BYTES = 1024 * 1024
 
 LogPosition = tuple[int, int, int]  # depth of the generation in the lineage, term, index
+AccessRecord = tuple[str, ...] | None
+"""What has let the sender into a locked farm, by its own history. None: it is too old to say."""
 
 
 class Message(Struct, frozen=True, array_like=True, tag=True):
@@ -115,6 +117,7 @@ class Beacon(Message, frozen=True, array_like=True, tag=20):
     unused: bool
     sealed: bool
     members: int
+    record: AccessRecord = None
 
 
 class BeaconReport(Message, frozen=True, array_like=True, tag=21):
@@ -212,6 +215,7 @@ class RowChunk(Message, frozen=True, array_like=True, tag=31):
     sealed: int
     last: int
     ticket: int
+    record: AccessRecord = None
 
 
 class RowChunkCommitted(Message, frozen=True, array_like=True, tag=32):

@@ -56,7 +56,7 @@ class RowTransfer:
         rows = RowChunk(
             self.target, self._transfer, chunk.number, chunk.final, chunk.payload,
             s.log.unused, s.generation_id, s.log.segments, self._sealed, s.log.last_index,
-            self._ticket,
+            self._ticket, chunk.record,
         )  # fmt: skip
         s.send(self.target_leader, rows)
 

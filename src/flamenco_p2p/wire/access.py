@@ -42,6 +42,7 @@ class ShownMachine(Struct, frozen=True, kw_only=True):
     outdated: bool
     outside: bool
     replaced: bool = False
+    temporary: bool = False
 
 
 class ShownWorker(Struct, frozen=True, kw_only=True):
@@ -75,7 +76,8 @@ class JoinRequest(Struct, frozen=True, kw_only=True):
 class FarmAccess(Struct, frozen=True, kw_only=True):
     """Whether the farm is locked, and the caller's role. The lists need the role `everything`.
 
-    `effects`: what locking changes and what it leaves open, in sentences.
+    `effects`: what locking changes and what it leaves open, in sentences. `more_requests`: the
+    manager has just changed, so `requests` may be incomplete for some seconds.
     """
 
     locked: bool
@@ -85,6 +87,7 @@ class FarmAccess(Struct, frozen=True, kw_only=True):
     links: tuple[ShownLink, ...] = ()
     requests: tuple[JoinRequest, ...] = ()
     effects: tuple[str, ...] = ()
+    more_requests: bool = False
 
 
 class Locking(Struct, frozen=True, kw_only=True):

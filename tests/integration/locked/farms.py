@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
@@ -49,6 +50,20 @@ async def call(
     ):
         is_stream = answer.content_type == "text/event-stream"
         return answer.status, b"" if is_stream else await answer.read()
+
+
+async def notes(farm: FarmClient, text: str) -> str:
+    return next((note for note in (await farm.cluster())["notes"] if text in note), "")
+
+
+async def submit(farm: FarmClient, name: str) -> str:
+    job = {"name": name, "type": "echo-sleep-test", "priority": 50, "submitter_platform": "linux"}
+    job, key = job | {"settings": {"message": "hello"}}, str(uuid.uuid4())
+    return (await until(lambda: farm.submit_job(job, idempotency_key=key))).id
+
+
+async def job_names(farm: FarmClient) -> list[str]:
+    return sorted(job["name"] for job in await farm.jobs())
 
 
 async def upload(url: str, content: bytes) -> Blob:

@@ -37,3 +37,15 @@ async def test_they_point_out_equal_names_and_addresses_that_will_not_do(tmp_pat
         studio.folder = tmp_path / "set up anew"
         assert "is let in already" in await admit_ben()
         await until(lambda: run("remove", "ben"), lambda said: ", off" in said and ", on)" in said)
+
+
+async def test_admit_finds_a_machine_that_has_asked_the_former_manager(tmp_path: Path) -> None:
+    async with locked_farm(tmp_path, "anna", "ben") as studio:
+        ben = studio.users["ben"]
+        await until(ben.cluster, lambda now: len(now["voters"]) == 2)
+        await studio.start("cleo", "ben")
+        await until(ben.access, lambda now: now["requests"])
+        await studio.stop("anna")
+        arguments = ["--yes", "--manager", studio.nodes["ben"].url]
+        result = await asyncio.to_thread(CliRunner().invoke, access.admit, arguments)
+        assert "“cleo” is admitted" in result.output, result.exception

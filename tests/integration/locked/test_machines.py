@@ -11,15 +11,11 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import NodeRestarting
 from flamenco_p2p.node_search import read_token
-from tests.integration.locked.farms import call, locked_farm, until
+from tests.integration.locked.farms import call, job_names, locked_farm, notes, submit, until
 
 
 async def requests(farm: FarmClient) -> list[dict[str, str]]:
     return list((await farm.access())["requests"])
-
-
-async def notes(farm: FarmClient, text: str) -> str:
-    return next((note for note in (await farm.cluster())["notes"] if text in note), "")
 
 
 async def test_a_machine_is_admitted_removed_and_returns_only_with_a_new_key(
@@ -52,11 +48,14 @@ async def test_a_machine_is_admitted_removed_and_returns_only_with_a_new_key(
         assert await studio.machine("ben", "cleo") != asking["id"]
 
 
-async def test_a_code_brings_in_one_machine_with_its_own_farm(tmp_path: Path) -> None:
+async def test_a_code_brings_in_one_machine_with_its_jobs_but_not_its_settings(
+    tmp_path: Path,
+) -> None:
     async with locked_farm(tmp_path, "anna") as studio:
         anna, address = studio.users["anna"], f"127.0.0.1:{studio.nodes['anna'].port}"
         ben, cleo = await studio.start("ben", farm="Attic"), await studio.start("cleo")
         await ben.change_settings({"machine_watts": 321})
+        await submit(ben, "his own")
         code = (await anna.create_code())["code"]
         with pytest.raises(FarmSaid, match="code is wrong"):
             await ben.join("AAAA-AAAA", address)
@@ -64,7 +63,8 @@ async def test_a_code_brings_in_one_machine_with_its_own_farm(tmp_path: Path) ->
         await ben.join(code.lower().replace("-", " "), address)
         await studio.together("anna", "ben")
         settings = {one["key"]: one["value"] for one in await anna.settings() if "value" in one}
-        assert settings["machine_watts"] == 321
+        assert settings["machine_watts"] != 321
+        assert await job_names(anna) == ["his own"]
         with pytest.raises(FarmSaid, match="used already"):
             await cleo.join(code, address)
 
@@ -82,6 +82,15 @@ async def test_a_machine_with_a_link_in_its_settings_joins_by_itself_and_leaves(
         await studio.stop("rented")
         await until(anna.access, lambda now: len(now["machines"]) == 1)
         assert not (await (await studio.start("rented")).cluster())["locked"]
+
+
+async def test_a_machine_whose_code_is_refused_does_not_ask_instead(tmp_path: Path) -> None:
+    async with locked_farm(tmp_path, "anna") as studio:
+        ben = await studio.start("ben", "anna", code="AAAA-AAAA")
+        assert "code is wrong" in await until(lambda: notes(ben, "join CODE"))
+        assert await requests(studio.users["anna"]) == []
+        await studio.join_with_code("ben", "anna", studio.nodes["anna"].port)
+        await studio.together("anna", "ben")
 
 
 async def test_a_machine_that_was_off_follows_the_lock_and_the_unlock(tmp_path: Path) -> None:

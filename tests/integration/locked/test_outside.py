@@ -61,3 +61,19 @@ async def test_it_joins_and_exchanges_files_with_machines_that_it_cannot_reach(
         await until(home.cluster, lambda farm: farm["voters"] == [format_id(nodes["ben"])])
         await studio.stop("ben")
         await until(home.cluster, lambda farm: "cannot reach the farm" in str(farm["notes"]))
+
+
+async def test_it_stays_an_outside_one_through_an_unlock_and_a_new_lock(tmp_path: Path) -> None:
+    async with locked_farm(tmp_path, "anna") as studio:
+        anna = studio.users["anna"]
+        await studio.start("home")
+        await studio.join_with_code("home", "anna", studio.nodes["anna"].port, outside=True)
+        for change, locked in ((anna.unlock, False), (anna.lock, True)):
+            await studio.together("anna", "home")
+            await change()
+            await studio.locked("home", locked=locked)
+            assert [one["outside"] for one in (await anna.access())["machines"]] == [False, True]
+            assert {one["role"] for one in (await anna.cluster())["nodes"]} == {
+                "leader",
+                "observer",
+            }

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.client.lines import lines_of
-from tests.integration.locked.farms import locked_farm, until
+from tests.integration.locked.farms import Studio, locked_farm, submit, until
 
 ROUNDS = "flamenco_p2p.manager.access.temporary_keys.ABSENT_ROUNDS"
 
@@ -43,3 +43,20 @@ async def test_a_key_ends_when_its_node_has_left_and_the_link_lets_it_return(
 
         await studio.start("cloud", "anna", temporary=True, code=link)
         await until(is_in)
+
+
+async def test_a_lock_keeps_in_whoever_is_connected(tmp_path: Path) -> None:
+    studio = Studio(tmp_path)
+    try:
+        anna = await studio.start("anna")
+        cloud = await studio.start("cloud", "anna", temporary=True)
+        await until(cloud.cluster, lambda now: now["manager"])
+        await studio.start("ben", "anna")
+        await until(anna.cluster, lambda now: len(now["nodes"]) == 3)
+        await anna.lock()
+        listed = {one["name"]: one.get("temporary") for one in (await anna.access())["machines"]}
+        assert listed == {"anna": False, "ben": False, "cloud": True}
+        await studio.locked("ben", "cloud")
+        await submit(cloud, "from the cloud")
+    finally:
+        await studio.stop()

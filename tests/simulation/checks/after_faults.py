@@ -140,9 +140,10 @@ def later_writer_won(farm: Farm, operations: Iterable[Operation]) -> None:
 
 
 def _nothing_invented(farm: Farm, operations: list[Operation]) -> None:
-    """Check that clients have requested every row."""
+    """Check that clients have requested every row; those outside the farm, only rows of jobs."""
+    operations = [o for o in operations if not o.outside or o.key[0] in ("job", "task")]
     requested: set[tuple[Key, Value]] = {(o.key, o.value) for o in operations}
     for key, value in farm.rows.items():
         requested_value = value[1:] if key[0] in ("register", "gone") else value
         if (key, requested_value) not in requested:
-            raise Violation("no invented rows", f"no client requested {key} = {value}")
+            raise Violation("no invented rows", f"no client of the farm requested {key} = {value}")

@@ -10,8 +10,8 @@ from typing import Any
 
 from msgspec import structs
 
-from flamenco_p2p.raft import generation_order, known_generations
-from flamenco_p2p.raft.effects import Propose, Proposed
+from flamenco_p2p.raft import generation_order, join_server, known_generations
+from flamenco_p2p.raft.effects import PrepareRows, Propose, Proposed
 from flamenco_p2p.raft.follower import Follower
 from flamenco_p2p.raft.join_client import JoinClient
 from flamenco_p2p.raft.join_server import JoinServer
@@ -111,6 +111,14 @@ def _takeover_drops_uncommitted_entries() -> None:
     replace(Takeover, "fork_generation", careless)
 
 
+def _merges_into_a_newcomer() -> None:
+    replace(known_generations.KnownGenerations, "_is_of_newcomer", lambda *_: False)
+
+
+def _merges_all_rows_of_a_newcomer() -> None:
+    replace(join_server, "PrepareRows", lambda *fields: PrepareRows(*fields[:-1]))
+
+
 MUTANTS: dict[str, Callable[[], None]] = {
     "joins without sending rows": _joins_without_sending_rows,
     "accepts a node before its rows are committed": _accepts_before_rows_are_committed,
@@ -120,4 +128,6 @@ MUTANTS: dict[str, Callable[[], None]] = {
     "appends entries while joining": _appends_while_joining,
     "a longer lineage is preferred": _longer_lineage_is_preferred,
     "takeover drops uncommitted entries": _takeover_drops_uncommitted_entries,
+    "merges into a newcomer": _merges_into_a_newcomer,
+    "merges all rows of a newcomer": _merges_all_rows_of_a_newcomer,
 }

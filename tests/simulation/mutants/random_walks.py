@@ -73,6 +73,7 @@ def find_bug(name: str, max_seeds: int) -> Finding:
     started_at = perf_counter()
     plant(name)
     profile = "raft" if name in RAFT_PROFILE_MUTANTS else "generations"
+    profile = "locks" if "newcomer" in name else profile
     for seed in range(1, max_seeds + 1):
         outcome = simulate(derive(seed, profile))
         if outcome.broken in MISFITS:

@@ -62,7 +62,7 @@ async def join_with_code(request: web.Request) -> wire.Invitation:
         proof = await room.check_link(link, application.proof, proofs_of)
         await farm.manager.access.record_use(application.link)
     else:
-        code, proof = await room.redeem(application.proof, proofs_of)
+        code, proof = await room.redeem(key, application.proof, proofs_of)
         outside = code.outside
     outside = outside or _is_distant(context_of(request).client_address)
     await farm.manager.access.admit(key, structs.replace(machine, outside=outside), "used-code")
@@ -91,13 +91,13 @@ async def _read_application(
     if key in access.removed:
         raise Gone("This machine was removed from the farm.")
     if not set(application.locks) <= access.locks | access.ended:
-        raise Conflict(  # its machines and links would come along
+        raise Conflict(  # its other machines would lose it without notice
             "This machine belongs to another locked farm.",
             remedy="Run `flamenco-p2p leave` here first, or unlock that farm.",
         )
     node = format_id(read_id(application.node, "node", "the node's data folder"))
     name = printable_name(application.name) or node[:8]
-    machine = AdmittedMachine(node=node, name=name, temporary=application.temporary)
+    machine = AdmittedMachine(node=node, name=name, temporary=application.temporary, applied=True)
     return key, machine, application
 
 
@@ -131,7 +131,7 @@ async def wait_until_admitted(request: web.Request, name: str) -> None:
 async def admit_applicant(request: web.Request) -> None:
     """POST /api/p2p/v1/access/requests/{applicant}"""
     manager, applicant_id = request.app[FARM].manager, request.match_info["applicant"]
-    applicant = manager.waiting_room.find(applicant_id)
+    applicant = await manager.waiting_room.find(applicant_id)
     if applicant.machine is not None and not applicant.admitted:
         await manager.access.admit(bytes.fromhex(applicant_id), applicant.machine)
     applicant.admitted = True
@@ -139,7 +139,8 @@ async def admit_applicant(request: web.Request) -> None:
 
 async def decline_applicant(request: web.Request) -> None:
     """DELETE /api/p2p/v1/access/requests/{applicant}"""
-    request.app[FARM].manager.waiting_room.find(request.match_info["applicant"]).admitted = False
+    applicant = await request.app[FARM].manager.waiting_room.find(request.match_info["applicant"])
+    applicant.admitted = False
 
 
 async def create_code(request: web.Request) -> wire.NewCode:

@@ -63,7 +63,7 @@ async def fetch_access(request: web.Request) -> wire.FarmAccess:
     return wire.FarmAccess(
         locked=farm.lock.lines.locked, role=role, machines=await _machines(farm),
         workers=tuple(workers), links=tuple(links), requests=tuple(requests),
-        effects=_effects(farm),
+        effects=_effects(farm), more_requests=not room.is_complete,
     )  # fmt: skip
 
 
@@ -88,7 +88,7 @@ async def _machines(farm: Farm) -> tuple[wire.ShownMachine, ...]:
             id=key.hex(), node=one.node, fingerprint=fingerprint(key) if key else "",
             name=nodes[one.node].name if one.node in nodes else one.name,
             online=one.node in nodes and nodes[one.node].online, outdated=one.node in outdated,
-            outside=one.outside, replaced=one.node in forgotten,
+            outside=one.outside, replaced=one.node in forgotten, temporary=one.temporary,
         )
         for key, one in machines
     )  # fmt: skip
@@ -107,6 +107,11 @@ def _effects(farm: Farm) -> tuple[str, ...]:
         effects.append("The lock does not protect the shared folders.")
     if any(map(settings.is_set, ("mqtt.client.broker", "chat.webhook", "mail.server"))):
         effects.append("Messages by mail, chat and MQTT still go to their readers.")
+    if farm.manager.provider.provider is not None:
+        effects.append(
+            "Machines that the provider starts from now on need a link with the role “everything” "
+            "in FLAMENCO_P2P_CODE."
+        )
     if not is_found_nearby(farm):
         effects.append(
             "New machines do not find this node (--solo, --no-discovery): "
@@ -146,7 +151,10 @@ async def unlock_farm(request: web.Request) -> None:
     """POST /api/p2p/v1/access/unlock"""
     farm = request.app[FARM]
     await farm.manager.machines.forget_unadmitted()
-    await farm.manager.access.unlock(farm.lock.locks)
+    await farm.manager.access.unlock(
+        farm.lock.locks, caller_of(request).via or farm.lock.lines.own.public
+    )
+    farm.lock.withdraw()
     farm.manager.waiting_room.clear()
 
 

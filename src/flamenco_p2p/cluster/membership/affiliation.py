@@ -1,4 +1,4 @@
-"""Remembers over restarts which farms this node has left, or must rejoin."""
+"""Remembers over restarts which farms this node has left, was removed from, or must rejoin."""
 
 from __future__ import annotations
 
@@ -8,24 +8,33 @@ from pathlib import Path
 from flamenco_p2p.farm.ids import FarmId
 
 LEFT_FARMS = "left-farms"
+REMOVED_BY = "removed-by"
 FARMS_TO_REJOIN = "returns-to"  # written by version 0.1.0 before it deleted its data
+
+
+def former_member(lock: str, key: bytes, own_key: bytes) -> bytes:
+    """Name a member so that the name ends with its lock, and when this node gets a new key."""
+    return lock.encode() + key + own_key
 
 
 class FarmAffiliation:
     """The farms that this node has left or must rejoin, kept in files of its data folder.
 
-    `known`: the ids of the farm in this node's tables, as of now.
+    `known`: the ids of the farm in this node's tables, as of now. `removed_by`: the members of
+    locks that have removed this node, as `former_member` names them.
     """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._left: frozenset[FarmId] = frozenset()
         self._to_rejoin: frozenset[FarmId] = frozenset()
+        self.removed_by: frozenset[bytes] = frozenset()
 
     def load(self) -> None:
         """Read the files. Blocks."""
         self._left = self._read(LEFT_FARMS)
         self._to_rejoin = self._read(FARMS_TO_REJOIN)
+        self.removed_by = self._read(REMOVED_BY)
 
     def farms_to_rejoin(self, known: AbstractSet[FarmId]) -> frozenset[FarmId]:
         """Return the farms to join again, because this node has lost their data."""
@@ -37,8 +46,16 @@ class FarmAffiliation:
 
     def record_farm_left(self, known: AbstractSet[FarmId]) -> None:
         """Remember not to join this farm again unless asked. Blocks."""
-        text = "".join(f"{farm.hex()}\n" for farm in sorted(self._left | known))
-        (self._folder / LEFT_FARMS).write_text(text, encoding="ascii")
+        self._write(LEFT_FARMS, self._left | known)
+
+    def record_removal(self, by: AbstractSet[bytes]) -> None:
+        """Add to `removed_by`. Blocks."""
+        self.removed_by = self.removed_by.union(by)
+        self._write(REMOVED_BY, self.removed_by)
+
+    def _write(self, name: str, ids: AbstractSet[bytes]) -> None:
+        text = "".join(f"{one.hex()}\n" for one in sorted(ids))
+        (self._folder / name).write_text(text, encoding="ascii")
 
     def _read(self, name: str) -> frozenset[FarmId]:
         try:

@@ -52,7 +52,7 @@ class _Answer(NamedTuple):
 class Applicant:
     """`note`: for people, why this node is not in yet. `renew_key` restarts it with another key.
 
-    `code`: from the settings; it is tried before asking.
+    `code`: from the settings; with it, this node joins only a farm that proves to know it.
     """
 
     def __init__(
@@ -67,6 +67,8 @@ class Applicant:
         self._membership = membership
         self._lock = lock
         self._code = code
+        self._code_refused_by: set[bytes] = set()
+        self._code_refusal = ""
         self._renew_key = renew_key
         self._locked_nodes: dict[Address, NodeId | None] = {}  # the next one to ask comes first
         self._found = asyncio.Event()
@@ -110,7 +112,8 @@ class Applicant:
                 await self._ask(at)
             except (aiohttp.ClientError, OSError):
                 self._locked_nodes.pop(at, None)
-            await asyncio.sleep(ASK_EVERY_S)
+            else:
+                await asyncio.sleep(ASK_EVERY_S)
 
     def _wants(self, node: NodeId | None, at: Address) -> bool:
         if self._lock.lines.locked:  # others may only be behind, or this node was removed
@@ -127,11 +130,14 @@ class Applicant:
             return
         # The farm forgets a temporary node that was away.
         may_need_code = not self._lock.lines.locked or self._identity.temporary
-        if self._code and may_need_code and await self._use_own_code(at):
+        if self._code and may_need_code:
+            await self._use_own_code(at, key)
+            self._tell(self._code_refusal)
             return
         answer = await self._send(at, key, ASK_PATH, self._application())
         if answer.invitation is not None:
-            await self._accept(answer.invitation, at)
+            if not self._membership.has_missed_removal(key, answer.invitation.locks):
+                await self._accept(answer.invitation, at)
         elif answer.status == HTTPStatus.ACCEPTED:
             self._tell(
                 "A locked farm was found, and this machine asks to join it. Admit "
@@ -139,6 +145,7 @@ class Applicant:
                 f"of one of its machines, or {_WITH_CODE}."
             )
         elif answer.status == HTTPStatus.GONE:
+            await self._membership.record_removal(key)
             self._tell(f"This machine was removed from its locked farm. To return, {_WITH_CODE}.")
         elif answer.status == HTTPStatus.FORBIDDEN:
             self._tell(f"The farm at {at.host} is locked. To join it, {_WITH_CODE}.")
@@ -146,18 +153,23 @@ class Applicant:
             self._locked_nodes.pop(at, None)
             self._membership.transport.retry_rejected()
 
-    async def _use_own_code(self, at: Address) -> bool:
-        """Try the code from the settings; return False if it is of no use."""
+    async def _use_own_code(self, at: Address, key: bytes) -> None:
+        """Try the setting `code` once at each of a few nodes: some may be of another farm."""
+        if key in self._code_refused_by or len(self._code_refused_by) >= MAX_TRIED:
+            return
         try:
             answer = await self._send_code(at, *parse_secret(self._code))
         except Refused as error:
             answer = _Answer(0, message=str(error))
         if answer.invitation is not None:
             await self._accept(answer.invitation, at)
-        elif answer.status != HTTPStatus.SERVICE_UNAVAILABLE:
-            log.warning("The setting `code` does not let this machine in: %s", answer.message)
-            self._code = ""
-        return bool(self._code)
+        elif answer.status < HTTPStatus.INTERNAL_SERVER_ERROR:
+            self._code_refused_by.add(key)
+            self._code_refusal = (
+                f"The setting `code` (FLAMENCO_P2P_CODE) does not let this machine in: "
+                f"{answer.message} Run `flamenco-p2p join CODE` with a new one, or start this node "
+                "without the setting, so that it asks to be admitted."
+            )
 
     def _tell(self, note: str) -> None:
         if note and not self.note:
@@ -228,7 +240,8 @@ class Applicant:
             return _Answer(0, message=f"The machine at {at.host} does not know this code.")
         # A stranger must not make a member lose its key.
         if answer.status == HTTPStatus.GONE and not self._lock.lines.admits(key):
-            return _Answer(0, message=f"The machine at {at.host} refuses this one.")
+            remedy = "If it is the right one, run `flamenco-p2p unlock` here first."
+            return _Answer(0, message=f"The machine at {at.host} refuses this one. {remedy}")
         return answer
 
     def _application(self) -> Application:
@@ -261,11 +274,12 @@ class Applicant:
     async def _accept(self, invitation: Invitation, at: Address) -> None:
         log.info("the locked farm “%s” has admitted this machine", invitation.name)
         self._locked_nodes.clear()
+        self._code_refusal = ""
         self._tell("")
         await self._lock.accept(
             KnownLock(
                 locks=frozenset(invitation.locks), keys=frozenset(invitation.keys),
-                farms=frozenset(invitation.farms), outside=invitation.outside,
+                farms=frozenset(invitation.farms), outside=invitation.outside, invited=True,
             )
         )  # fmt: skip
         self._membership.transport.connect_to(*at)

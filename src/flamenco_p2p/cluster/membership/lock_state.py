@@ -20,7 +20,7 @@ from flamenco_p2p.disk import read_json, write_atomically
 from flamenco_p2p.farm.access import ACCESS_PREFIX, Access
 from flamenco_p2p.farm.events import SettingsChanged
 from flamenco_p2p.farm.ids import FarmId
-from flamenco_p2p.rules.access.rows import KnownLock, admitted_keys, is_ahead_of, parse_access
+from flamenco_p2p.rules.access.rows import KnownLock, admitted_keys, is_ahead_of, valid_access
 from flamenco_p2p.store.reads.farm import FarmReads
 
 log = logging.getLogger(__name__)
@@ -94,8 +94,15 @@ class LockState:
         self._update()
         await self._save()
 
+    def withdraw(self) -> None:
+        """Stop waiting for a farm that has admitted this node: the own tables count again."""
+        if self._known is not None and self._known.invited:
+            self._known = msgspec.structs.replace(self._known, invited=False)
+            self._unsaved.set()
+            self._update()
+
     def _update(self) -> None:
-        self.access = access = parse_access(self._rows)
+        self.access = access = valid_access(self._rows, self._known, self.lines.own.public)
         if not self.joining:
             keys, farms = access.permanent_keys(), frozenset(self._farms())
             own = access.machines.get(self.lines.own.public)

@@ -4,26 +4,29 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Set
+from collections.abc import Callable, Iterable, Set
 from pathlib import Path
 
 from msgspec import Struct, structs
 
 from flamenco_p2p import __version__, clock, networks
 from flamenco_p2p.cluster.discovery.address_book import AddressBook
-from flamenco_p2p.cluster.membership.affiliation import FarmAffiliation
+from flamenco_p2p.cluster.membership.affiliation import FarmAffiliation, former_member
 from flamenco_p2p.cluster.membership.identity import FarmInfo, NodeIdentity
 from flamenco_p2p.cluster.network import wake_on_lan
 from flamenco_p2p.cluster.network.peers import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.config import DEFAULT_FARM_NAME
+from flamenco_p2p.farm.access import Access
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.decisions import is_removed
 from flamenco_p2p.farm.events import FarmIdAdded, LevelRaised, NodeChanged, TrustedNetworkAdded
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.networks import NearbyNetworks
 from flamenco_p2p.raft import effects as e
+from flamenco_p2p.raft.messages import AccessRecord
+from flamenco_p2p.rules.access.newcomers import is_newcomer, presumed_record, record_of
 from flamenco_p2p.rules.cluster.join_policy import (
     FarmIdentityCard,
     FarmRelation,
@@ -75,7 +78,8 @@ class Membership:
         self._cards: tuple[NetworkCard, ...] = ()
         self._affiliation = FarmAffiliation(folder)
         self._requested_farm = ""  # the name of the farm that a person told this node to join
-        self._locked_name = ""
+        self._access = Access()
+        self._locks: Set[str] = frozenset()
         self._warned_of: set[NodeId] = set()
         self.level = 0  # the newest one that this program supports
         self.farm_info = FarmInfo()
@@ -113,6 +117,20 @@ class Membership:
         """Remember, over restarts, not to join this farm again unless asked. Blocks."""
         self._affiliation.record_farm_left(self.farm_info.farms.keys())
 
+    async def record_removal(self, told_by: bytes) -> None:
+        """Keep away from members that have missed this node's removal: they merge all its rows."""
+        admitted = [one for ones in self._access.admissions.values() for one in ones]
+        locks = {one.lock for one in admitted if one.key == told_by}
+        if locks and not all(self.has_missed_removal(told_by, [lock]) for lock in locks):
+            own = self._identity.public_key
+            members = {former_member(a.lock, a.key, own) for a in admitted if a.lock in locks}
+            await asyncio.to_thread(self._affiliation.record_removal, members)
+
+    def has_missed_removal(self, key: bytes, locks: Iterable[str]) -> bool:
+        """Return whether a member that lets this node in has a lock that has removed it."""
+        names = (former_member(lock, key, self._identity.public_key) for lock in locks)
+        return not self._affiliation.removed_by.isdisjoint(names)
+
     def _farms_left(self) -> Set[FarmId]:
         return self._affiliation.farms_to_avoid(self.farm_info.farms.keys())
 
@@ -121,17 +139,10 @@ class Membership:
         lost = self._affiliation.farms_to_rejoin(self.farm_info.farms.keys())
         return (*self.farm_info.farms, *sorted(lost | self._invited_by - {*self.farm_info.farms}))
 
-    def set_invited_by(self, farms: frozenset[FarmId]) -> None:
-        """Count as a part of the locked farm that has admitted this node."""
-        if farms != self._invited_by:
-            self._invited_by = farms
-            self._report_farm_identity()
-
-    def keep_name(self, name: str) -> None:
-        """Use the name that the farm had when it was locked, unless it is ""."""
-        if name != self._locked_name:
-            self._locked_name = name
-            self._report_farm_identity()
+    def set_access(self, access: Access, locks: Set[str], invited_by: frozenset[FarmId]) -> None:
+        """Follow the lock. This node counts as a part of a farm that has admitted it."""
+        self._access, self._locks, self._invited_by = access, locks, invited_by
+        self._report_farm_identity()
 
     def would_join(self, node: NodeId, address: str) -> bool:
         """Return whether this node would connect with another one, if that farm were open."""
@@ -162,13 +173,19 @@ class Membership:
                 self.farm_info.level = level
 
     def _report_farm_identity(self) -> None:
-        self._replica.step(e.FarmIdentity(tuple(sorted(self._farms())), self.farm_name))
+        farms, record = tuple(sorted(self._farms())), record_of(self._access, self._identity.node)
+        self._replica.step(e.FarmIdentity(farms, self.farm_name, record, self._is_newcomer))
+
+    def _is_newcomer(self, node: NodeId, record: AccessRecord) -> bool:
+        if record is None:
+            record = presumed_record(self._access, node, is_member=node in self.farm_info.nodes)
+        return is_newcomer(self._access, node, record)
 
     @property
     def farm_name(self) -> str:
         """The farm's name; a new farm gets the one from this node's settings."""
-        if self._locked_name:
-            return self._locked_name
+        if self._access.name:
+            return self._access.name
         if self._requested_farm and self._replica.unused:
             return self._requested_farm
         return next(iter(self.farm_info.farms.values()), self._identity.farm_name)
@@ -191,6 +208,7 @@ class Membership:
             cards=self._cards[:MAX_CARDS],
             copied_from=self._identity.copied_from,
             temporary=self._identity.temporary,
+            locks=tuple(self._locks),
         )
 
     def rejection_reason(self, greeting: Greeting, address: str) -> str | None:
@@ -198,6 +216,8 @@ class Membership:
         avoided = self._farms_left() - self._invited_by
         if not self._identity.returns and avoided & set(greeting.farms):
             return "This node has left that farm."
+        if self.has_missed_removal(greeting.public_key, greeting.locks):
+            return "That farm has removed this node."
         is_allowed = greeting.temporary and self.allows_caller(address)  # it has no farm to accept
         ours, theirs = _farm_card(self.greeting()), _farm_card(greeting)
         if self._identity.founds_farm and not ours.farms:  # it will have one in a moment
@@ -214,6 +234,11 @@ class Membership:
             self.last_seen_s[greeting.node] = clock.steady_s()  # the handshake may still fail
         self.foreign_nodes.pop(greeting.node, None)
         return None
+
+    def never_votes(self, node: NodeId) -> bool:
+        """Return whether a node is temporary or outside."""
+        is_invited_outside = node == self._identity.node and self.is_outside
+        return is_invited_outside or self._access.is_outside(node) or self.is_temporary(node)
 
     def is_temporary(self, node: NodeId) -> bool:
         """Return whether a node is temporary, as far as this one has met it lately."""

@@ -61,7 +61,7 @@ class Upkeep:
         self._replica.step(
             e.Health(
                 weight=NEVER_VOTES
-                if self._membership.is_outside or self._identity.temporary
+                if self._membership.never_votes(self._identity.node)
                 else voter_weight(self._machine),
                 wired=bool(self._machine.wired),
                 slow_disk=self._replica.disk_is_slow,

@@ -57,9 +57,10 @@ from flamenco_p2p.raft.effects import (
     ReadRows,
     RowsRead,
 )
-from flamenco_p2p.raft.types import Entry, MemberId
+from flamenco_p2p.raft.types import Entry, MemberId, node_id_of
 from flamenco_p2p.store.database import is_disk_full, require_damage
 from flamenco_p2p.store.farm_state import DecisionResult, FarmState
+from flamenco_p2p.store.merge.newcomers import record_in
 from flamenco_p2p.store.quarantine import prune
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.reader_lock import ReaderLock
@@ -108,6 +109,7 @@ class DatabaseWriter:
         self.compaction = LogCompaction()
         self._fsyncs: deque[float] = deque(maxlen=FSYNC_SAMPLES)
         self._spool = RowSpool(folder)
+        self._record: tuple[str, ...] = ()  # of this node, in the tables of the spooled rows
         self._state_hasher = StateHasher(
             folder / FARM_DB,
             reader_lock,
@@ -123,6 +125,7 @@ class DatabaseWriter:
 
         `member_id`: this node's, if it must enter as a new member.
         """
+        self._node = node_id_of(member_id)
         try:
             opened = open_databases(self._folder, member_id)
         except (sqlite3.Error, OSError) as error:
@@ -340,6 +343,7 @@ class DatabaseWriter:
                 tail = raft_log.load(state.applied_index).entries
                 with state.with_uncommitted(tail) as db:
                     self._spool.fill(request.transfer, db, request.known_index)
+                    self._record = record_in(db, self._node)
             except (sqlite3.Error, OSError) as error:
                 if not is_disk_full(error):
                     raise
@@ -347,7 +351,7 @@ class DatabaseWriter:
                 self._spool.close()
                 return []
         chunk = self._spool.read_chunk(request.transfer, request.number)
-        return [] if chunk is None else [RowsRead(request.transfer, request.number, *chunk)]
+        return [RowsRead(request.transfer, request.number, *chunk, self._record)] if chunk else []
 
     def _install_snapshot(
         self, raft_log: RaftLog, state: FarmState, request: InstallSnapshot

@@ -66,6 +66,7 @@ class Replica:
     ) -> None:
         """`machine`: what messages call this node's machine."""
         self._node = node
+        self._reads = reads
         self._writer = DatabaseWriter(
             folder, reader_lock, self._on_writer_thread, reads.close_connections
         )
@@ -320,6 +321,8 @@ class Replica:
                 self._pending_reads.answer(ticket, index)
             case e.FetchSnapshot():
                 self._catch_up.fetch_snapshot(effect)
+            case e.PrepareRows(from_newcomer=True) if effect.payload:
+                self._spawn(self._prepare_newcomer_rows(effect))
             case e.PrepareRows():
                 self._loop.call_soon(self._catch_up.prepare_rows, effect)
             case e.StatusChanged(status=status):
@@ -334,6 +337,14 @@ class Replica:
                 )
             case _:
                 assert_never(effect)
+
+    async def _prepare_newcomer_rows(self, request: e.PrepareRows) -> None:
+        try:
+            if await self.wait_caught_up():
+                payload = await self._reads.own_jobs_only(request.payload, request.source)
+                self._catch_up.prepare_rows(replace(request, payload=payload))
+        except FarmError as error:  # it sends them again
+            log.warning("cannot merge the rows of a new machine: %s", error)
 
     def _spawn(self, work: Coroutine[None, None, None]) -> asyncio.Task[None] | None:
         """Start a background task, while this node takes part."""

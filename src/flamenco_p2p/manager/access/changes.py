@@ -48,12 +48,21 @@ class AccessChanges(ManagerPart):
 
     async def members(self) -> dict[bytes, AdmittedMachine]:
         """Return the machines that a lock would admit now, by key."""
-        _, nodes, _ = await self._reads.identity()
-        return {
-            key: AdmittedMachine(node=format_id(node), name=name)
-            for node, name, key in nodes
-            if not is_removed(key)
+        (_, recorded, _), access = await self._reads.identity(), await self.access()
+        nodes = {node: (name, key, False) for node, name, key in recorded if not is_removed(key)}
+        # Temporary nodes are never recorded, and others only a moment after they have joined.
+        nodes |= {
+            one.id: (one.name, one.public_key, one.temporary)
+            for one in self._nodes()
+            if one.online and one.public_key and one.id not in {row[0] for row in recorded}
         }
+        return {
+            key: AdmittedMachine(
+                node=format_id(node), name=name, temporary=temporary,
+                outside=access.is_outside(node),
+            )
+            for node, (name, key, temporary) in nodes.items()
+        }  # fmt: skip
 
     async def lock(self, own_key: bytes, seen: Collection[str] | None, name: str) -> None:
         """Lock the farm `name`. `seen`: the keys that a person has agreed to. Raises `Conflict`."""
@@ -61,7 +70,7 @@ class AccessChanges(ManagerPart):
             if (await self.access()).locks:
                 return
             until_s = clock.steady_s() + _LEVEL_WAIT_S
-            while await self._reads.level() < LOCKING or own_key not in await self.members():
+            while await self._reads.level() < LOCKING:
                 if clock.steady_s() > until_s:
                     raise OlderMembers("Update them first, or `flamenco-p2p forget` them.")
                 await asyncio.sleep(_LEVEL_POLL_S)
@@ -76,10 +85,10 @@ class AccessChanges(ManagerPart):
             values = rows.locking(lock, machines) | rows.naming(lock, name, clock.now_ms())
             await self._change(values, "locked")
 
-    async def unlock(self, locks: Collection[str]) -> None:
-        """End these locks."""
+    async def unlock(self, locks: Collection[str], key: bytes) -> None:
+        """End these locks, as asked on the machine with this key."""
         if locks:
-            await self._change(rows.unlocking(locks), "unlocked")
+            await self._change(rows.unlocking(locks, key), "unlocked")
 
     async def admit(self, key: bytes, machine: AdmittedMachine, deed: str = "admitted") -> None:
         """Let a machine in. `deed`: for the journal."""

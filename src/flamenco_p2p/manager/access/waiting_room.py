@@ -20,6 +20,7 @@ from flamenco_p2p.farm.errors import NotAllowed, Unknown
 from flamenco_p2p.rules.access.codes import CODE_BYTES, CODE_VALID_S, CodeProofs, format_code
 
 GONE_AFTER_S: Final = 30.0
+ASK_AGAIN_S: Final = 8.0  # an applicant may first try the machine of the former manager
 MAX_WAITING: Final = 500
 MAX_WAITING_PER_ADDRESS: Final = 16
 MAX_CODES: Final = 10
@@ -40,11 +41,15 @@ class Applicant(Struct, kw_only=True):
 
 
 class Code(Struct, kw_only=True):
-    """`outside`: it is for a distant machine. `wrong`: guesses since it was made."""
+    """`outside`: it is for a distant machine. `wrong`: guesses since it was made.
+
+    `used_by`: the key that it has let in, which may send it again if the answer was lost.
+    """
 
     until_s: float
     outside: bool
     wrong: int = 0
+    used_by: bytes | None = None
 
 
 class WaitingRoom:
@@ -54,6 +59,16 @@ class WaitingRoom:
         self._applicants: dict[str, Applicant] = {}
         self._codes: dict[str, Code] = {}
         self._checking = asyncio.Lock()  # strangers get one core at most
+        self._complete_s = 0.0
+
+    def take_over(self) -> None:
+        """Expect the applicants of the former manager."""
+        self._complete_s = clock.steady_s() + ASK_AGAIN_S
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether everybody who waits has had the time to ask this manager."""
+        return clock.steady_s() >= self._complete_s
 
     def waiting(self) -> dict[str, Applicant]:
         """Return those about whom nobody has decided."""
@@ -77,8 +92,10 @@ class WaitingRoom:
         known.seen_s = clock.steady_s()
         return known
 
-    def find(self, applicant_id: str) -> Applicant:
-        """Return somebody who has asked. Raises `Unknown`."""
+    async def find(self, applicant_id: str) -> Applicant:
+        """Return somebody who has asked, also at the former manager. Raises `Unknown`."""
+        while applicant_id not in self._present() and not self.is_complete:  # noqa: ASYNC110 -- or a time
+            await asyncio.sleep(0.1)
         if (applicant := self._present().get(applicant_id)) is None:
             raise Unknown("That machine does not ask to join any more.", remedy="Is it still on?")
         return applicant
@@ -96,7 +113,8 @@ class WaitingRoom:
         """Return a new code; the oldest one ends if there are too many."""
         code = format_code(secrets.token_bytes(CODE_BYTES))
         self._codes[code] = Code(until_s=clock.steady_s() + CODE_VALID_S, outside=outside)
-        self._codes = dict([*self._codes.items()][-MAX_CODES:])
+        used_first = sorted(self._codes.items(), key=lambda one: one[1].used_by is None)
+        self._codes = dict(used_first[-MAX_CODES:])
         return code
 
     async def check_link(self, link: Link | None, proof: bytes, proofs_of: ProofsOf) -> bytes:
@@ -108,7 +126,7 @@ class WaitingRoom:
                 return proofs.farm
         raise NotAllowed("Only a valid link with the role “everything” lets machines in.")
 
-    async def redeem(self, proof: bytes, proofs_of: ProofsOf) -> tuple[Code, bytes]:
+    async def redeem(self, key: bytes, proof: bytes, proofs_of: ProofsOf) -> tuple[Code, bytes]:
         """Use up the code behind a proof; return it and the farm's proof. Raises `NotAllowed`."""
         async with self._checking:
             self._codes = {
@@ -116,11 +134,11 @@ class WaitingRoom:
                 for text, code in self._codes.items()
                 if code.until_s > clock.steady_s() and code.wrong < MAX_WRONG_CODES
             }
-            codes = [*self._codes.items()]
+            codes = [one for one in self._codes.items() if one[1].used_by in (None, key)]
             for text, code in reversed(codes):
                 proofs = await asyncio.to_thread(proofs_of, text)
                 if hmac.compare_digest(proof, proofs.newcomer) and text in self._codes:
-                    del self._codes[text]
+                    code.used_by = key
                     return code, proofs.farm
             for _, code in codes:
                 code.wrong += 1

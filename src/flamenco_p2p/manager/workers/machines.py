@@ -79,10 +79,15 @@ class Machines(ManagerPart):
     async def _unadmitted(self) -> list[NodeView]:
         _, known, _ = await self._reads.identity()
         access = parse_access(await self._reads.settings())
+        # A removed machine manages its own farm with a new key until it has returned.
+        keys = {
+            *access.machines,
+            *(one.public_key for one in self._nodes() if one.role == "leader"),
+        }
         return [
             NodeView(id=node, name=name)
             for node, name, key in known
-            if access.locks and not is_removed(key) and key not in access.machines
+            if access.locks and not is_removed(key) and key not in keys
         ]
 
     async def require_no_results(self, node: NodeId, *, has_successor: bool = False) -> None:

@@ -15,7 +15,8 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.farm.access import ACCESS_PREFIX, Access, AdmittedMachine, Link
+from flamenco_p2p.farm.access import ACCESS_PREFIX, Access, Admission, AdmittedMachine, Link
+from flamenco_p2p.farm.ids import NodeId, parse_id
 
 Rows = dict[str, str]
 
@@ -26,13 +27,15 @@ class KnownLock(Struct, frozen=True, kw_only=True):
     """What a node must know of a locked farm while its own tables do not say it.
 
     `keys`: of the permanent machines, since the tables may forget others before this node has seen
-    them. `farms`: the farm's ids. `outside`: this machine is.
+    them. `farms`: the farm's ids. `outside`: this machine is. `invited`: it has just been
+    admitted, and may still have the tables of another history.
     """
 
     locks: frozenset[str]
     keys: frozenset[bytes]
     farms: frozenset[bytes]
     outside: bool = False
+    invited: bool = False
 
 
 def parse_access(stored: Mapping[str, str | None]) -> Access:
@@ -42,31 +45,47 @@ def parse_access(stored: Mapping[str, str | None]) -> Access:
         for key, text in sorted(stored.items())
         if key.startswith(ACCESS_PREFIX) and text is not None
     ]
-    ended = frozenset(lock for lock, kind, _, _ in rows if kind == "unlocked")
+    removals = {(lock, name) for lock, kind, name, _ in rows if kind == "removed"}
+    unlocks = {(lock, name) for lock, kind, name, _ in rows if kind == "unlocked"}
+    ended = frozenset(lock for lock, _ in unlocks)
     locks = frozenset(lock for lock, kind, _, _ in rows if kind == "locked") - ended
-    machines: dict[bytes, AdmittedMachine] = {}
+    admitted: list[Admission] = []
+    names: dict[str, tuple[int, str]] = {}
     links: dict[str, Link] = {}
     used_ms: dict[str, int] = {}
     removed, revoked = set(), set()
-    for _, kind, name, text in (row for row in rows if row[0] in locks):
+    for lock, kind, name, text in rows:
         with suppress(ValueError):
-            if kind == "machine":
-                machines[bytes.fromhex(name)] = msgspec.json.decode(text, type=AdmittedMachine)
-            elif kind == "removed":
-                removed.add(bytes.fromhex(name))
-            elif kind == "link":
-                links[name] = msgspec.json.decode(text, type=Link)
-            elif kind == "revoked":
-                revoked.add(name)
-            elif kind == "used":
-                used_ms[name] = max(int(text), used_ms.get(name, 0))
-    names = [(False, 0, "")]
-    for lock, _, _, text in (row for row in rows if row[1] == "named"):
-        with suppress(ValueError):
-            names.append((lock in locks, *msgspec.json.decode(text, type=tuple[int, str])))
+            match kind, lock in locks:
+                case "machine", _:
+                    one = Admission(
+                        lock=lock, key=bytes.fromhex(name), removed=(lock, name) in removals,
+                        machine=msgspec.json.decode(text, type=AdmittedMachine),
+                    )  # fmt: skip
+                    admitted.append(one)
+                case "named", _:
+                    names[lock] = msgspec.json.decode(text, type=tuple[int, str])
+                case "removed", True:
+                    removed.add(bytes.fromhex(name))
+                case "link", True:
+                    links[name] = msgspec.json.decode(text, type=Link)
+                case "revoked", True:
+                    revoked.add(name)
+                case "used", True:
+                    used_ms[name] = max(int(text), used_ms.get(name, 0))
+                case _:
+                    pass
+
+    def recency(lock: str) -> tuple[bool, int, str]:
+        return lock in locks, *names.get(lock, (0, ""))
+
+    by_node: dict[NodeId, list[Admission]] = {}
+    for one in sorted(admitted, key=lambda one: (recency(one.lock), not one.removed)):
+        by_node.setdefault(NodeId(parse_id(one.machine.node) or b""), []).append(one)
     return Access(
-        name=max(names)[2], locks=locks, ended=ended, removed=frozenset(removed), used_ms=used_ms,
-        machines={key: one for key, one in machines.items() if key not in removed},
+        name=max(map(recency, ("", *names)))[2], locks=locks, ended=ended,
+        removed=frozenset(removed), used_ms=used_ms, admissions=by_node, unlocks=frozenset(unlocks),
+        machines={a.key: a.machine for a in admitted if a.lock in locks and a.key not in removed},
         links={name: one for name, one in links.items() if name not in revoked},
     )  # fmt: skip
 
@@ -84,9 +103,9 @@ def naming(lock: str, name: str, now_ms: int) -> Rows:
     return _rows([lock], "named", (now_ms, name))
 
 
-def unlocking(locks: Iterable[str]) -> Rows:
-    """Return the rows that end these locks."""
-    return _rows(locks, "unlocked", True)
+def unlocking(locks: Iterable[str], key: bytes) -> Rows:
+    """Return the rows that end these locks, as asked on the machine with this key."""
+    return _rows(locks, f"unlocked.{key.hex()}", True)
 
 
 def admitting(locks: Iterable[str], key: bytes, machine: AdmittedMachine) -> Rows:
@@ -139,6 +158,17 @@ def find_link(access: Access, link_key: str) -> str | None:
     digest = digest_of(link_key)
     link = access.links.get(link_id(digest))
     return link_id(digest) if link is not None and link.digest == digest else None
+
+
+def valid_access(stored: Mapping[str, str | None], known: KnownLock | None, key: bytes) -> Access:
+    """Return what counts of a node's tables: after an invitation, nothing until they have it."""
+    if (
+        known is not None
+        and known.invited
+        and stored.keys().isdisjoint(admissions(known.locks, [key]))
+    ):
+        return Access()
+    return parse_access(stored)
 
 
 def is_ahead_of(known: KnownLock, access: Access) -> bool:

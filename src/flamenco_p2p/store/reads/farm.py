@@ -26,6 +26,7 @@ from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag, Worker
 from flamenco_p2p.rules.jobs.job_status import SCHEDULABLE
 from flamenco_p2p.store.database import last_write_wins, level_of, newest_level, queries
+from flamenco_p2p.store.merge.newcomers import own_jobs_only
 from flamenco_p2p.store.reads.reader import Reader, query
 from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
 
@@ -139,6 +140,11 @@ class FarmReads(Reader):
     def settings(self, db: sqlite3.Connection) -> dict[str, str | None]:
         """Return the settings that were set, by key, as JSON text."""
         return dict(db.execute(FARM["settings"]).fetchall())
+
+    @query
+    def own_jobs_only(self, db: sqlite3.Connection, payload: bytes, node: NodeId) -> bytes:
+        """Return what is merged of a newcomer's payload."""
+        return own_jobs_only(db, payload, node)
 
     @query
     def tags(self, db: sqlite3.Connection) -> list[Tag]:

@@ -39,3 +39,12 @@ SELECT attempts.job_id, attempts.task_no, attempts.worker_id, attempts.started_m
 -- name: held
 SELECT job_id, task_no, attempt_id FROM tasks INDEXED BY tasks_held_by_worker
  WHERE worker_id > x'' AND attempt_id IS NOT NULL
+-- name: arriving_jobs
+SELECT job_id FROM jobs WHERE complete = 0 AND slices = ?
+-- name: is_in_jobs
+SELECT 1 FROM jobs WHERE job_id = ?1 AND complete = 1
+UNION ALL SELECT 1 FROM removed_jobs WHERE job_id = ?1
+-- name: is_in_workers
+SELECT 1 FROM workers WHERE worker_id = ?
+-- name: is_in_worker_tags
+SELECT 1 FROM worker_tags WHERE tag_id = ?

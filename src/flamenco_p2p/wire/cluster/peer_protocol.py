@@ -88,7 +88,7 @@ class Greeting(Struct, frozen=True, kw_only=True):
     all farms that it absorbed; none for a node that never belonged to a farm. `virgin`: the farm
     was never used. `guest`: the node keeps no copy of the farm's data. `port`: the port of its API.
     `cards`: how to wake its machine. `copied_from`: the node of whose data folder it has a copy.
-    `temporary`: it never votes, and is forgotten when it has left.
+    `temporary`: it never votes, and is forgotten when it has left. `locks`: those in force.
     """
 
     node: _Node
@@ -110,6 +110,7 @@ class Greeting(Struct, frozen=True, kw_only=True):
     copied_from: _Node | None = None
     temporary: bool = False
     signature: bytes = b""
+    locks: tuple[_Name, ...] = ()
 
 
 class Heartbeat(Struct, frozen=True, array_like=True):

@@ -31,10 +31,18 @@ async def test_ten_thousand_guesses_end_the_code_and_cost_twenty_checks() -> Non
 
     guesses = [*(b"%08d" % number for number in range(10_000)), code.encode()]
     answers = await asyncio.gather(
-        *(room.redeem(guess, counted) for guess in guesses), return_exceptions=True
+        *(room.redeem(b"new", guess, counted) for guess in guesses), return_exceptions=True
     )
     assert {type(answer) for answer in answers} == {NotAllowed}
     assert len(checked) == MAX_WRONG_CODES
+
+
+async def test_only_the_machine_that_has_used_a_code_can_send_it_again() -> None:
+    room = WaitingRoom()
+    code = room.new_code(outside=False).encode()
+    assert await room.redeem(b"new", code, quick) == await room.redeem(b"new", code, quick)
+    with pytest.raises(NotAllowed):
+        await room.redeem(b"other", code, quick)
 
 
 async def test_a_code_ends_after_ten_minutes(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -42,7 +50,7 @@ async def test_a_code_ends_after_ten_minutes(monkeypatch: pytest.MonkeyPatch) ->
     code, later_s = room.new_code(outside=False), clock.steady_s() + 601
     monkeypatch.setattr(clock, "steady_s", lambda: later_s)
     with pytest.raises(NotAllowed):
-        await room.redeem(code.encode(), quick)
+        await room.redeem(b"new", code.encode(), quick)
 
 
 async def test_a_machine_in_between_cannot_pass_a_proof_on() -> None:
@@ -50,9 +58,9 @@ async def test_a_machine_in_between_cannot_pass_a_proof_on() -> None:
     code = room.new_code(outside=False)
     overheard = await asyncio.to_thread(REAL, code, member=b"in between")
     with pytest.raises(NotAllowed):
-        await room.redeem(overheard.newcomer, REAL)
+        await room.redeem(b"new", overheard.newcomer, REAL)
     proofs = await asyncio.to_thread(REAL, code)
-    assert (await room.redeem(proofs.newcomer, REAL))[1] == proofs.farm != proofs.newcomer
+    assert (await room.redeem(b"new", proofs.newcomer, REAL))[1] == proofs.farm != proofs.newcomer
 
 
 async def test_only_the_key_of_a_link_for_everything_serves_as_a_code() -> None:

@@ -20,13 +20,17 @@ def test_a_removal_wins_over_a_later_admission() -> None:
     assert keys(merged) == {ANNA}
 
 
+def test_an_unlock_of_an_older_version_counts() -> None:
+    assert keys(LOCKED | {"access.one.unlocked": "true"}) is None
+
+
 def test_parts_that_were_each_locked_admit_each_other() -> None:
     assert keys(LOCKED | rows.locking("two", {BEN: MACHINE})) == {ANNA, BEN}
 
 
 def test_nothing_of_another_lock_that_has_ended_counts() -> None:
     other = rows.locking("two", {BEN: MACHINE}) | rows.adding_link(["two"], LINK)
-    other |= rows.unlocking(["two"])
+    other |= rows.unlocking(["two"], BEN)
     assert keys(other) is None
     assert keys(LOCKED | other) == {ANNA}
     assert rows.find_link(rows.parse_access(LOCKED | other), "key") is None
@@ -45,7 +49,7 @@ def test_a_node_keeps_to_what_it_knows_until_its_tables_say_more() -> None:
     known = rows.KnownLock(locks=frozenset({"one"}), keys=frozenset({ANNA, BEN}), farms=frozenset())
     assert keys({}, known) == keys(LOCKED, known) == {ANNA, BEN}
     assert keys(LOCKED | rows.removing(["one"], BEN), known) == {ANNA}
-    assert keys(LOCKED | rows.unlocking(["one"]), known) is None
+    assert keys(LOCKED | rows.unlocking(["one"], ANNA), known) is None
 
 
 def test_rows_that_cannot_be_read_leave_the_farm_locked() -> None:
