@@ -35,11 +35,12 @@ class LockState:
     access: Access = field(default_factory=Access)
     admitted: frozenset[bytes] | None = None
     removed_by: frozenset[str] = frozenset()
+    introduced: frozenset[bytes] = frozenset()
     seen: tuple = ()
 
     def accepts(self, other):
         locks = other.known.locks if other.known else ()
-        admits = self.admitted is None or other.key in self.admitted
+        admits = self.admitted is None or other.key in self.admitted | self.introduced
         return admits and self.removed_by.isdisjoint(locks) and not self.is_stranger
 
 
@@ -72,6 +73,7 @@ class Locks:
         if state.known is None or not rows.is_ahead_of(state.known, access):
             state.known = _known(access) if access.locks else None
         state.seen = stored, machine.starts, state.known
+        state.introduced -= access.removed
         state.admitted = rows.admitted_keys(access, state.known)
         record, wanted = newcomers.record_of(access, machine.id), rows.parse_access(self._asked)
         has_all = {*newcomers.record_of(wanted, machine.id)} == {*record}
@@ -87,6 +89,10 @@ class Locks:
     def _act(self):
         self._env.world.after(self._rng.uniform(*PAUSE_S), self._act)
         wanted = rows.parse_access(self._asked)
+        for machine, state in zip(self._env.machines, self._states, strict=True):
+            state.introduced = rows.introduced_keys(
+                state.access, dict(self._introductions(machine))
+            )
         for laptop in self._laptops:
             if laptop.awake:
                 self._use_laptop(laptop, self._states[laptop.number], wanted)
@@ -103,6 +109,13 @@ class Locks:
                 self._asked |= self._next_request(manager, wanted)
             self._propose(manager, {k: v for k, v in self._asked.items() if k not in stored})
 
+    def _introductions(self, to):
+        for machine, state in zip(self._env.machines, self._states, strict=True):
+            if machine.status.leader and self._env.network.reaches(machine.number, to.number):
+                manager = self._states[self._env.names.number(machine.status.leader)]
+                if manager.key in state.access.machines and not manager.outside:
+                    yield state.key, manager.key
+
     def _next_request(self, manager, wanted):
         laptop, dice = self._rng.choice(self._laptops), self._rng.random()
         state = self._states[laptop.number]
@@ -116,6 +129,8 @@ class Locks:
             lock = f"lock{len(self._asked)}"
             locking = rows.locking(lock, inside) | rows.naming(lock, "farm", len(self._asked))
             return locking if is_wanted else {}
+        if not state.outside and state.key not in wanted.machines.keys() | wanted.removed:
+            return rows.admitting(wanted.locks, state.key, _machine(laptop))  # it was just joining
         if state.outside and state.key not in wanted.machines and (dice < 0.15 or self._is_ending):
             state.key, state.removed_by = self._rng.randbytes(32), frozenset()
             return rows.admitting(wanted.locks, state.key, _machine(laptop, applied=True))
@@ -159,7 +174,7 @@ class Locks:
         self._is_ending, world = True, self._env.world
         until_s = world.now + RETURN_S
         while any(
-            one.outside or one.key in one.access.removed or one.seen[0] != self._asked
+            one.outside or one.key not in (one.admitted or [one.key]) or one.seen[0] != self._asked
             for one in self._states
         ):
             world.run(world.now + 0.5)

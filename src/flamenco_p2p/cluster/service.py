@@ -57,7 +57,7 @@ from flamenco_p2p.store.reader_lock import ReaderLock
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.snapshots import DamagedDatabase
 from flamenco_p2p.wire.cluster.announcements import LIFE_BYTES, Announcement
-from flamenco_p2p.wire.cluster.peer_protocol import Address
+from flamenco_p2p.wire.cluster.peer_protocol import Address, Greeting
 
 log = logging.getLogger(__name__)
 
@@ -136,7 +136,7 @@ class ClusterService:
             identity, self.membership, self.lock, self._renew_key, config.code
         )
         self.transport.dialler.on_locked_out = self.applicant.on_locked_out
-        self.transport.on_greeting = self.membership.on_whole_greeting
+        self.transport.on_greeting = self._on_greeting
         self.transport.admission.is_member = lambda node: node in self.membership.farm_info.nodes
         self.departure = Departure(folder, self.replica, self.membership, self.fail)
         self.consistency_check = ConsistencyCheck(
@@ -280,12 +280,21 @@ class ClusterService:
         """Handle that a node is connected now, or no longer."""
         log.info("%s %s", peer.name, "is connected" if up else "is disconnected")
         self.membership.on_peer(peer, up=up)
+        self._follow_introductions()
         self._upkeep.report_health()
         self.replica.step(e.ConnectionChanged(peer.node, connected=up))
         if up:
             self.maintenance.wake()
             self.on_reconnected()
         self.status.notify_changed()
+
+    def _on_greeting(self, greeting: Greeting) -> None:
+        self.membership.on_whole_greeting(greeting)
+        self._follow_introductions()
+
+    def _follow_introductions(self) -> None:
+        if self.lock.lines.locked:
+            self.lock.set_managers(self.membership.introductions())
 
     def on_duplicate_id(self, node: NodeId) -> None:
         """Restart with a new identity, because another machine has this node's."""
@@ -301,6 +310,7 @@ class ClusterService:
         if was_outside != self.lock.is_outside:
             self._upkeep.report_health()
         self.transport.on_access_changed()
+        self.membership.introduce_manager()
 
     async def _renew_key(self) -> None:
         await asyncio.to_thread(self._data.renew_key)
@@ -322,6 +332,7 @@ class ClusterService:
         if self._started_empty and leader is not None and leader != self._identity.node:
             self.data_loss.resolve()
         self.departure.notify_status()
+        self.membership.introduce_manager()
         self._upkeep.choose_connections()
         self.maintenance.wake()
         self._manager_role_controller.notify_status()

@@ -198,6 +198,7 @@ class Quorum:
             self._review_voters()
         elif s.log.voters_index <= s.commit_index:
             self._replication.remove(sender)
+            self.update_missing_voters()  # without followers, no review is due
             s.send(sender, LeaveAccepted())
 
     def require_rejoin(self, message: Envelope) -> bool:

@@ -109,6 +109,22 @@ async def test_a_machine_that_was_off_follows_the_lock_and_the_unlock(tmp_path: 
         await studio.together("anna", "ben")
 
 
+async def test_a_machine_that_was_off_follows_a_manager_that_was_admitted_meanwhile(
+    tmp_path: Path,
+) -> None:
+    async with locked_farm(tmp_path, "anna", "ben") as studio:
+        await studio.stop("ben")
+        cleo = await studio.start("cleo")
+        await studio.join_with_code("cleo", "anna", studio.nodes["anna"].port)
+        await until(cleo.cluster, lambda now: len(now["voters"]) == 2)
+        await studio.stop("anna")
+        await submit(cleo, "film")
+        await studio.start("anna", "cleo")
+        await studio.together("anna", "cleo")
+        await studio.start("ben", "anna")
+        await studio.together("anna", "ben", "cleo")
+
+
 async def test_the_last_machine_stays_locked_without_its_tables_until_its_user_unlocks_it(
     tmp_path: Path,
 ) -> None:

@@ -20,7 +20,13 @@ from flamenco_p2p.disk import read_json, write_atomically
 from flamenco_p2p.farm.access import ACCESS_PREFIX, Access
 from flamenco_p2p.farm.events import SettingsChanged
 from flamenco_p2p.farm.ids import FarmId
-from flamenco_p2p.rules.access.rows import KnownLock, admitted_keys, is_ahead_of, valid_access
+from flamenco_p2p.rules.access.rows import (
+    KnownLock,
+    admitted_keys,
+    introduced_keys,
+    is_ahead_of,
+    valid_access,
+)
 from flamenco_p2p.store.reads.farm import FarmReads
 
 log = logging.getLogger(__name__)
@@ -41,6 +47,7 @@ class LockState:
         self._farms = farms
         self._rows: dict[str, str | None] = {}
         self._known: KnownLock | None = None
+        self._managers: dict[bytes, bytes] = {}
         self._unsaved = asyncio.Event()
         self._saving = asyncio.Lock()
         self._listeners: list[Callable[[], None]] = []
@@ -94,6 +101,12 @@ class LockState:
         self._update()
         await self._save()
 
+    def set_managers(self, managers: dict[bytes, bytes]) -> None:
+        """Follow what connected nodes say; see `introduced_keys`."""
+        before, self._managers = self._managers, managers
+        if introduced_keys(self.access, managers) != introduced_keys(self.access, before):
+            self._update()
+
     def withdraw(self) -> None:
         """Stop waiting for a farm that has admitted this node: the own tables count again."""
         if self._known is not None and self._known.invited:
@@ -115,7 +128,8 @@ class LockState:
             if known != self._known:
                 self._known = known
                 self._unsaved.set()
-        self.lines.admit_only(admitted_keys(access, self._known))
+        admitted = admitted_keys(access, self._known)
+        self.lines.admit_only(admitted and admitted | introduced_keys(access, self._managers))
         for listener in self._listeners:
             listener()
 

@@ -79,6 +79,7 @@ class Membership:
         self._affiliation = FarmAffiliation(folder)
         self._requested_farm = ""  # the name of the farm that a person told this node to join
         self._access = Access()
+        self._manager_key = b""
         self._locks: Set[str] = frozenset()
         self._warned_of: set[NodeId] = set()
         self.level = 0  # the newest one that this program supports
@@ -209,7 +210,22 @@ class Membership:
             copied_from=self._identity.copied_from,
             temporary=self._identity.temporary,
             locks=tuple(self._locks),
+            manager_key=self._manager_key,
         )
+
+    def introduce_manager(self) -> None:
+        """Tell the members of a locked farm the key of a new manager."""
+        leader = self._replica.status.leader
+        key = self.greetings[leader].public_key if leader and leader in self.greetings else b""
+        key = key if key in self._access.machines else b""
+        if key != self._manager_key:
+            self._manager_key = key
+            self.transport.greet_again()
+
+    def introductions(self) -> dict[bytes, bytes]:
+        """Return the key of each connected node with that of its manager."""
+        connected = filter(None, map(self.greetings.get, self.transport.connected()))
+        return {one.public_key: one.manager_key for one in connected}
 
     def rejection_reason(self, greeting: Greeting, address: str) -> str | None:
         """Return why a node is rejected; None if it is accepted."""
@@ -281,6 +297,8 @@ class Membership:
 
     def on_whole_greeting(self, greeting: Greeting) -> None:
         """Record what a node tells only after it has found that this one is no stranger."""
+        if (first := self.greetings.get(greeting.node)) is not None:
+            self.greetings[greeting.node] = structs.replace(first, manager_key=greeting.manager_key)
         if not greeting.temporary and (peer := self.transport.peer(greeting.node)) is not None:
             self._record_address(peer)  # it may be back from a new one before it was missed
         self._address_book.record_cards(greeting.node, greeting.cards)

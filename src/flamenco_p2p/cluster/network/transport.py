@@ -114,6 +114,12 @@ class Transport:
         """Send a node the hash of this node's rows; it may be dropped."""
         self._peers.send(node, encode_state_hash(hashed), droppable=True)
 
+    def greet_again(self) -> None:
+        """Tell all connected nodes that this one's greeting has changed."""
+        greeting = encode_greeting(self.admission.greeting())
+        for connection in self._peers.all_connections():
+            connection.enqueue(greeting, droppable=False)
+
     def set_wanted_peers(self, nodes: frozenset[NodeId] | None) -> None:
         """Set which nodes to stay connected with; None: all known ones.
 

@@ -182,3 +182,12 @@ def admitted_keys(access: Access, known: KnownLock | None) -> frozenset[bytes] |
     if known is not None and is_ahead_of(known, access):
         return (known.keys | frozenset(access.machines)) - access.removed
     return frozenset(access.machines) if access.locks else None
+
+
+def introduced_keys(access: Access, managers: Mapping[bytes, bytes]) -> frozenset[bytes]:
+    """Return the unknown keys of the managers that admitted machines follow. `managers`: by those.
+
+    A node hears of admissions only from the manager, so it must talk with one that is new to it.
+    """
+    known = {b"", *(one.key for ones in access.admissions.values() for one in ones)}
+    return frozenset(managers[key] for key in managers.keys() & access.machines.keys()) - known

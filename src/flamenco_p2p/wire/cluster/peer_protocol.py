@@ -89,6 +89,7 @@ class Greeting(Struct, frozen=True, kw_only=True):
     was never used. `guest`: the node keeps no copy of the farm's data. `port`: the port of its API.
     `cards`: how to wake its machine. `copied_from`: the node of whose data folder it has a copy.
     `temporary`: it never votes, and is forgotten when it has left. `locks`: those in force.
+    `manager_key`: in a locked farm, for members that were off when the manager was admitted.
     """
 
     node: _Node
@@ -111,6 +112,7 @@ class Greeting(Struct, frozen=True, kw_only=True):
     temporary: bool = False
     signature: bytes = b""
     locks: tuple[_Name, ...] = ()
+    manager_key: Annotated[bytes, Meta(max_length=32)] = b""
 
 
 class Heartbeat(Struct, frozen=True, array_like=True):
