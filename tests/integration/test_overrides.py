@@ -25,6 +25,7 @@ class Engine(bpy.types.RenderEngine):
 
 bpy.utils.register_class(Engine)
 bpy.context.scene.render.engine = "OTHER"
+bpy.data.images.new("sky", 4, 4).use_fake_user = True
 bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
 
@@ -70,6 +71,24 @@ def test_another_engine_renders_the_scene_of_an_add_on_that_nobody_has(
     job = farm.answer("submit", str(file), "--frames", "1", "--output", str(made), *overrides)["id"]
     assert final_status(farm, job) == "completed"
     patiently(lambda: sizes(made) == {(32, 18)})
+
+
+def test_a_file_that_an_override_names_comes_along(
+    farm: Farm, small_scene: Path, tmp_path: Path
+) -> None:
+    file, gold = tmp_path / "shot.blend", tmp_path / "textures" / "gold.png"
+    argv = ("blender", "-b", str(small_scene), "--python-expr", OTHER_ENGINE, "--", str(file))
+    subprocess.run(argv, check=True, capture_output=True)
+    overrides = ("engine=cycles", "size=32x18", f'images["sky"].filepath={gold}')
+    submit = ("submit", str(file), "--frames", "1", *NO_VIDEO)
+    submit += tuple(f"--override={one}" for one in overrides)
+    assert "gold.png" in farm.run(*submit, expect=2).stderr
+    gold.parent.mkdir()
+    Image.new("RGB", (4, 4), "gold").save(gold)
+    job = farm.answer(*submit, "--paused")["id"]
+    gold.unlink()
+    farm.run("resume", job)
+    assert final_status(farm, job) == "completed"  # a worker fails without the file
 
 
 def test_a_percentage_of_samples_is_one_of_those_in_the_file(small_scene: Path) -> None:

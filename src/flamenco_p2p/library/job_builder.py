@@ -23,6 +23,7 @@ from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.presence.person import user_and_host, user_name
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
+from flamenco_p2p.rules.frames.overrides import check_against_settings
 from flamenco_p2p.software.copy_folder import CopyFolder
 from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_settings import (
@@ -202,6 +203,7 @@ async def build_scene_job(
         # The file may be set to another device.
         job["device"] = {"gpu": evaluated.scene.gpu} | job.get("device", {})
     settings = evaluated.values
+    check_against_settings(request.overrides, settings, scene_output=request.scene_output)
     if request.scene_output and not evaluated.scene.overwrite:
         existing = await asyncio.to_thread(existing_frames, settings)
         settings = without_frames(settings, existing)

@@ -1,7 +1,8 @@
 """Determine the values of a job type's settings from the open scene. Runs inside Blender.
 
-The script needs only `bpy`, Python 3.10 and two modules of the add-on, so that settings get the
-same values wherever a job is submitted. `job_settings` starts it. It never saves the file.
+The script needs only `bpy`, Python 3.10, `held_overrides` and two modules of the add-on, so that
+settings get the same values wherever a job is submitted. `job_settings` starts it. It never saves
+the file.
 
     blender -b FILE.blend --python read_scene.py -- answer.json
 
@@ -20,9 +21,13 @@ from __future__ import annotations
 import importlib
 import json
 import os
+import runpy
 import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
+
+_HELD_OVERRIDES = Path(__file__).parents[1] / "worker/blender/scripts/held_overrides.py"
 
 
 def scene_output(bpy: Any, keys: set[str]) -> dict[str, Any]:
@@ -44,14 +49,16 @@ def describe_scene(bpy: Any) -> dict[str, Any]:
 
 
 def apply_overrides(scripts: dict[str, str]) -> dict[str, str]:
-    """Run the script of each override; return what is wrong with those that fail."""
-    wrong = {}
-    for name, script in scripts.items():
-        try:
-            exec(script, {})  # noqa: S102 -- made by rules/frames/overrides
-        except Exception as error:
-            wrong[name] = str(error)
-    return wrong
+    """Set the overrides as a worker does; return what is wrong with the first that fails."""
+    if not scripts:
+        return {}
+    held = runpy.run_path(str(_HELD_OVERRIDES))
+    script = "\n".join(scripts.values())
+    try:
+        held["Overrides"](script, needs_files=False)
+    except held["DoesNotHold"] as error:
+        return {error.args[0]: error.args[1]}
+    return {}
 
 
 def main(answer_path: str) -> None:
@@ -83,6 +90,11 @@ def answer_and_forget(request: dict[str, Any], folder: str, answer_path: str) ->
 
 def write_answer(bpy: Any, request: dict[str, Any], answer_path: str) -> None:
     """Answer a request about the open file."""
+    keys = {setting["key"] for setting in request["settings"]}
+    if "single_layer" in keys and any(one.render.use_single_layer for one in bpy.data.scenes):
+        # Only the file's window knows the active view layer.
+        with suppress(RuntimeError):  # warnings, which the first opening has had, too
+            bpy.ops.wm.open_mainfile(filepath=bpy.data.filepath, load_ui=True, use_scripts=False)
     chosen = bpy.data.scenes.get(request["scene"])
     # The open scene may be linked, and have the name of another one.
     if chosen is not None and chosen.name != bpy.context.scene.name:
@@ -91,7 +103,6 @@ def write_answer(bpy: Any, request: dict[str, Any], answer_path: str) -> None:
     sys.path.insert(0, request["core"])
     setting_values = importlib.import_module("setting_values")
     names = setting_values.names_for(bpy, request["blendfile"], request["job_name"])
-    keys = {setting["key"] for setting in request["settings"]}
     given = request["given"] | (scene_output(bpy, keys) if request["scene_output"] else {})
     values, errors = setting_values.worked_out(request["settings"], given, names)
     answer = {

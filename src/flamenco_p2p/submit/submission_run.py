@@ -28,6 +28,7 @@ from flamenco_p2p.farm.errors import (
 )
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
 from flamenco_p2p.rules.files.transfer_mode import (
     TransferChoice,
     is_inside,
@@ -35,10 +36,12 @@ from flamenco_p2p.rules.files.transfer_mode import (
     portable_settings,
     with_forward_slashes,
 )
+from flamenco_p2p.rules.frames.overrides import input_paths
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, without_replaced_engine
 from flamenco_p2p.rules.jobs.job_summary import BAKES_FIRST
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.awaited_jobs import awaited_ids, awaited_settings, list_file
+from flamenco_p2p.submit.blend.paths import absolute
 from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
 from flamenco_p2p.submit.context import SubmissionContext, start_nothing
 from flamenco_p2p.submit.expected_job import expected_job
@@ -199,17 +202,24 @@ class SubmissionRun:
         preparation, self._preparation = self._preparation, None
         early = None if preparation is None else await preparation
         whole_folders = absolute_whole_folders(self._request)
+        overridden = list(_overridden_paths(job, path).values())
         if (
             early is not None
-            and not awaited
+            and not (awaited or overridden)
             and await asyncio.to_thread(early.fits, [*more, *whole_folders], shared, scene)
         ):
             self._scan_result = early.result
         else:
             self._scan_result = await scan_blend(
                 path, self._context.folder, more=more, shared=shared, scene=scene,
-                whole_folders=whole_folders, awaited=awaited,
+                whole_folders=whole_folders, awaited=awaited, overridden=overridden,
             )  # fmt: skip
+        for one in () if awaited_ids(job) else self._scan_result.problems:
+            if (one.kind, one.used_by) == ("missing", "override"):  # every frame would fail
+                raise Refused(
+                    f"An override names “{one.path}”, which does not exist.",
+                    remedy="Correct its path; // is the folder of the .blend.",
+                )
         if listed := self._scan_result.awaited:
             self._scan_result.files.append(await asyncio.to_thread(list_file, listed, self._folder))
         await self._start_blender(self._scan_result.device)
@@ -249,6 +259,9 @@ class SubmissionRun:
         else:
             raise AssertionError("the last try breaks or raises")
         job["settings"] = portable_settings(job["settings"] | changed, self._output, scan.places)
+        for name, (target, _) in _overridden_paths(job, path).items():
+            if place := scan.places.get(target):
+                job["overrides"][name] = blender_relative_path(place, scan.places[path.as_posix()])
         files = {
             "sha": manifest.sha,
             "size": manifest.size,
@@ -306,6 +319,16 @@ def _read_job(request: SubmissionWanted) -> AnyJson:
         raise BadBody("The job, its settings and its device must be objects.")
     job.setdefault("settings", {})
     return job
+
+
+def _overridden_paths(job: AnyJson, blendfile: Path) -> dict[str, tuple[str, bool]]:
+    """Return `input_paths` of a job, as absolute ones."""
+    overrides = job.get("overrides")  # the manager checks them
+    paths = input_paths(overrides if isinstance(overrides, dict) else {})
+    return {
+        name: (absolute(text, blendfile.as_posix()), is_sure)
+        for name, (text, is_sure) in paths.items()
+    }
 
 
 def _rendered_scene(settings: Mapping[str, Any]) -> str | None:

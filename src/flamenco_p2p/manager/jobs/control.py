@@ -10,6 +10,8 @@ import asyncio
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 
+import msgspec
+
 from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AnyDecision
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
@@ -36,6 +38,7 @@ from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, 
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.lookup import find_job, find_task
 from flamenco_p2p.manager.request_ids import derive_request_id
+from flamenco_p2p.rules.frames.overrides import check_changed_overrides
 from flamenco_p2p.rules.jobs.actions import (
     JobAction,
     TaskAction,
@@ -230,10 +233,12 @@ class JobControl(ManagerPart):
     async def set_overrides(self, job_id: JobId, overrides: Overrides, request: RequestId) -> None:
         """Render what is left of a job with these overrides, including its present frames.
 
-        Raises `Unknown`, and `Conflict` while the farm has members that do not know overrides.
+        Raises `Unknown`, `Refused`, and `Conflict` while some members do not know overrides.
         """
         job = await self.job(job_id)
         await require_overrides_known(self._reads)
+        settings = msgspec.json.decode(job.spec.settings or b"{}")
+        check_changed_overrides(job.spec.overrides, overrides, settings or ())
         decision = SetOverrides(job=job_id, overrides=overrides)
         await self._proposer.propose(decision, request=request)
         if overrides == job.spec.overrides:

@@ -33,6 +33,10 @@ class _FileChange(NamedTuple):
 _REMEDIES: Final = tuple(
     (lazy_pattern(pattern, re.IGNORECASE), remedy)
     for pattern, remedy in (
+        (
+            r"the override .+ does not hold",
+            "Change or remove the override, in the job's details or with `flamenco-p2p override`.",
+        ),
         (r"has no camera", _FileChange("choose the scene's camera")),
         (r"has no scene", _FileChange("choose one of the file's scenes")),
         (

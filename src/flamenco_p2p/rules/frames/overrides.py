@@ -3,13 +3,14 @@
 An override has one of the names below, or the path of any property as Blender's “Copy Data Path”
 gives it. Blender sets them with a script between opening the file and the first frame. The script
 consists of assignments only, so it is safe for any path and value, and works in every worker.
+Ours run it through `worker/blender/scripts/held_overrides`, which makes the values hold.
 """
 
 from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import pairwise
 from typing import Any, Final
 
@@ -18,13 +19,24 @@ import msgspec
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import Overrides, OverrideValue
 from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.rules.frames.video_inputs import VIDEO_COMMAND
 
 MAX_OVERRIDES: Final = 100
 MAX_VALUE_CHARS: Final = 1000
 LARGEST_SIZE: Final = 65536  # in pixels, as in Blender
+SCRIPT_PARAMETER: Final = "overrides"  # of the command for a video
 _ENGINES: Final = {"cycles": "CYCLES", "workbench": "BLENDER_WORKBENCH"}
 _MARK: Final = "# The job's overrides"
 _CHOSEN_SCENE: Final = "bpy.context.window.scene = "
+_OUTPUT_PATH: Final = "render.filepath"
+# A job's tasks are made of these settings, which are read from the scene at submission.
+_SETTINGS: Final = {
+    **dict.fromkeys(("frame_start", "frame_end", "frame_step"), "frames"),
+    **dict.fromkeys(("render.fps", "render.fps_base"), "fps"),
+    "render.image_settings.file_format": "format",
+    "render.image_settings.media_type": "format",
+    _OUTPUT_PATH: "render_output_path",
+}
 
 # In bpy.data. Other paths begin at the scene.
 _COLLECTIONS: Final = (
@@ -38,6 +50,8 @@ _STEP: Final = rf"\.[A-Za-z]\w*|\[\s*(?:-?\d+|{_TEXT}(?:\s*,\s*(?:{_TEXT}|None))
 _PATH: Final = lazy_pattern(rf"[A-Za-z]\w*(?:{_STEP})*", re.ASCII)
 _DATA_BLOCK: Final = lazy_pattern(rf"(?:{_COLLECTIONS})\[.*", re.ASCII | re.DOTALL)
 _LAST_KEY: Final = lazy_pattern(r"""(.*)\[\s*(["'].*["'])\s*\]""", re.DOTALL)
+_SCENE: Final = lazy_pattern(r"^(?:bpy\.\w+\.)?(?:scene|scenes\[.*?\])\.")
+_VECTOR: Final = lazy_pattern(r"^\((.+,.+)\)$")
 _SIZE: Final = lazy_pattern(r"(\d{1,5})\s*[x*\u00d7]\s*(\d{1,5})")
 _PERCENTAGE: Final = lazy_pattern(r"(\d{1,5})\s*%")
 
@@ -66,7 +80,7 @@ def _split_assignment(text: str) -> tuple[str, str, str]:
 def _typed(text: str) -> OverrideValue:
     """Return a typed value: number, true, false, list of numbers, or else text."""
     try:
-        value: OverrideValue = msgspec.json.decode(text, type=OverrideValue)
+        value: OverrideValue = msgspec.json.decode(_VECTOR.sub(r"[\1]", text), type=OverrideValue)
     except (msgspec.DecodeError, msgspec.ValidationError):
         return {"True": True, "False": False}.get(text, text)
     return value
@@ -90,6 +104,51 @@ def check_overrides(overrides: Mapping[str, OverrideValue]) -> Overrides:
     return checked
 
 
+def check_changed_overrides(before: Overrides, after: Overrides, settings: Collection[str]) -> None:
+    """Raise `Refused` for a change that the tasks of a job with these settings would ignore."""
+    for name, value in after.items():
+        if before.get(name) != value and _SETTINGS.get(_in_scene(name)) in settings:
+            raise Refused(
+                f"The override {name} cannot change after a job is submitted.",
+                remedy="Submit the job again with this override.",
+            )
+
+
+def check_against_settings(
+    overrides: Overrides, settings: Mapping[str, Any], *, scene_output: bool
+) -> None:
+    """Raise `Refused` if a setting of a new job takes the place of an override."""
+    names = set(map(_in_scene, overrides))
+    if _OUTPUT_PATH in names and "render_output_path" in settings and not scene_output:
+        raise Refused(
+            f"The override {_OUTPUT_PATH} has no effect, as the job has its own output folder.",
+            remedy="Add --output scene, or name the folder with --output.",
+        )
+    if "camera" in names and settings.get("cameras"):
+        raise Refused(
+            "The override camera has no effect, as the job lists its cameras.",
+            remedy="Give only one of them.",
+        )
+
+
+def input_paths(overrides: Mapping[str, object]) -> dict[str, tuple[str, bool]]:
+    """Return the values that may name a file to read, each with whether it surely does."""
+    paths = {}
+    for name, value in overrides.items():
+        path = _in_scene(name)
+        if not isinstance(value, str) or value[:1] in ("", "{", "<") or path == _OUTPUT_PATH:
+            continue  # also a variable of the farm, and the font "<builtin>"
+        is_of_strip = path.startswith("sequence_editor.") and path.endswith(".directory")
+        is_sure = is_of_strip or path.endswith((".filepath", ".filepath_raw"))
+        if is_sure or (path.endswith((".default_value", "]")) and {"/", "\\"} & {*value}):
+            paths[name] = value, is_sure
+    return paths
+
+
+def _in_scene(name: str) -> str:
+    return _SCENE.sub("", name.strip())
+
+
 def describe_overrides(overrides: Mapping[str, OverrideValue]) -> str:
     """Return overrides as one line, as they are typed: “samples=64 camera=Left”."""
     return " ".join(f"{name}={_as_typed(value)}" for name, value in overrides.items())
@@ -111,6 +170,8 @@ def apply_overrides(
             args = parameters.get("args")
             if overrides and parameters.get("blendfile") and isinstance(args, list):
                 command["parameters"] = parameters | {"args": _with_script(args, overrides)}
+        elif command.get("name") == VIDEO_COMMAND and isinstance(parameters, dict) and overrides:
+            command["parameters"] = parameters | {SCRIPT_PARAMETER: override_script(overrides)}
     return changed
 
 
@@ -131,8 +192,13 @@ def override_script(overrides: Mapping[str, OverrideValue]) -> str:
     """Return the script that sets overrides in Blender. It raises an exception if one is wrong."""
     lines = [_MARK, "import bpy", "scene = bpy.context.scene"]
     for name, value in overrides.items():
-        lines += _statements(name, value)
+        lines += (repr(name), *_statements(name, value))  # the name is for errors
     return "\n".join(lines)
+
+
+def is_override_script(code: str) -> bool:
+    """Return whether a script in Blender's arguments is one of `override_script`."""
+    return code.startswith(f"{_MARK}\n")
 
 
 def _statements(name: str, value: OverrideValue) -> Sequence[str]:
@@ -148,7 +214,11 @@ def _statements(name: str, value: OverrideValue) -> Sequence[str]:
     # A property must exist. A custom one keeps its type, or Blender ignores it.
     number = isinstance(value, int | float) and not isinstance(value, bool)
     owner = f"{key[1]}[{key[2]}]"
-    return [f"{owner} = type({owner})({value!r})" if number else f"{owner}; {owner} = {value!r}"]
+    if not number:
+        return [f"{owner}; {owner} = {_expression(value)}"]
+    typed = f"type({owner})({value!r})"
+    fits = _check(f"{typed} in ({value!r}, '{value!r}')", f"Its type cannot hold {value}.")
+    return [*fits, f"{owner} = {typed}"]
 
 
 def _in_blender(path: str) -> str:
@@ -169,7 +239,12 @@ def _expression(value: OverrideValue) -> str:
 def _samples(value: OverrideValue) -> Sequence[str]:
     if (part := _PERCENTAGE.fullmatch(str(value))) and 1 <= int(part[1]) <= 100:
         # The script may run again in a file that is still open.
-        return tuple(
+        of_layers = (
+            "for layer in scene.view_layers: "
+            "layer['own samples'] = layer.get('own samples', layer.samples); layer.samples = "
+            f"layer['own samples'] and max(1, layer['own samples'] * {int(part[1])} // 100)"
+        )
+        return of_layers, *(
             f"if hasattr(scene, '{engine}'): scene['{engine} {name}'] = scene.get('{engine} {name}'"
             f", scene.{engine}.{name}); scene.{engine}.{name} = "
             f"max(1, scene['{engine} {name}'] * {int(part[1])} // 100)"

@@ -20,6 +20,7 @@ from flamenco_p2p.farm.blender_features import FILE_FEATURES
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.files.missing_content import missing_content
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
+from flamenco_p2p.rules.files.file_sequences import TILE_MARKS
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
@@ -114,8 +115,11 @@ class DependencyTracer:
         self._reads_texture_cache = False
         self._warnings: set[tuple[str, bytes, SceneWarning]] = set()
 
-    def run(self) -> None:
-        """Trace all dependencies. Raises `OSError`, or any exception if the .blend is damaged."""
+    def run(self, overridden: Iterable[tuple[str, bool]] = ()) -> None:
+        """Trace all dependencies. Raises `OSError`, or any exception if the .blend is damaged.
+
+        `overridden`: see `ScanRequest`.
+        """
         self._add_file(self.blendfile, "job")
         for path in project_settings_files(project_of(self.blendfile)):
             self.add(path, "project")
@@ -145,8 +149,21 @@ class DependencyTracer:
                     path, self.used_by[path], blend_error_text(error), blocks=True
                 )
                 self.problems.append(problem)
+        for path, is_sure in overridden:
+            self._add_overridden(path, is_sure=is_sure)
         self.problems += self._missing.problems.values()
         self._check_texture_cache()
+
+    def _add_overridden(self, path: str, *, is_sure: bool) -> None:
+        """Add what an override names. It may replace any sequence that the file has."""
+        kinds = {one.named.kind for some in self.references.values() for one in some}
+        kind = ReferenceKind.FRAMES if ReferenceKind.FRAMES in kinds else ReferenceKind.FILE
+        if any(mark in path for mark in TILE_MARKS):
+            kind = ReferenceKind.TILES
+        elif is_sure and os.path.isdir(path):  # noqa: PTH112
+            kind = ReferenceKind.FOLDER
+        reference = ResolvedReference(FileReference(path, kind, sure=is_sure), path, self.blendfile)
+        self._resolve(self.blendfile, reference, "override", shown=True)
 
     def _check_texture_cache(self) -> None:
         if self._reads_texture_cache:

@@ -67,6 +67,7 @@ async def scan_blend(
     scene: str | None = "",
     whole_folders: Sequence[str] = (),
     awaited: Sequence[AwaitedJob] = (),
+    overridden: Sequence[tuple[str, bool]] = (),
 ) -> ScanResult:
     """Find the files that a .blend needs. Raises `Refused` if it cannot be read.
 
@@ -74,6 +75,7 @@ async def scan_blend(
     the folders that all machines see, as far as known; None: the files are copied to the machines.
     `scene`: the one to render; "": the one with which the file opens; None: none. `whole_folders`:
     those to copy with everything in them. `awaited`: jobs whose results it may read.
+    `overridden`: see `ScanRequest`.
     """
     request = ScanRequest(
         blendfile=os.fsencode(blendfile),
@@ -82,6 +84,7 @@ async def scan_blend(
         scene=scene,
         whole_folders=tuple(map(os.fsencode, whole_folders)),
         awaited=tuple(awaited),
+        overridden=tuple((os.fsencode(path), is_sure) for path, is_sure in overridden),
     )
     unpacked = folder / f"{uuid4()}.unpacked"
     try:

@@ -55,7 +55,7 @@ def scan(request: ScanRequest) -> Iterator[ScanMessage]:
         _text(request.blendfile), request.scene, map(_text, request.whole_folders), request.awaited
     )
     try:
-        tracer.run()
+        tracer.run([(_text(path), is_sure) for path, is_sure in request.overridden])
     except Exception as error:  # a damaged file can raise anything
         yield UnreadableBlend(why=blend_error_text(error))
         return
@@ -71,6 +71,9 @@ def scan(request: ScanRequest) -> Iterator[ScanMessage]:
             edits=rewriting.edits(path),
         )
     yield CheckoutPlace(path=request.blendfile, place=rewriting.place(tracer.blendfile))
+    for raw, is_sure in request.overridden:
+        if is_sure or _text(raw) in tracer.files:
+            yield CheckoutPlace(path=raw, place=rewriting.place(_text(raw)))
     for raw in more:
         path = _text(raw)
         is_file = path in tracer.files or path in rewriting.awaited

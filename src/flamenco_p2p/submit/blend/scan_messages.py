@@ -23,7 +23,7 @@ class ScanRequest(Struct, frozen=True, kw_only=True):
     `shared`: the folders that all machines see, as far as known; None: the files are copied to the
     machines. `scene`: the one to render; "": the one with which the file opens; None: none.
     `whole_folders`: those to copy with everything in them. `awaited`: jobs whose results it may
-    read.
+    read. `overridden`: absolute paths in overrides, each with whether it surely is one.
     """
 
     blendfile: bytes
@@ -32,6 +32,7 @@ class ScanRequest(Struct, frozen=True, kw_only=True):
     scene: str | None = ""
     whole_folders: tuple[bytes, ...] = ()
     awaited: tuple[AwaitedJob, ...] = ()
+    overridden: tuple[tuple[bytes, bool], ...] = ()
 
 
 class ByteEdit(Struct, frozen=True, array_like=True, gc=False):

@@ -132,6 +132,7 @@ _DAMAGED_OR_NEWER: Final = (
 
 
 _PATTERNS: Final = (
+    _IssuePattern(r"^Error: (The override .+ does not hold: .+)", "{0}", Effect.ENDS_RUN),
     _IssuePattern(
         r"(?i:can't|cannot) find scene:? ['\"](.*?)['\"] in",
         'The file has no scene "{0}". Choose one of its scenes and submit the job again.',

@@ -11,6 +11,7 @@ from pathlib import PurePosixPath, PureWindowsPath
 from typing import Final, NamedTuple
 
 from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_at_script_arguments
+from flamenco_p2p.rules.frames.overrides import is_override_script
 
 _SWITCHES: Final = frozenset(
     (
@@ -107,6 +108,8 @@ def _is_absolute(path: str) -> bool:
 
 def only_sets_up(code: str) -> bool:
     """Return whether a script only changes Blender's data before the first frame."""
+    if is_override_script(code):
+        return True
     try:
         nodes = list(ast.walk(ast.parse(code)))
     except (SyntaxError, ValueError, RecursionError, MemoryError):

@@ -17,6 +17,7 @@ from flamenco_p2p.farm.devices import CUDA, NO_DEVICE_NEED, OPTIX, DeviceNeed
 from flamenco_p2p.farm.files import RANGES_FOLDER
 from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
+from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.worker.blender import artist_profile, devices, frame_files
 from flamenco_p2p.worker.blender.blender_issues import NO_OSL_CARD, USED_CARD
@@ -31,6 +32,7 @@ from flamenco_p2p.worker.programs import BlenderRequirement, Programs
 _SCRIPTS: Final = Path(__file__).parents[1] / "blender" / "scripts"
 _PASSES_SCRIPT: Final = _SCRIPTS / "file_output_nodes.py"
 _SCENE_SCRIPT: Final = _SCRIPTS / "scene_settings.py"
+_OVERRIDES_SCRIPT: Final = _SCRIPTS / "held_overrides.py"
 _SERVER_SCRIPT: Final = _SCRIPTS / "frame_server.py"
 _OUTPUT: Final = ("-o", "--render-output")
 _FORMAT: Final = ("-F", "--render-format")
@@ -266,6 +268,8 @@ def _portable_arguments(args: Sequence[str]) -> list[str]:
         value = next(words, None) if word in (*_OUTPUT, *_FORMAT, "--python-expr") else None
         if value is None:
             portable.append(word)
+        elif word == "--python-expr" and is_override_script(value):
+            portable += script_call_arguments(_OVERRIDES_SCRIPT, "hold", value)
         elif word == "--python-expr":
             may_fail = "compute_device_type" in value and _EXIT_CODE not in args
             portable += (

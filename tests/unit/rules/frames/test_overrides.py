@@ -13,6 +13,8 @@ from hypothesis import strategies as st
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.rules.frames.overrides import (
     apply_overrides,
+    check_against_settings,
+    check_changed_overrides,
     check_overrides,
     describe_overrides,
     override_script,
@@ -31,6 +33,7 @@ from tests.sweeps import FEWER_EXAMPLES
         ("cycles.use_adaptive_sampling=True", "cycles.use_adaptive_sampling", True),
         ('objects["a=b"].hide_render=false', 'objects["a=b"].hide_render', False),
         ("cursor.location=[0, 1.5, 2]", "cursor.location", (0, 1.5, 2)),
+        ("scene.gravity=(0,0,80)", "scene.gravity", (0, 0, 80)),
         ('camera="12"', "camera", "12"),
         ('materials["a", "//lib.blend"].roughness=1', 'materials["a", "//lib.blend"].roughness', 1),
     ],
@@ -69,6 +72,17 @@ def test_a_wrong_override_is_refused_with_what_is_right(typed: str, hint: str) -
 )  # fmt: skip
 def test_an_open_blender_can_set_overrides_for_many_frames(typed: str) -> None:
     assert only_sets_up(override_script(parse_overrides([typed])))
+
+
+def test_an_override_that_the_jobs_settings_would_replace_is_refused() -> None:
+    settings = {"fps": 30, "render_output_path": "/out/####", "cameras": "Left"}
+    check_changed_overrides({"render.fps": 30}, {"render.fps": 30, "samples": 1}, settings)
+    with pytest.raises(Refused, match="after a job is submitted"):
+        check_changed_overrides({}, {'bpy.data.scenes["a"].render.fps': 25}, settings)
+    check_against_settings({"render.filepath": "//a"}, settings, scene_output=True)
+    for name in ("render.filepath", "camera"):
+        with pytest.raises(Refused, match="no effect"):
+            check_against_settings({name: "a"}, settings, scene_output=False)
 
 
 CALLS = {"hasattr", "type", "ValueError"}
