@@ -69,13 +69,14 @@ class Locks:
         state, stored = self._states[machine.number], machine.disk.database.live.access
         if state.seen == (stored, machine.starts, state.known):
             return
-        state.access = access = rows.valid_access(stored, state.known, state.key)
+        in_tables = rows.parse_access(stored)
+        state.access = access = rows.valid_access(in_tables, state.known, state.key)
         if state.known is None or not rows.is_ahead_of(state.known, access):
             state.known = _known(access) if access.locks else None
         state.seen = stored, machine.starts, state.known
         state.introduced -= access.removed
         state.admitted = rows.admitted_keys(access, state.known)
-        record, wanted = newcomers.record_of(access, machine.id), rows.parse_access(self._asked)
+        record, wanted = newcomers.record_of(in_tables, machine.id), rows.parse_access(self._asked)
         has_all = {*newcomers.record_of(wanted, machine.id)} == {*record}
         if state.outside and record and has_all and state.key not in wanted.removed:
             state.outside = False
@@ -131,6 +132,10 @@ class Locks:
             return locking if is_wanted else {}
         if not state.outside and state.key not in wanted.machines.keys() | wanted.removed:
             return rows.admitting(wanted.locks, state.key, _machine(laptop))  # it was just joining
+        if self._states[1].is_stranger and not all(
+            one.known or one.outside for one in self._states
+        ):
+            return {}  # a machine that has missed the lock is open to everybody
         if state.outside and state.key not in wanted.machines and (dice < 0.15 or self._is_ending):
             state.key, state.removed_by = self._rng.randbytes(32), frozenset()
             return rows.admitting(wanted.locks, state.key, _machine(laptop, applied=True))
@@ -169,10 +174,18 @@ class Locks:
                 manager, Operation(number, EntryKind.WORK, key, (1,), stamped=False)
             )
 
+    def _restart_laptops(self):
+        """Help a machine for which the manager is still a removed one, as the manual says."""
+        for laptop in self._laptops:
+            if any(self._states[laptop.number].key in one.access.removed for one in self._states):
+                laptop.crash()
+                self._env.world.after(15.0, laptop.start)
+
     def bring_all_back(self):
         """Let time pass until no machine is outside, and say which changes may be lost."""
         self._is_ending, world = True, self._env.world
         until_s = world.now + RETURN_S
+        world.after(RETURN_S / 2, self._restart_laptops)
         while any(
             one.outside or one.key not in (one.admitted or [one.key]) or one.seen[0] != self._asked
             for one in self._states

@@ -303,7 +303,7 @@ class ClusterService:
         self.fail(NodeRestarting(why, remedy="This node restarts with a new identity."))
 
     def _on_access_changed(self) -> None:
-        self.membership.set_access(self.lock.access, self.lock.locks, self.lock.joining)
+        self.membership.set_access(self.lock)
         relay, was_outside = self.transport.relay, self.membership.is_outside
         relay.outside = self.lock.access.outside_nodes()
         relay.is_needed = self.membership.is_outside = self.lock.is_outside

@@ -25,6 +25,7 @@ from flamenco_p2p.rules.access.rows import (
     admitted_keys,
     introduced_keys,
     is_ahead_of,
+    parse_access,
     valid_access,
 )
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -35,13 +36,16 @@ FILE_NAME: Final = "admitted.json"
 
 
 class LockState:
-    """`access`: what the tables say. `farms` returns the farm's ids, as far as they have them."""
+    """`stored`: what the tables say. `access`: the same, unless they are from before an invitation.
+
+    `farms` returns the farm's ids, as far as the tables have them.
+    """
 
     def __init__(
         self, folder: Path, lines: Lines, reads: FarmReads, farms: Callable[[], Iterable[FarmId]]
     ) -> None:
         self.lines = lines
-        self.access = Access()
+        self.access = self.stored = Access()
         self._path = folder / FILE_NAME
         self._reads = reads
         self._farms = farms
@@ -115,7 +119,8 @@ class LockState:
             self._update()
 
     def _update(self) -> None:
-        self.access = access = valid_access(self._rows, self._known, self.lines.own.public)
+        self.stored = parse_access(self._rows)
+        self.access = access = valid_access(self.stored, self._known, self.lines.own.public)
         if not self.joining:
             keys, farms = access.permanent_keys(), frozenset(self._farms())
             own = access.machines.get(self.lines.own.public)

@@ -13,6 +13,7 @@ from flamenco_p2p import __version__, clock, networks
 from flamenco_p2p.cluster.discovery.address_book import AddressBook
 from flamenco_p2p.cluster.membership.affiliation import FarmAffiliation, former_member
 from flamenco_p2p.cluster.membership.identity import FarmInfo, NodeIdentity
+from flamenco_p2p.cluster.membership.lock_state import LockState
 from flamenco_p2p.cluster.network import wake_on_lan
 from flamenco_p2p.cluster.network.peers import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
@@ -79,6 +80,7 @@ class Membership:
         self._affiliation = FarmAffiliation(folder)
         self._requested_farm = ""  # the name of the farm that a person told this node to join
         self._access = Access()
+        self._record: AccessRecord = ()
         self._manager_key = b""
         self._locks: Set[str] = frozenset()
         self._warned_of: set[NodeId] = set()
@@ -140,9 +142,10 @@ class Membership:
         lost = self._affiliation.farms_to_rejoin(self.farm_info.farms.keys())
         return (*self.farm_info.farms, *sorted(lost | self._invited_by - {*self.farm_info.farms}))
 
-    def set_access(self, access: Access, locks: Set[str], invited_by: frozenset[FarmId]) -> None:
+    def set_access(self, lock: LockState) -> None:
         """Follow the lock. This node counts as a part of a farm that has admitted it."""
-        self._access, self._locks, self._invited_by = access, locks, invited_by
+        self._access, self._locks, self._invited_by = lock.access, lock.locks, lock.joining
+        self._record = record_of(lock.stored, self._identity.node)
         self._report_farm_identity()
 
     def would_join(self, node: NodeId, address: str) -> bool:
@@ -174,8 +177,8 @@ class Membership:
                 self.farm_info.level = level
 
     def _report_farm_identity(self) -> None:
-        farms, record = tuple(sorted(self._farms())), record_of(self._access, self._identity.node)
-        self._replica.step(e.FarmIdentity(farms, self.farm_name, record, self._is_newcomer))
+        farms = tuple(sorted(self._farms()))
+        self._replica.step(e.FarmIdentity(farms, self.farm_name, self._record, self._is_newcomer))
 
     def _is_newcomer(self, node: NodeId, record: AccessRecord) -> bool:
         if record is None:

@@ -160,15 +160,10 @@ def find_link(access: Access, link_key: str) -> str | None:
     return link_id(digest) if link is not None and link.digest == digest else None
 
 
-def valid_access(stored: Mapping[str, str | None], known: KnownLock | None, key: bytes) -> Access:
+def valid_access(stored: Access, known: KnownLock | None, key: bytes) -> Access:
     """Return what counts of a node's tables: after an invitation, nothing until they have it."""
-    if (
-        known is not None
-        and known.invited
-        and stored.keys().isdisjoint(admissions(known.locks, [key]))
-    ):
-        return Access()
-    return parse_access(stored)
+    own = (one.lock for ones in stored.admissions.values() for one in ones if one.key == key)
+    return Access() if known and known.invited and known.locks.isdisjoint(own) else stored
 
 
 def is_ahead_of(known: KnownLock, access: Access) -> bool:
