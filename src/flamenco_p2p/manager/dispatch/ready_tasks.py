@@ -191,7 +191,12 @@ class ReadyTasks:
         queue = self._queues.get(job.id)
         if not is_schedulable(job):
             self._queues.pop(job.id, None)
-        elif queue is None:
+        elif queue is None or _begins_anew(queue.job, job):
             self._queues[job.id] = Queue(job, self.reserved)
         else:
             queue.job = job
+
+
+def _begins_anew(before: Job, job: Job) -> bool:
+    """Return whether another Blender renders the finished tasks again; no event names them."""
+    return job.spec.blender != before.spec.blender and job.tally.done < before.tally.done

@@ -266,3 +266,18 @@ async def test_farms_with_older_members_leave_the_choice_to_each_machine(
 
     monkeypatch.setattr(farm.reads, "level", level)
     assert [await renders_with(farm, one) for one in (old, new)] == ["3.4+", "3.4+"]
+
+
+async def test_finished_tasks_are_given_out_again_when_another_blender_takes_over(
+    farm: SmallFarm,
+) -> None:
+    job = await farm.job(frame(), frame(), blender=FILE)
+    worker = await machine(farm, "both", "3.4", "5.0")
+    first = await farm.gets(worker)
+    assert first is not None
+    await farm.completes(worker, first)
+    await farm.gets(worker)
+    await lacks(farm, worker, DeviceNeed(unfit=("3.4",)))
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    await farm.does_all(worker)
+    assert (await farm.shown(job)).status == "completed"
