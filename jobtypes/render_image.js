@@ -56,8 +56,13 @@ const JOB_TYPE = {
       eval: "', '.join(o.name for o in C.scene.objects if o.type == 'CAMERA') if settings.cameras else ''",
     },
     {
+      key: "single_layer", type: "string", required: false, visible: "hidden",
+      eval: "C.view_layer.name if C.scene.render.use_single_layer and len(C.scene.view_layers) > 1 else ''",
+      description: "The only view layer to render, as F12 does with Render Single Layer",
+    },
+    {
       key: "in_one_piece", type: "bool", required: false, visible: "hidden",
-      eval: "C.scene.render.engine != 'CYCLES'",
+      eval: "C.scene.render.engine != 'CYCLES' or C.scene.render.use_single_layer and len(C.scene.view_layers) > 1",
       description: "Whether one machine renders each image",
     },
   ],
@@ -136,11 +141,17 @@ function blender(settings, { camera }, frameArguments) {
     args: [
       ...sceneArguments(settings),
       "--python-expr", camera ? `${SAVING}\n${choiceOfCamera(camera)}` : SAVING,
+      ...(settings.single_layer ? ["--python-expr", choiceOfLayer(settings.single_layer)] : []),
       "--render-format", settings.format,
       ...frameArguments,
     ],
   };
 }
+
+const choiceOfLayer = (name) => `import bpy
+layers = bpy.context.scene.view_layers
+for layer in layers: layer.use = layer == layers[${pythonText(name)}]
+`;
 
 function choiceOfCamera(name) {
   return `scene, name = bpy.context.scene, ${pythonText(name)}

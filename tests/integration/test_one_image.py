@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import json
 import shutil
 import subprocess
 from collections.abc import Callable
@@ -30,7 +31,7 @@ IN_ROWS = {
     *("passes_of_two_layers", "transparent", "second_scene"),
 }
 DIFFERS_BY_VERSION = {"many_samples", "volume", "animated_samples"}
-SCENES = 27  # and two that Debian's Blender cannot denoise
+SCENES = 28  # and two that Debian's Blender cannot denoise
 
 
 def channels(path: Path) -> dict[str, np.ndarray]:
@@ -81,7 +82,8 @@ def test_ranges_that_overlap_or_lack_end_as_blenders_own_files(blender: str, ima
     made = {one.name: (one / "made.txt").read_text("utf-8") for one in folder.iterdir()}
     assert len(made) >= SCENES
     assert "in one piece: it has stereoscopy" in made["stereo"]
-    for name in made.keys() - DIFFERS_BY_VERSION - {"stereo"}:
+    assert "in one piece: it has path guiding" in made["guiding"]
+    for name in made.keys() - DIFFERS_BY_VERSION - {"stereo", "guiding"}:
         assert f"ranges of {'rows' if name in IN_ROWS else 'samples'}" in made[name], name
     assert not [
         difference
@@ -92,6 +94,24 @@ def test_ranges_that_overlap_or_lack_end_as_blenders_own_files(blender: str, ima
             is_exact="of samples" not in text and not name.startswith("denoised"),
         )
     ]
+
+
+@pytest.mark.parametrize("blender", BOTH)
+def test_all_settings_are_judged_and_unknown_ones_prevent_sharing(blender: str, tmp_path) -> None:
+    run_script(blender, "images_in_one_piece", tmp_path)
+    judged = json.loads((tmp_path / "judged.json").read_bytes())
+    assert judged["unjudged"] == [], "add them to a list in shareable_settings.py"
+    assert "cycles.use_novelty, which is not known" in judged["new"]
+    assert judged["new, but off"] == ""
+    assert "denoiser" in judged["denoiser"]
+
+
+def test_render_single_layer_gives_the_active_layer(started: Farm) -> None:
+    folder = started.folder / "single_layer"
+    run_script("embedded", "images_in_one_piece", folder)
+    started.run("submit", str(folder / "shot.blend"), "--still", "--wait")
+    (delivered,) = folder.glob("render/shot/*")
+    assert not differences(folder / "alone", delivered, is_exact=True)
 
 
 @pytest.mark.blender

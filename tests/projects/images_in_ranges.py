@@ -250,6 +250,11 @@ def stereo(scene):
 
 
 @named
+def guiding(scene):
+    scene.cycles.use_guiding = True
+
+
+@named
 def denoised(scene):
     scene.cycles.use_denoising = True
 

@@ -45,7 +45,7 @@ class ImageSession:
             self.close()
             self._name = folder.name
             if why_whole:
-                self._why_whole = self._rendering.why_in_one_piece(scene) or why_whole
+                self._why_whole = self._rendering.why_in_one_piece(scene, self._script) or why_whole
             else:
                 self._why_whole = self._begin(scene, moment, folder)
         if self._ranges is not None:
@@ -53,7 +53,7 @@ class ImageSession:
 
     def _begin(self, scene: Any, moment: tuple[int, float], folder: Path) -> str:
         scene.frame_set(moment[0], subframe=moment[1])
-        if why := self._rendering.why_in_one_piece(scene):
+        if why := self._rendering.why_in_one_piece(scene, self._script):
             return str(why)
         ranges = self._rendering.ImageRanges(scene, folder, self._script)
         if not ranges.keeps_settings():

@@ -101,7 +101,7 @@ def denoised_layers(scene: Any) -> list[Any]:
     return [layer for layer in layers if layer.use and layer.cycles.use_denoising]
 
 
-def why_in_one_piece(scene: Any) -> str:
+def why_in_one_piece(scene: Any, script: Script) -> str:
     """Return what a scene uses for which ranges would give another picture; "" if nothing."""
     render = scene.render
     if render.engine != "CYCLES":
@@ -109,16 +109,16 @@ def why_in_one_piece(scene: Any) -> str:
     editor, is_denoised = scene.sequence_editor, bool(denoised_layers(scene))
     strips = getattr(editor, "strips", getattr(editor, "sequences", ()))
     reasons = {
-        "stereoscopy": render.use_multiview,
         "the sequencer": render.use_sequencer and len(strips) > 0,
-        "Freestyle": render.use_freestyle,
         "Grease Pencil": any(one.type in ("GPENCIL", "GREASEPENCIL") for one in _used_objects()),
-        "a time limit": scene.cycles.time_limit > 0,
-        "a subset of samples": getattr(scene.cycles, "use_sample_subset", False),
-        "the OptiX denoiser": is_denoised and scene.cycles.denoiser == "OPTIX",
+        # One that this Blender lacks has no name.
+        "another denoiser than OpenImageDenoise, or one that this Blender lacks": (
+            is_denoised and scene.cycles.denoiser != "OPENIMAGEDENOISE"
+        ),
         "a denoised shadow catcher": is_denoised and _has_shadow_catcher(),
     }
-    return next((reason for reason, applies in reasons.items() if applies), "")
+    unsafe: str = script("shareable_settings").unsafe_setting(scene)
+    return next((reason for reason, applies in reasons.items() if applies), unsafe)
 
 
 def _used_objects() -> list[Any]:

@@ -1,0 +1,39 @@
+"""Runs in Blender: save what keeps images from being shared. Argument: a folder."""
+
+import functools
+import json
+import sys
+from pathlib import Path
+
+import bpy
+
+sys.path.insert(0, str(Path(__file__).parent))
+from images_in_ranges import FRAME, plain_scene, script
+
+
+def judge_settings():
+    """Return the settings on neither list, and why scenes with unknown things are not shared."""
+    scene, settings = plain_scene(), script("shareable_settings")
+    unlisted = {path for path, _, _ in settings.unlisted_settings(scene)}
+    why = functools.partial(script("range_rendering").why_in_one_piece, scene, script)
+    found = {"unjudged": sorted(unlisted - settings.UNSAFE.keys())}
+    type(scene.cycles).use_novelty = bpy.props.BoolProperty(default=True)
+    found["new"] = why()
+    scene.cycles.use_novelty = False
+    found["new, but off"] = why()
+    scene.cycles.use_denoising, scene.cycles["denoiser"] = True, 2  # as saved where OptiX is
+    return found | {"denoiser": why()}
+
+
+def save_single_layer(folder):
+    """Save a scene of which F12 renders only the second layer, and that picture."""
+    scene = plain_scene()
+    bpy.context.window.view_layer = layer = scene.view_layers.new("without")
+    layer.layer_collection.children[0].holdout = scene.render.use_single_layer = True
+    scene.render.filepath = f"{folder}/alone/{FRAME:06}"
+    bpy.ops.render.render(write_still=True, layer=layer.name)
+    bpy.ops.wm.save_as_mainfile(filepath=str(folder / "shot.blend"))
+
+
+save_single_layer(Path(sys.argv[-1]))
+Path(sys.argv[-1], "judged.json").write_text(json.dumps(judge_settings()), encoding="utf-8")
