@@ -27,15 +27,16 @@ _FALLBACK_ENCODERS: Final = (
 
 _FILTER_OPTIONS: Final = ("-vf", "-filter:v")
 _BLACK_BACKGROUND_FILTER: Final = "format=gbrap|gbrap16le,setparams=range=pc,premultiply=inplace=1"
-_BT709_FILTER: Final = (
+_COLOUR_FILTER: Final = (
     "scale=out_color_matrix=bt709:out_range=tv:flags=bicubic+accurate_rnd+full_chroma_int,"
-    "setparams=range=tv:colorspace=bt709:color_primaries=bt709:color_trc=bt709"
+    "setparams=range=tv:colorspace=bt709:color_primaries={}:color_trc={}"
 )
-_BT709_TAGS: Final = (
-    *("-colorspace", "bt709", "-color_primaries", "bt709"),
-    *("-color_trc", "bt709", "-color_range", "tv"),
-)
+_COLOUR_TAGS: Final = "-colorspace bt709 -color_primaries {} -color_trc {} -color_range tv"
 """What the filter says already; the encoders of FFmpeg 4 only listen to these."""
+
+# By their numbers in a PNG's chunk `cICP`.
+_PRIMARIES: Final = {b"\x09": "bt2020", b"\x0c": "smpte432"}
+_TRANSFERS: Final = {b"\x10": "smpte2084", b"\x12": "arib-std-b67"}
 
 _NTSC: Final = Fraction(1000, 1001)
 _SAME_RATE: Final = 1e-5
@@ -86,11 +87,12 @@ def remove_options(args: Sequence[str], options: Collection[str]) -> list[str]:
     return kept
 
 
-def add_colour_conversion(args: Sequence[str]) -> list[str]:
+def add_colour_conversion(args: Sequence[str], frame_start: bytes = b"") -> list[str]:
     """Return arguments for a video that has the colours of its frames in every player.
 
     Transparent areas become black, as in Blender's videos. Arguments that set colours themselves,
-    or that request another kind of pixels, stay unchanged.
+    or that request another kind of pixels, stay unchanged. `frame_start`: the first bytes of a
+    frame, which may name a wide gamut or HDR.
     """
     options = dict(pairwise(args))
     pixels = options.get("-pix_fmt", "")
@@ -99,8 +101,11 @@ def add_colour_conversion(args: Sequence[str]) -> list[str]:
     if any("color" in word or "zscale" in word for word in args):
         return list(args)
     own_filters = [options[name] for name in _FILTER_OPTIONS if options.get(name)]
+    named = frame_start.partition(b"\0\0\0\4cICP")[2]
+    colours = _PRIMARIES.get(named[:1], "bt709"), _TRANSFERS.get(named[1:2], "bt709")
+    filters = _BLACK_BACKGROUND_FILTER, *own_filters[-1:], _COLOUR_FILTER.format(*colours)
     return [
         *remove_options(args, _FILTER_OPTIONS),
-        *("-vf", ",".join((_BLACK_BACKGROUND_FILTER, *own_filters[-1:], _BT709_FILTER))),
-        *_BT709_TAGS,
+        *("-vf", ",".join(filters)),
+        *_COLOUR_TAGS.format(*colours).split(),
     ]

@@ -29,7 +29,7 @@ SCENE_SETTINGS: Final = "scene"
 _SCRIPT: Final = Path(__file__).parents[1] / "blender" / "scripts" / "video_rendering.py"
 _VIDEO_PREFIX: Final = "Video: "  # the script prints this before the path
 _REMARK_PREFIX: Final = "Remark: "
-_COLOURS: Final = lazy_pattern(r"bt709|bt470|smpte")
+_COLOURS: Final = lazy_pattern(r"bt709|bt470|bt2020|smpte")
 _BLENDER_COLOUR_TAGS: Final = (
     "h264_metadata=video_full_range_flag=0:colour_primaries=1:transfer_characteristics=1"
     ":matrix_coefficients=6"

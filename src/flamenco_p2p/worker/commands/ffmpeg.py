@@ -44,6 +44,9 @@ _DEFAULT_NAMES: Final = ("ffmpeg", "ffmpeg.exe")
 _NEEDS_BLENDER: Final = frozenset((".exr", ".hdr", ".dpx", ".cin"))
 _WITH_SOUND: Final = ("-map", "0:v:0", "-map", "1:a:0", "-c:a", "aac", "-b:a", "192k")
 _MAX_OUTPUT_CHARACTERS: Final = 200  # characters of FFmpeg's last line
+_HEADER_BYTES: Final = 1 << 16
+_UNFINISHED: Final = ("Error writing trailer", "Error closing file")
+"""After these, as on a full disk, FFmpeg 5 ends as if it had succeeded."""
 
 
 async def frames_to_video(values: Mapping[str, Any], context: CommandContext) -> None:
@@ -92,11 +95,12 @@ class _Video:
             frames, sound = await self._prepare_inputs(frames, folder)
             names = folder / "frames.txt"
             await asyncio.to_thread(_write_list, names, frames, folder)
+            args = add_colour_conversion(args, await asyncio.to_thread(_start_of, frames[0]))
             # Without a rate before the input, FFmpeg would drop or repeat frames.
             argv = [
                 exe, *self._own_args, *self._before, "-r", str(self._rate),
                 "-f", "concat", "-safe", "0", "-i", str(names), *(["-i", sound] if sound else []),
-                *add_colour_conversion(args), *(_WITH_SOUND if sound else []),
+                *args, *(_WITH_SOUND if sound else []),
                 "-r", str(self._rate), self._output,
             ]  # fmt: skip
             await self._run(argv)
@@ -184,16 +188,18 @@ class _Video:
 
     async def _run(self, argv: Sequence[str]) -> None:
         before = await asyncio.to_thread(file_identity, self._output)
-        last_words = ""
+        last_words = unfinished = ""
 
         async def parse_output(line: str) -> None:
-            nonlocal last_words
+            nonlocal last_words, unfinished
+            if line.startswith(_UNFINISHED):
+                unfinished = line.strip()
             last_words = line.strip() or last_words
 
         status = await run_logged(argv, self._context, on_output=parse_output)
-        if status != 0:
+        if status != 0 or unfinished:
             await asyncio.to_thread(_delete_partial_video, self._output, before)
-            why = f"Its last words: {last_words[-_MAX_OUTPUT_CHARACTERS:]}"
+            why = f"Its last words: {(unfinished or last_words)[-_MAX_OUTPUT_CHARACTERS:]}"
             raise CommandFailed(f"FFmpeg made no video. {why} ({exit_status_text(status)})")
 
 
@@ -218,6 +224,12 @@ async def _temporary_folder(context: CommandContext) -> AsyncIterator[Path]:
 def _needs_blender(frames: Sequence[Frame]) -> bool:
     """Return whether FFmpeg would show these frames differently from Blender."""
     return any(Path(frame.path).suffix.lower() in _NEEDS_BLENDER for frame in frames)
+
+
+def _start_of(frame: Frame) -> bytes:
+    with suppress(OSError), Path(frame.path).open("rb") as file:  # FFmpeg reports it
+        return file.read(_HEADER_BYTES)
+    return b""
 
 
 def _delete_partial_video(path: str, before: tuple[int, ...]) -> None:

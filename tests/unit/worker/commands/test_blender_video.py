@@ -16,6 +16,7 @@ from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender_video import sound_runs
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS
+from tests.on_disk import files_below
 from tests.projects.blenders import make
 from tests.projects.older import save_with_xvid
 from tests.unit.worker.commands.test_ffmpeg import (
@@ -121,6 +122,26 @@ async def test_a_video_whose_codec_or_container_does_not_work_gets_another_one(
         assert streams_of(video)[0]["codec_name"] == "h264"
         (remark,) = context.remarks
         assert "cannot make videos with the scene's codec" in remark
+
+
+async def test_videos_have_the_colours_and_tags_of_blenders_own(
+    program: BlenderProgram, tmp_path: Path
+) -> None:
+    def tags(video: Path) -> list[str]:
+        (stream,) = streams_of(video)
+        return [stream.get(name, "bt709") for name in ("color_primaries", "color_transfer")]
+
+    await asyncio.to_thread(make, program, tmp_path, "make_colours")
+    videos = files_below(tmp_path, "film.mkv")
+    assert videos
+    for own in videos:
+        context = RecordingContext(programs=Programs((program,), installed()))
+        folder = own.with_name("frames")
+        await run_command("frames-to-video", values(folder, "png", "1", asTheScene=True), context)
+        await run_command("frames-to-video", values(folder, "png", "1"), context)
+        assert colours(folder / own.name)[0] == pytest.approx(colours(own)[0], abs=1), own
+        assert tags(folder / own.name) == tags(folder / "preview.mp4") == tags(own)
+        assert bool(context.remarks) == ("PQ" in own.parent.name)
 
 
 def samples_of(video: Path) -> array[float]:

@@ -8,6 +8,7 @@ import os
 import shlex
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -238,6 +239,24 @@ async def test_a_failed_preview_video_is_a_remark_not_a_failure(
     assert "FFmpeg made no video." in await failure(values, context)
     monkeypatch.setattr("tempfile.tempdir", f"{tmp_path}/full")
     assert "Make room there." in await failure(values, context)
+
+
+async def test_a_preview_that_a_full_disk_has_cut_off_is_deleted_and_named(tmp_path: Path) -> None:
+    picture(tmp_path / "f" / "1.png", 1)
+    like_ffmpeg_5 = (  # which exits with 0
+        "import sys; open(sys.argv[-1], 'w').close(); "
+        "print('Error writing trailer of out.mp4: No space left on device'); print('kb/s:220')"
+    )
+    values = {
+        "exe": sys.executable, "argsBefore": ["-c", like_ffmpeg_5], "fps": 24, "isPreview": True,
+        "inputGlob": str(tmp_path / "f" / "*.png"), "outputFile": str(tmp_path / "out.mp4"),
+    }  # fmt: skip
+    context = RecordingContext()
+    await run_command("frames-to-video", values, context)
+    (remark,) = context.remarks
+    assert remark.startswith("There is no preview video.")
+    assert "No space left" in remark
+    assert not (tmp_path / "out.mp4").exists()
 
 
 @pytest.mark.parametrize(

@@ -119,10 +119,13 @@ def set_format(name: str) -> bool:
     file_format = _FORMATS.get(name, name)
     if image.file_format == file_format:
         return True
+    is_hdr_video = image.file_format == "FFMPEG" and _is_hdr(bpy.context.scene)
     try:
         if hasattr(image, "media_type"):
             image.media_type = _MEDIA_TYPES.get(file_format, "IMAGE")
         image.file_format = file_format
+        if is_hdr_video and file_format == "PNG":
+            image.color_depth = "16"  # Blender reads those with 8 bits too bright
     except TypeError:
         sys.stdout.write(
             "Error: Format from '-F / --render-format' not known or not compiled in this release: "
@@ -131,6 +134,12 @@ def set_format(name: str) -> bool:
         sys.stdout.flush()
         return False
     return True
+
+
+def _is_hdr(scene: Any) -> bool:
+    image = scene.render.image_settings
+    owner = image if getattr(image, "color_management", "") == "OVERRIDE" else scene
+    return str(owner.display_settings.display_device).startswith("Rec.2100")
 
 
 def escape_output_path() -> None:

@@ -32,6 +32,13 @@ COMMON_FORMATS = (("MPEG4", "H264"), ("MPEG4", "MPEG4"))
 
 FORMAT_CHANGED = "This Blender cannot make videos with the scene's codec, so the video uses {}."
 
+HDR_LOSSES = {
+    "Rec.2100-PQ": "The HDR video has no metadata about the mastering display.",
+    "Rec.2100-HLG": "The HDR video has no metadata about the mastering display, and its brightest "
+    "highlights may be clipped. The display Rec.2100-PQ keeps them.",
+}
+"""Blender takes that metadata from the view transform, and saves brighter pictures than videos."""
+
 MAX_VOLUME = 100  # of a scene or a strip
 
 WAVE_FORMAT_AT = 20  # bytes from the beginning of the file
@@ -138,6 +145,7 @@ def disable_view_transform(scene: Any) -> None:
     """Keep all colours unchanged: the pictures already have the scene's look."""
     view = scene.view_settings
     for settings, name, value in (
+        (scene.render.image_settings, "color_management", "FOLLOW_SCENE"),
         (scene.display_settings, "display_device", "sRGB"),
         (view, "view_transform", "Standard"),
         (view, "look", "None"),
@@ -151,13 +159,19 @@ def disable_view_transform(scene: Any) -> None:
             setattr(settings, name, value)
 
 
-def keep_strip_colours(scene: Any, pictures: Sequence[Any]) -> None:
-    """Make picture strips look as their files do."""
+def keep_strip_colours(scene: Any, pictures: Sequence[Any], colour_space: str) -> None:
+    """Make picture strips look as their files do. `colour_space`: the one that these name."""
     disable_view_transform(scene)
     if scene.view_settings.view_transform == "Standard":
-        with suppress(TypeError):
-            for strip in pictures:
-                strip.colorspace_settings.name = "sRGB"
+        # The display decides the video's tags. Each of Blender's has a colour space of its name.
+        for name in ("sRGB", colour_space):
+            with suppress(TypeError):
+                if name != "sRGB":
+                    scene.display_settings.display_device = name
+                for strip in pictures:
+                    strip.colorspace_settings.name = name
+                    strip.use_float = name != "sRGB"  # bytes would pass through sRGB
+                scene.sequencer_colorspace_settings.name = name
         return
     # A studio's own colour settings: every view may change colours, but not non-colour data.
     with suppress(TypeError):
@@ -262,8 +276,10 @@ def save_video(
         place += len(names)
     if sound:
         strips.new_sound("sound", sound, 2, start).volume = request["gain"]
-    keep_strip_colours(copy, pictures)
     first = bpy.data.images.load(frames[0])
+    keep_strip_colours(copy, pictures, first.colorspace_settings.name)
+    if request["video"] == "scene" and (loss := HDR_LOSSES.get(first.colorspace_settings.name)):
+        sys.stdout.write(f"Remark: {loss}\n")
     odd = 0 if render.ffmpeg.codec in ODD_SIZE_CODECS else 1
     render.resolution_x, render.resolution_y = (side + side % 2 * odd for side in first.size)
     render.resolution_percentage = 100
