@@ -140,7 +140,8 @@ function blender(settings, { camera }, frameArguments) {
     ...(settings.shown_file ? { shownFile: settings.shown_file } : {}),
     args: [
       ...sceneArguments(settings),
-      "--python-expr", camera ? `${SAVING}\n${choiceOfCamera(camera)}` : SAVING,
+      "--python-expr", SAVING,
+      ...(camera ? ["--python-expr", choiceOfCamera(camera)] : []),
       ...(settings.single_layer ? ["--python-expr", choiceOfLayer(settings.single_layer)] : []),
       "--render-format", settings.format,
       ...frameArguments,
@@ -153,8 +154,12 @@ layers = bpy.context.scene.view_layers
 for layer in layers: layer.use = layer == layers[${pythonText(name)}]
 `;
 
+/** With this first line, workers hold the camera against the file's handlers. */
 function choiceOfCamera(name) {
-  return `scene, name = bpy.context.scene, ${pythonText(name)}
+  return `# The job's overrides
+import bpy
+'cameras'
+scene, name = bpy.context.scene, ${pythonText(name)}
 found = [o for o in scene.objects if o.name == name and o.type == 'CAMERA']
 if not found: raise ValueError('The scene has no camera %r.' % name)
 scene.camera = ([o for o in found if not o.library] + found)[0]

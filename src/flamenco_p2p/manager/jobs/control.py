@@ -238,7 +238,7 @@ class JobControl(ManagerPart):
         job = await self.job(job_id)
         await require_overrides_known(self._reads)
         settings = msgspec.json.decode(job.spec.settings or b"{}")
-        check_changed_overrides(job.spec.overrides, overrides, settings or ())
+        check_changed_overrides(job.spec.overrides, overrides, settings or {})
         decision = SetOverrides(job=job_id, overrides=overrides)
         await self._proposer.propose(decision, request=request)
         if overrides == job.spec.overrides:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import pairwise
 from typing import Any, Final
 
@@ -35,6 +35,7 @@ _SETTINGS: Final = {
     **dict.fromkeys(("render.fps", "render.fps_base"), "fps"),
     "render.image_settings.file_format": "format",
     "render.image_settings.media_type": "format",
+    "camera": "cameras",
     _OUTPUT_PATH: "render_output_path",
 }
 
@@ -104,10 +105,12 @@ def check_overrides(overrides: Mapping[str, OverrideValue]) -> Overrides:
     return checked
 
 
-def check_changed_overrides(before: Overrides, after: Overrides, settings: Collection[str]) -> None:
+def check_changed_overrides(
+    before: Overrides, after: Overrides, settings: Mapping[str, Any]
+) -> None:
     """Raise `Refused` for a change that the tasks of a job with these settings would ignore."""
     for name, value in after.items():
-        if before.get(name) != value and _SETTINGS.get(_in_scene(name)) in settings:
+        if before.get(name) != value and settings.get(_SETTINGS.get(_in_scene(name), "")):
             raise Refused(
                 f"The override {name} cannot change after a job is submitted.",
                 remedy="Submit the job again with this override.",

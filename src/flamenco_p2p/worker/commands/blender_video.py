@@ -52,7 +52,7 @@ class VideoRequest(Struct, frozen=True, kw_only=True):
     `pictures`: the folder for pictures made of `frames`, named 00000001.png and so on. `sound`: the
     file for the sound of `runs`, each with a first frame and a number of frames. `video`: the file
     for the whole video, or `SCENE_SETTINGS` for a file in `folder`, whose name may contain the
-    numbers in `named_for`.
+    numbers in `named_for`. `overrides`: the job's, as a script.
     """
 
     scene: str
@@ -64,6 +64,7 @@ class VideoRequest(Struct, frozen=True, kw_only=True):
     sound: str = ""
     video: str = ""
     folder: str = ""
+    overrides: str = ""
 
 
 def sound_runs(frames: Sequence[int], per_second: float) -> list[tuple[int, int]]:

@@ -13,6 +13,7 @@ import msgspec
 
 from flamenco_p2p import disk
 from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.rules.frames.overrides import SCRIPT_PARAMETER
 from flamenco_p2p.rules.frames.video_inputs import (
     FRAMES_PARAMETER,
     IS_PREVIEW_PARAMETER,
@@ -80,6 +81,7 @@ class _Video:
             parameters.optional_text("skippedFrames"),
         )
         self._source = RenderSource(*parameters.text_list(RENDERED_BY_PARAMETER)[:4])
+        self._overrides = parameters.optional_text(SCRIPT_PARAMETER)
         self._wants_sound = parameters.flag("sound")
         self._uses_scene_settings = parameters.flag("asTheScene")
 
@@ -110,6 +112,7 @@ class _Video:
         known = len(numbers) == len(frames)
         return VideoRequest(
             scene=self._source.scene,
+            overrides=self._overrides,
             frames=[str(Path(frame.path).absolute()) for frame in frames],
             runs=sound_runs(numbers, float(self._rate)) if known else [(1, len(frames))],
             named_for=(min(numbers), max(numbers)) if known else (1, len(frames)),

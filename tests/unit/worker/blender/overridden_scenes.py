@@ -151,6 +151,8 @@ def linked(scene):
 def stubborn(scene):
     handle("frame_change_post", "bpy.data.lights[0].evaluated_get(graph).energy = 10")
     scene.view_layers[0].material_override = bpy.data.materials.new("Clay")
+    scene.objects["Cube"].modifiers.new("Cloth", "CLOTH").point_cache.frame_end = 2
+    bpy.ops.ptcache.bake_all()
     yield []
 
 

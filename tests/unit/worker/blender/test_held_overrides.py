@@ -69,6 +69,7 @@ async def test_small_test_frames_stay_small(
     [
         ("stubborn", 'lights["Light"].energy=5', "sets it to 10 in frame 1"),
         ("stubborn", 'objects["Cube"].active_material=materials["Material"]', "_override=None"),
+        ("stubborn", "scene.gravity=(0,0,80)", "delete the bake"),
         ("cut", "camera.data.lens=-5", "Blender makes 1 of -5"),
         ("cut", "scene.gravity=(0,80)", "3 values, such as (0,0,-9.81)"),
         ("edit", "camera=Other", 'name a property of scenes["Scene.002"]'),

@@ -12,8 +12,10 @@ from typing import Any
 
 import pytest
 
+from flamenco_p2p.rules.frames.overrides import apply_overrides
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender_video import sound_runs
+from flamenco_p2p.worker.commands.context import CommandFailed
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS
 from tests.on_disk import files_below
@@ -142,6 +144,25 @@ async def test_videos_have_the_colours_and_tags_of_blenders_own(
         assert colours(folder / own.name)[0] == pytest.approx(colours(own)[0], abs=1), own
         assert tags(folder / own.name) == tags(folder / "preview.mp4") == tags(own)
         assert bool(context.remarks) == ("PQ" in own.parent.name)
+
+
+@pytest.mark.usefixtures("_film")
+async def test_a_video_has_the_overridden_format_or_fails(
+    program: BlenderProgram, tmp_path: Path
+) -> None:
+    context = RecordingContext(programs=Programs((program,), installed()))
+    picture(tmp_path / "frames" / "000005.png", 5)
+    order = values(tmp_path / "frames", "png", "5", asTheScene=True)
+
+    async def make_with(overrides: dict[str, Any]) -> None:
+        (command,) = apply_overrides([{"name": "frames-to-video", "parameters": order}], overrides)
+        await run_command("frames-to-video", command["parameters"], context)
+
+    await make_with({"of_an_addon.size": 1, "render.fps": 30, "render.ffmpeg.codec": "FFV1"})
+    video = streams_of(tmp_path / "frames" / "film_0005-0005.mkv")[0]
+    assert (video["codec_name"], video["r_frame_rate"]) == ("ffv1", "30/1")
+    with pytest.raises(CommandFailed, match=r"render\.ffmpeg\.format does not hold"):
+        await make_with({"render.ffmpeg.format": "WEBM", "render.ffmpeg.codec": "H264"})
 
 
 def samples_of(video: Path) -> array[float]:

@@ -82,10 +82,18 @@ def hold(script: str) -> None:
         Overrides(script).watch()
 
 
-def set_once(script: str) -> None:
-    """Set overrides in a Blender that renders no frames. It ends if one does not hold."""
+def set_for_video(script: str, without: tuple[str, ...] = ()) -> None:
+    """Set overrides for a video. Blender ends if one for its encoding does not hold.
+
+    The others have held in the frames, and may need add-ons that this Blender lacks.
+    """
     with _or_exit():
-        Overrides(script)
+        try:
+            Overrides(script, without=without)
+        except DoesNotHold as error:
+            if "render.ffmpeg." in error.args[0]:
+                raise
+            set_for_video(script, (*without, error.args[0]))
 
 
 @contextmanager
@@ -131,10 +139,13 @@ class _Interception(ast.NodeTransformer):
 class Overrides:
     """Sets the overrides of a script in the open scene. Raises `DoesNotHold`.
 
-    `needs_files`: not during a submission, whose scan reports missing files.
+    `needs_files`: not during a submission, whose scan reports missing files. `without`: the names
+    of overrides to leave out.
     """
 
-    def __init__(self, script: str, *, needs_files: bool = True) -> None:
+    def __init__(
+        self, script: str, *, needs_files: bool = True, without: tuple[str, ...] = ()
+    ) -> None:
         self._needs_files = needs_files
         self._scene = bpy.context.scene
         submitted = bpy.path.abspath(self._scene.get("baked_from", bpy.data.filepath))
@@ -146,7 +157,8 @@ class Overrides:
                 self._override = str(node.value.value)
             interception = _Interception()
             code = compile(ast.unparse(interception.visit(node)), "override", "exec")
-            self._statements.append((self._override, code, interception.is_quality))
+            if self._override not in without:
+                self._statements.append((self._override, code, interception.is_quality))
         self._wanted: dict[Any, _Wanted] = {}
         self._by_the_farm: dict[Any, Any] = {}
         self._last: dict[Any, Any] = {}
@@ -169,6 +181,8 @@ class Overrides:
                 _use_file(target.owner, value)
         for part, one in _converted(target, value):
             if self._is_first and not _same(part.read(), one):  # later paths may lead through it
+                if part.is_of("bpy_struct") and _is_baked(part):
+                    raise ValueError("the simulation was baked with another value; delete the bake")
                 part.write(one)
             if not _is_set_once(part):
                 self._wanted[part.key] = _Wanted(self._override, part, one)
@@ -431,6 +445,22 @@ def _rivals(target: _Property, scenes: list[Any]) -> list[tuple[_Property, Any]]
     if target.name == samples and not target.is_of("ViewLayer"):
         return [(_Property(one, "samples"), 0) for one in scene.view_layers]
     return []
+
+
+def _is_baked(target: _Property) -> bool:
+    """Return whether a property is one of physics that all come from a bake."""
+    block, kind = target.owner.id_data, target.owner.bl_rna.identifier
+    bodies = bpy.context.scene.rigidbody_world
+    if kind.startswith(("Cloth", "SoftBody")) and kind.endswith("Settings"):
+        users = list(block.modifiers)
+    elif kind.startswith("RigidBody") and target.name != "enabled":
+        users = [bodies]
+    elif kind == "Scene" and target.name in ("gravity", "use_gravity"):
+        users = [bodies, *(one for obj in block.objects for one in obj.modifiers)]
+        users += [one for obj in block.objects for one in obj.particle_systems]
+    else:
+        return False
+    return {one.point_cache.is_baked for one in users if hasattr(one, "point_cache")} == {True}
 
 
 def _strips(scene: Any) -> list[Any]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 import runpy
 import sys
 import wave
@@ -54,6 +55,9 @@ def run_video_request(request_path: str) -> None:
     scene = bpy.data.scenes.get(request["scene"] or "") or bpy.context.scene
     if bpy.context.window is not None:
         bpy.context.window.scene = scene
+    if request["overrides"]:
+        held = runpy.run_path(str(Path(__file__).with_name("held_overrides.py")))
+        held["set_for_video"](request["overrides"])
     frames = request["frames"]
     if request["pictures"]:
         frames = save_pictures(scene, frames, request["pictures"])
@@ -318,6 +322,7 @@ def encode(edit: Any, scene: Any, request: dict[str, Any]) -> str:
                 raise  # the format is not the cause
             if is_new:
                 Path(path).unlink(missing_ok=True)
+            _end_if_format_is_overridden(request["overrides"])
             continue
         if choice is not None and (
             kind in MOVIES or (not container and request["video"] == "scene")
@@ -325,6 +330,13 @@ def encode(edit: Any, scene: Any, request: dict[str, Any]) -> str:
             sys.stdout.write(f"Remark: {FORMAT_CHANGED.format(choice[1])}\n")
         return path
     raise AssertionError
+
+
+def _end_if_format_is_overridden(overrides: str) -> None:
+    if name := re.search(r"render\.ffmpeg\.(codec|audio_codec|format)\b", overrides):
+        why = "Blender cannot make a video with these codecs in this container"
+        sys.stdout.write(f"\nError: The override {name[0]} does not hold: {why}.\n")
+        sys.exit(1)
 
 
 def use_video_format(render: Any, container: str, codec: str) -> None:
