@@ -7,7 +7,9 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-VARIABLE: Final = re.compile("[{%#<]")  # begins a place for a number, as in “f_{frame}.ply”
+from flamenco_p2p.farm.patterns import lazy_pattern
+
+VARIABLE: Final = lazy_pattern("[{%#<]")  # begins a place for a number, as in “f_{frame}.ply”
 _OF_A_NODE: Final = frozenset({"node.json", "raft.db"})
 
 
