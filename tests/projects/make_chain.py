@@ -1,7 +1,7 @@
 """Runs inside Blender: save scenes that read the frames of others.
 
 `shot` is red, `comp` turns a pass of it into cyan, and `edit` shows that in the sequencer. `ahead`
-reads the next frame of `shot`.
+reads the next frame of `shot`, and so does the strip of `early`.
 Argument after "--": the folder.
 """
 
@@ -47,3 +47,6 @@ compose("comp", "passes/red_0001.png")
 compose("ahead", "shot/0001.png", offset=1)
 strips(new_scene("edit")).new_image("comp", "//comp/0001.png", 1, 1).elements.append("0002.png")
 bpy.ops.wm.save_as_mainfile(filepath=str(FOLDER / "edit.blend"))
+early = strips(new_scene("early")).new_image("shot", "//shot/0002.png", 1, 1)
+early.elements.append("0003.png")
+bpy.ops.wm.save_as_mainfile(filepath=str(FOLDER / "early.blend"))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +24,7 @@ from flamenco_p2p.rules.files.transfer_mode import (
     is_inside,
     with_forward_slashes,
 )
-from flamenco_p2p.submit.blend.scan_messages import NeededFile
+from flamenco_p2p.submit.blend.scan_messages import ANY_JOB, NeededFile
 
 
 def awaited_ids(job: Mapping[str, Any]) -> list[str]:
@@ -34,6 +34,24 @@ def awaited_ids(job: Mapping[str, Any]) -> list[str]:
             return [str(link.get("job_id")) for link in links if isinstance(link, dict)]
         case _:
             return []
+
+
+def wait_for_whole_jobs(
+    job: Mapping[str, Any], other_frames: Collection[str], *, is_shared: bool
+) -> bool:
+    """Let a new job wait for all of the jobs of which it reads other frames; True if that is new.
+
+    In a shared folder, it is unknown which job makes which files.
+    """
+    links = [
+        link
+        for link in (job["conditions"]["after"] if awaited_ids(job) else ())
+        if isinstance(link, dict) and link.get("by_frame") is True
+        if (ANY_JOB if is_shared else str(link.get("job_id"))) in other_frames
+    ]
+    for link in links:
+        link["by_frame"] = False
+    return bool(links)
 
 
 async def find_awaited_jobs(

@@ -69,6 +69,15 @@ def awaited(path: str, used_by: str, job: str) -> Problem:
     return _problem("awaited", path, used_by, sentence, "No action is needed.")
 
 
+def waits_for_all_frames() -> Problem:
+    """Report that a job does not wait frame by frame, although it should."""
+    sentence = (
+        "The job waits for the whole of the job before, not frame by frame: "
+        "a frame of this scene may read other frames than its own."
+    )
+    return _problem("awaited", "", "job", sentence, "No action is needed.")
+
+
 def saves_elsewhere(folder: str, job: str) -> Problem:
     """Report an awaited job whose results a scene with missing files does not read."""
     sentence = f"The job “{job}” saves into “{folder}”, from which this scene reads nothing."

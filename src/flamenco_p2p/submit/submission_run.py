@@ -40,7 +40,12 @@ from flamenco_p2p.rules.frames.overrides import input_paths
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, without_replaced_engine
 from flamenco_p2p.rules.jobs.job_summary import BAKES_FIRST
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.awaited_jobs import awaited_ids, awaited_settings, list_file
+from flamenco_p2p.submit.awaited_jobs import (
+    awaited_ids,
+    awaited_settings,
+    list_file,
+    wait_for_whole_jobs,
+)
 from flamenco_p2p.submit.blend.paths import absolute
 from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
 from flamenco_p2p.submit.context import SubmissionContext, start_nothing
@@ -220,6 +225,8 @@ class SubmissionRun:
                     f"An override names “{one.path}”, which does not exist.",
                     remedy="Correct its path; // is the folder of the .blend.",
                 )
+        if wait_for_whole_jobs(job, self._scan_result.other_frames, is_shared=shared is not None):
+            self._scan_result.problems.append(problems.waits_for_all_frames())
         if listed := self._scan_result.awaited:
             self._scan_result.files.append(await asyncio.to_thread(list_file, listed, self._folder))
         await self._start_blender(self._scan_result.device)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from typing import NamedTuple
 
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, AwaitedJob
@@ -13,6 +13,7 @@ from flamenco_p2p.rules.files.file_sequences import frame_name_pattern, tile_nam
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.findings import FileReference, ReferenceKind
 from flamenco_p2p.submit.blend.missing_files import names_of_views
+from flamenco_p2p.submit.blend.scan_messages import ANY_JOB
 from flamenco_p2p.wire.jobs.submissions import Problem
 
 
@@ -27,12 +28,28 @@ class _Found(NamedTuple):
 
 
 class AwaitedPaths:
-    """`found_by_name`: files that need a place, each with its folder; see `CheckoutLayout`."""
+    """`found_by_name`: files that need a place, each with its folder; see `CheckoutLayout`.
+
+    `other_frames`: the jobs of which a frame may read other frames than its own; with `ANY_JOB` if
+    it reads any sequence in that way.
+    """
 
     def __init__(self, jobs: Sequence[AwaitedJob]) -> None:
         self._jobs = jobs
         self._found: dict[_Found, bool] = {}  # whether frames need them
         self.found_by_name: list[tuple[str, str]] = []
+        self.other_frames: set[str] = set()
+
+    def check_frames(
+        self, named: FileReference, target: str, same_frames: Callable[[], Container[object]]
+    ) -> None:
+        """Note which frames the scene reads of a path in the picture; see `same_frame_paths`."""
+        is_listed = named.kind is ReferenceKind.LISTED
+        folder = target if is_listed else target.rpartition("/")[0]
+        is_sequence = named.kind is ReferenceKind.FRAMES or len(named.names) > 1
+        if named.sure and named.needed and not (is_sequence and named.slot in same_frames()):
+            self.other_frames.update(job.id for job in self._jobs if job.saves_into(folder))
+            self.other_frames.update([ANY_JOB] * is_sequence)
 
     def add(self, named: FileReference, target: str, used_by: str, *, shown: bool) -> bool:
         """Note a path in a .blend; return whether one of the jobs has yet to make its files."""

@@ -10,6 +10,7 @@ import os
 import tempfile
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache, partial
 from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -46,6 +47,7 @@ from flamenco_p2p.submit.blend.paths import (
 )
 from flamenco_p2p.submit.blend.project_files import project_of, project_settings_files
 from flamenco_p2p.submit.blend.render_visibility import visible_in_render
+from flamenco_p2p.submit.blend.same_frames import same_frame_paths
 from flamenco_p2p.submit.blend.scene_checks import (
     device_need,
     only_reads_texture_cache,
@@ -168,8 +170,8 @@ class DependencyTracer:
     def _check_texture_cache(self) -> None:
         if self._reads_texture_cache:
             folders = {f"{path.rpartition('/')[0]}/blender_tx" for path in self.files}
-            if cache := min(filter(os.path.isdir, folders), default=""):
-                self.problems.append(problems.texture_cache(cache))
+            if folder := min(filter(os.path.isdir, folders), default=""):
+                self.problems.append(problems.texture_cache(folder))
 
     def _check_scene(self, blend: Blend, address: int) -> None:
         """Check a scene that is rendered, or remember to do so in the library that contains it."""
@@ -196,6 +198,7 @@ class DependencyTracer:
         """Trace data-blocks. `visible`: the addresses of those that affect the picture."""
         blendfile = blend.path.as_posix()
         linked: dict[bytes, dict[bytes, bool]] = defaultdict(dict)
+        same_frames = cache(partial(same_frame_paths, blend, visible))
         for address in addresses:
             data_block = blend.data_blocks[address]
             library = blend.library_of(data_block)
@@ -208,12 +211,13 @@ class DependencyTracer:
             relative_to = blendfile if library is None else self._library_path(blend, library)
             for found in self._read(blend, data_block):
                 if isinstance(found, FileReference):
-                    if address in visible:
-                        self.device = join_device_needs(self.device, _need_of_file(found.text))
                     text = found.text
                     if found.kind is ReferenceKind.BUILT:
                         text = split_built_path(text)[0]
                     reference = ResolvedReference(found, absolute(text, relative_to), relative_to)
+                    if address in visible:
+                        self.device = join_device_needs(self.device, _need_of_file(found.text))
+                        self.awaited.check_frames(found, reference.target, same_frames)
                     self._resolve(
                         blendfile, reference, data_block_label(data_block), shown=address in visible
                     )

@@ -46,6 +46,7 @@ class ScanResult(Struct):
     device: DeviceNeed = NO_DEVICE_NEED
     scene: str = ""
     awaited: tuple[AwaitedFiles, ...] = ()
+    other_frames: frozenset[str] = frozenset()  # see `AwaitedPaths`
 
     @property
     def size_bytes(self) -> int:
@@ -131,8 +132,9 @@ async def _read_result(lines: asyncio.StreamReader, blendfile: Path) -> ScanResu
                 result.problems.append(problem)
             case UnreadableBlend(why=why):
                 raise Refused(f"“{blendfile}” cannot be submitted: {why}.")
-            case ScanDone(device=device, scene=scene, awaited=awaited):
+            case ScanDone(device=device, scene=scene, awaited=awaited, other_frames=other_frames):
                 result.device, result.scene, result.awaited = device, scene, awaited
+                result.other_frames = other_frames
                 return result
     raise InternalError(
         f"Scanning “{blendfile}” failed.",

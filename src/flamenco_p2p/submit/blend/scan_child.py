@@ -92,7 +92,12 @@ def scan(request: ScanRequest) -> Iterator[ScanMessage]:
     lacks_files = any(one.kind == "missing" and one.blocks for one in found_problems)
     yield from _report_problems([*found_problems, *tracer.awaited.notes(lacks_files=lacks_files)])
     awaited = tuple(tracer.awaited.files(rewriting.layout))
-    yield ScanDone(device=tracer.device, scene=tracer.scene_name, awaited=awaited)
+    yield ScanDone(
+        device=tracer.device,
+        scene=tracer.scene_name,
+        awaited=awaited,
+        other_frames=frozenset(tracer.awaited.other_frames),
+    )
 
 
 def folder_problems(

@@ -16,6 +16,8 @@ from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, AwaitedJob
 from flamenco_p2p.wire.jobs.submissions import Problem
 
+ANY_JOB = "*"
+
 
 class ScanRequest(Struct, frozen=True, kw_only=True):
     """Find the files that a .blend needs. `more`: paths in the job's settings, if they exist.
@@ -89,6 +91,7 @@ class ScanDone(Struct, frozen=True, kw_only=True, tag="done"):
     device: DeviceNeed = NO_DEVICE_NEED
     scene: str = ""
     awaited: tuple[AwaitedFiles, ...] = ()
+    other_frames: frozenset[str] = frozenset()  # see `AwaitedPaths`
 
 
 class UnreadableBlend(Struct, frozen=True, kw_only=True, tag="no blend"):

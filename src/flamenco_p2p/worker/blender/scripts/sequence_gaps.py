@@ -1,4 +1,4 @@
-"""Runs inside Blender: say which picture of a sequence the compositor lacks. Blender does not."""
+"""Runs inside Blender: say which picture of a sequence a frame lacks. Blender does not."""
 
 # A scene's paths may be anything, and `Path` refuses some.
 # ruff: noqa: PTH110, PTH122
@@ -22,19 +22,40 @@ def reported(scene: Any) -> Iterator[None]:
     """Print the missing pictures of the frames that are rendered in this context."""
 
     def look(*_: Any) -> None:
-        for path in {_picture(node, scene.frame_current) for node in _sequence_nodes(scene)}:
+        frame = scene.frame_current
+        paths = {_picture(node, frame) for node in _sequence_nodes(scene)}
+        for strip in _image_strips(scene):
+            if strip.frame_final_start <= frame < strip.frame_final_end and (
+                element := strip.strip_elem_from_frame(frame)
+            ):
+                folder = bpy.path.abspath(strip.directory, library=scene.library)
+                paths.add(os.path.normpath(f"{folder}/{element.filename}"))
+        for path in paths:
             if not os.path.exists(path):
                 sys.stdout.write(f"A sequence lacks the picture {path}\n")
                 sys.stdout.flush()
 
     handlers = bpy.app.handlers.render_pre
-    if any(_sequence_nodes(scene)):
+    if any(_sequence_nodes(scene)) or _image_strips(scene):
         handlers.append(look)
     try:
         yield
     finally:
         if look in handlers:
             handlers.remove(look)
+
+
+def _image_strips(scene: Any) -> list[Any]:
+    """Return the strips outside of meta strips that show sequences."""
+    editor: Any = scene.sequence_editor if scene.render.use_sequencer else None
+    muted = {at for at, one in enumerate(getattr(editor, "channels", ())) if one.mute}
+    strips = editor.strips if hasattr(editor, "strips") else getattr(editor, "sequences", ())
+    return [
+        one
+        for one in strips
+        if one.type == "IMAGE" and len(one.elements) > 1
+        if not (one.mute or one.channel in muted or one.use_multiview)
+    ]
 
 
 def _sequence_nodes(scene: Any) -> Iterator[Any]:
