@@ -81,8 +81,8 @@ const JOB_TYPE = {
     },
     {
       key: "shown_file", type: "string", required: false, visible: "hidden",
-      eval: "f'File {bpy.data.filepath}' if C.scene.render.use_stamp and C.scene.render.use_stamp_filename else ''",
-      description: "The file name to burn into the frames, if the scene does so",
+      eval: "f'File {bpy.data.filepath}'.encode(errors='replace').decode() if C.scene.render.use_stamp_filename else ''",
+      description: "The file name for the metadata, and to burn into the frames, if the scene does so",
     },
     {
       key: "test_first", type: "bool", required: false, visible: "hidden",

@@ -209,6 +209,12 @@ _PATTERNS: Final = (
         f"This Blender ignores scripts in Open Shading Language. {MAYBE_INCOMPLETE}",
         Effect.WARNING,
     ),
+    _IssuePattern(
+        r"^The file name is stamped as a note",
+        "The burnt-in file name is a line of the note, so that corner has another layout than in "
+        "Blender.",
+        Effect.WARNING,
+    ),
     _missing_file_pattern(r"Image file '?(.+?)'? does not exist", "A texture"),
     _missing_file_pattern(r"^A sequence lacks the picture (.+)", "A picture of a sequence"),
     _missing_file_pattern(r"(?:ERROR|WARNING) Could not read (?:\w+ )?file from (.+)", "A file"),

@@ -13,8 +13,8 @@ from typing import BinaryIO, Final
 
 _BLOCK: Final = 1 << 20
 _PNG_METADATA: Final = (b"tEXt", b"zTXt", b"iTXt", b"tIME", b"eXIf")
-_JPEG_METADATA: Final = (*range(0xE0, 0xF0), 0xFE)
-_EXR_MULTIPART: Final = 0x1000
+JPEG_METADATA: Final = (*range(0xE0, 0xF0), 0xFE)
+EXR_MULTIPART: Final = 0x1000
 
 _Add = Callable[[bytes], None]
 
@@ -51,13 +51,13 @@ def _add_png_chunks(file: BinaryIO, add: _Add) -> None:
 
 def _skip_jpeg_metadata(file: BinaryIO) -> None:
     file.seek(2)
-    while len(head := file.read(4)) == 4 and head[1] in _JPEG_METADATA:
+    while len(head := file.read(4)) == 4 and head[1] in JPEG_METADATA:
         file.seek(max(0, int.from_bytes(head[2:], "big") - 2), os.SEEK_CUR)
 
 
 def _skip_exr_headers(file: BinaryIO, flags: int) -> None:
     """Go to the pixels: behind the headers, and behind the positions of their blocks."""
-    while _skip_exr_header(file) and flags & _EXR_MULTIPART:
+    while _skip_exr_header(file) and flags & EXR_MULTIPART:
         pass
     first = os.fstat(file.fileno()).st_size
     while file.tell() < first and (position := file.read(8)):
@@ -67,12 +67,13 @@ def _skip_exr_headers(file: BinaryIO, flags: int) -> None:
 def _skip_exr_header(file: BinaryIO) -> bool:
     """Return whether the header has attributes; an empty one ends a list of headers."""
     has_attributes = False
-    while _read_name(file):
-        _read_name(file)  # its type
+    while read_exr_name(file):
+        read_exr_name(file)  # its type
         file.seek(int.from_bytes(file.read(4), "little"), os.SEEK_CUR)
         has_attributes = True
     return has_attributes
 
 
-def _read_name(file: BinaryIO) -> bytes:
+def read_exr_name(file: BinaryIO) -> bytes:
+    """Read a name in the header of an OpenEXR file."""
     return b"".join(iter(lambda: file.read(1).strip(b"\0"), b""))

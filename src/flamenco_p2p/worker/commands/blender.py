@@ -118,6 +118,7 @@ async def _render(
         profile.variables,
         frames=0 if is_quiet or is_range else frames,
         patterns=patterns,
+        file_names=(blendfile, shown_file),
     )
     request = split_frame_request([*own_args, *before], args) if blendfile else None
     is_batch = context.frame_finished is not None

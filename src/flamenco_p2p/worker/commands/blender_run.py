@@ -24,6 +24,7 @@ from flamenco_p2p.worker.blender.frame_files import (
     matching_files,
     move_doubtful_frames_aside,
 )
+from flamenco_p2p.worker.blender.frame_metadata import name_artists_file
 from flamenco_p2p.worker.blender.open_blender import Setup
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput, first_sample_s
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
@@ -62,7 +63,8 @@ class BlenderRun:
     """Runs Blender for one command.
 
     `frames`: it fails if Blender renders fewer ones. `patterns`: glob patterns of their files.
-    `variables`: additional environment variables for Blender.
+    `variables`: additional environment variables for Blender. `file_names`: the .blend here, and
+    as the metadata of frames should name it.
     """
 
     def __init__(
@@ -72,11 +74,13 @@ class BlenderRun:
         *,
         frames: int,
         patterns: Sequence[str] = (),
+        file_names: tuple[str, str] = ("", ""),
     ) -> None:
         self._context = context
         self._variables = variables
         self._frames = frames
         self._patterns = patterns
+        self._file_names = file_names
         need = context.device_need
         self._secondary = frozenset(need.secondary) - {*need.features}
         self._output = BlenderOutput(secondary=self._secondary)
@@ -154,6 +158,7 @@ class BlenderRun:
         if why := self._output.failure_reason():
             raise CommandFailed(why)
         if self._context.frame_finished is not None:
+            await self._name_artists_file()
             self._context.frame_finished(paths)
         self._remarked.clear()
         await self._context.log(f"{self._program} goes on with the next frame of its batch.")
@@ -302,6 +307,15 @@ class BlenderRun:
             raise CommandFailed(f"Blender rendered {count}. {reason}")
         if problem := await asyncio.to_thread(check_saved_frames, output.saved):
             raise CommandFailed(problem)
+        await self._name_artists_file()
+
+    async def _name_artists_file(self) -> None:
+        (opened, shown), folders = self._file_names, self._context.folders
+        if shown and folders is not None and self._output.saved:
+            await asyncio.to_thread(
+                name_artists_file, self._output.saved, outputs=folders.outputs, opened=opened,
+                shown=shown, flushes=self._context.frame_finished is None,  # batches never resume
+            )  # fmt: skip
 
 
 async def _absolute(path: str) -> str:

@@ -46,6 +46,8 @@ def prepare_scenes(shown_file: str, checkout: str) -> None:
     """
     if checkout and hasattr(bpy.context.preferences.filepaths, "texture_cache_directory"):
         _use_own_texture_cache(checkout)
+    if shown_file == f"File {bpy.data.filepath}":  # as in a shared folder
+        shown_file = ""
     for scene in bpy.data.scenes:
         render = scene.render
         # This is only useful in Blender's window. With it, Blender 3 saves the first frame of a
@@ -79,12 +81,27 @@ def _use_own_texture_cache(checkout: str) -> None:
 
 def _stamp_file_name(render: Any, text: str) -> None:
     """Show `text` instead of the file's path, as a note, which appears in the same corner."""
+    others = ("date", "render_time", "memory", "hostname")  # between the file and the note
+    if (render.use_stamp_note and render.stamp_note_text) or any(
+        getattr(render, f"use_stamp_{name}") for name in others
+    ):
+        _report_layout(render.id_data.name)
     lines = [text if render.use_stamp_labels else text.removeprefix("File ")]
     if render.use_stamp_note and render.stamp_note_text:
         lines.append(render.stamp_note_text)
     render.use_stamp_filename = False
     render.use_stamp_note = True
     render.stamp_note_text = "\n".join(lines)
+
+
+def _report_layout(name: str) -> None:
+    def report(scene: Any, *_: Any) -> None:
+        if scene.name == name and scene.render.use_stamp:
+            sys.stdout.write("The file name is stamped as a note\n")
+            sys.stdout.flush()
+
+    report.forgets_frames = True  # type: ignore[attr-defined]
+    bpy.app.handlers.render_pre.append(report)
 
 
 def show_own_output_path() -> None:

@@ -290,6 +290,7 @@ def save_video(
     copy.frame_start, copy.frame_end, copy.frame_step = start, place - 1, 1
     render.use_sequencer, render.use_compositing = True, False
     render.use_border = render.use_multiview = render.use_stamp = False
+    render.use_stamp_filename = False  # the metadata would name this machine's copy
     render.use_overwrite, render.use_file_extension = True, False
     return encode(copy, scene, request)
 
