@@ -8,16 +8,70 @@ const JOB_TYPE = {
   settings: simple.JOB_TYPE.settings,
 };
 
+// Blender changes the paths in the copy, but not those in its scripts. A bare "//" is only a path if something is made of it.
+const REMAP_SCRIPTS = `
+def remapped(node, parent):
+    for field, value in ast.iter_fields(node):
+        if isinstance(value, ast.AST):
+            setattr(node, field, remapped(value, node))
+        elif isinstance(value, list):
+            value[:] = [remapped(one, node) if isinstance(one, ast.AST) else one for one in value]
+    if isinstance(node, ast.Attribute) and ast.unparse(node) in OWN_PATH and isinstance(node.ctx, ast.Load):
+        return ast.parse("__import__('os').path.normpath(__import__('bpy').path.abspath(%r))" % original).body[0].value
+    if not (isinstance(node, ast.Constant) and isinstance(node.value, str) and re.fullmatch("//([^ /].*)?", node.value)):
+        return node
+    is_inside = node is getattr(parent, "right", None) or isinstance(parent, ast.JoinedStr) and node is not parent.values[0]
+    is_searched = isinstance(parent, ast.Compare) or hasattr(str, getattr(getattr(parent, "func", None), "attr", "").replace("join", ""))
+    if is_inside or is_searched and node.value == "//":
+        return node
+    folder = original.rpartition("/")[0]
+    if isinstance(getattr(parent, "op", None), ast.Mod):
+        folder = folder.replace("%", "%%")
+    return ast.Constant(folder + node.value[1:])
+
+OWN_PATH = ("bpy.data.filepath", "D.filepath", "bpy.context.blend_data.filepath", "context.blend_data.filepath", "C.blend_data.filepath")
+original, changed = scene["baked_from"].replace(os.sep, "/"), []
+for text in bpy.data.texts if any(one.use_module for one in bpy.data.texts) else ():
+    with contextlib.suppress(SyntaxError, ValueError):  # it is no script
+        code = ast.unparse(remapped(ast.parse(text.as_string()), None))
+        if (text.use_module or text.name.endswith(".py")) and not text.library and code != ast.unparse(ast.parse(text.as_string())):
+            text.from_string(code)
+            changed.append(text.name)
+if changed:  # the bake needs them, too
+    bpy.ops.wm.save_mainfile(compress=False)
+    for handlers in (one for one in bpy.app.handlers if isinstance(one, list)):
+        handlers[:] = [one for one in handlers if not hasattr(one, "__code__") or not one.__code__.co_filename.startswith(source)]
+    with contextlib.suppress(RuntimeError):  # warnings, as at the first time
+        bpy.ops.wm.open_mainfile(filepath=copy, load_ui=False)
+    scene = bpy.context.scene
+`;
+
+// For paths that are not in the file's own texts, such as in add-ons and custom properties.
+const LOOK_BESIDE_ORIGINAL = `
+def look_beside_original():
+    import bpy, os
+    plain = getattr(bpy.path.abspath, "plain", bpy.path.abspath)
+    folder = os.path.dirname(os.path.normpath(plain(bpy.context.scene["baked_from"])))
+    def abspath(path, **options):
+        found = plain(path, **options)
+        if any(options.values()) or not isinstance(path, str) or os.path.exists(found):
+            return found
+        other = plain(path, start=folder)
+        return other if os.path.exists(other) else found
+    bpy.path.abspath, abspath.plain = abspath, plain
+look_beside_original()
+`;
+
 // The copy is saved first: Blender then makes its paths lead to the job's files, and puts new caches beside it.
 // Farm variables would replace words in braces, so there are none.
-const BAKE = `import bpy, os, sys
+const BAKE = `import ast, bpy, contextlib, os, re, sys
 source, copy = bpy.data.filepath, sys.argv[-1]
 scene = bpy.context.scene
 os.makedirs(os.path.dirname(copy), exist_ok=True)
 bpy.context.preferences.filepaths.save_version = 0
 bpy.ops.wm.save_as_mainfile(filepath=copy, relative_remap=True, compress=False)
 scene["baked_from"] = bpy.path.relpath(source) if source[0] == copy[0] else source
-
+${REMAP_SCRIPTS}${LOOK_BESIDE_ORIGINAL}
 def run(operator, context, **values):
     with bpy.context.temp_override(**context):
         if "FINISHED" not in operator(**values):
@@ -82,7 +136,7 @@ bpy.ops.wm.save_mainfile(compress=False)
 // Without this check, frames could lack their textures unnoticed.
 const CHECK = `import bpy, os
 assert os.path.isfile(bpy.path.abspath(bpy.context.scene["baked_from"])), "The baked file cannot find the job's files. Requeue the task bake."
-`;
+${LOOK_BESIDE_ORIGINAL}`;
 
 function compileJob(job) {
   const settings = job.settings;

@@ -71,6 +71,11 @@ def test_frames_show_the_baked_simulation_and_their_textures(farm: Farm, tmp_pat
     assert len(list(folder.glob("bake_*/blendcache_sim/*"))) == 6
     assert list(folder.glob("*.mp4"))
     assert "warnings" not in farm.answer("jobs", "last")
+    assert not farm.answer("jobs", "last").get("remarks")
+    for task in ("bake", "render-6"):
+        assert {*re.findall(r"Found (\d) of 5", farm.run("log", f"last/{task}").stdout)} == {"5"}
+    with Image.open(folder / "000006.png") as frame:
+        assert frame.info["File"] == str(tmp_path / "sim.blend")
     assert "Evaluating" not in farm.run("log", "last/render-6").stdout
 
     def top_of_the_green_cube(frame: int) -> int:
@@ -95,10 +100,15 @@ def test_each_job_of_a_chain_reads_the_frames_of_the_one_before(farm: Farm, tmp_
     assert "passes/red_0001.png” will come from the job “shot”" in checked.stderr
     farm.run("submit", "comp.blend", "--after", "shot", "--by-frame", *CHAINED)
     farm.run("submit", "edit.blend", "--after", "comp", *CHAINED)
+    early = farm.run("submit", "early.blend", "--after", "shot", "--by-frame", *CHAINED)
+    assert "waits for the whole" in early.stderr
+    assert farm.answer("conditions", "comp")["after"][0]["by_frame"]
     farm.run("resume", "shot")
     patiently(lambda: colour(tmp_path / "edit" / "0002.png"), 3 * LIMIT_S)
     assert colour(tmp_path / "edit" / "0002.png") == (0, 255, 255)
     assert "missing" not in farm.run("jobs", "comp").stdout
+    patiently(lambda: "shot/0003" in str(farm.answer("jobs", "early").get("remarks")), LIMIT_S)
+    patiently(lambda: colour(tmp_path / "early" / "0001.png") == (255, 0, 0), LIMIT_S)
 
 
 @pytest.mark.blender

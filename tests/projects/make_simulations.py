@@ -1,5 +1,6 @@
 """Runs inside Blender: save a small scene with simulations that are not baked, and a texture.
 
+Its script looks for a file beside it in several ways.
 Arguments after "--": the .blend, then what else to simulate: "fluid".
 """
 
@@ -55,5 +56,22 @@ if "fluid" in more:
     bpy.ops.object.quick_liquid()
     domain = bpy.context.object.modifiers["Fluid"].domain_settings
     domain.resolution_max, domain.cache_frame_end, domain.use_mesh = 12, FRAMES, True
+
+Path(path).with_name("table_1.csv").write_text("1", encoding="utf-8")
+scene["table"] = "//table_1.csv"
+script = bpy.data.texts.new("reader.py")
+script.use_module = True
+script.write("""import bpy, os
+bpy.data.images.remove(bpy.data.images.load("//textures/green.png"))
+def read(scene, *_):
+    assert scene["table"].startswith("//")
+    paths = [bpy.path.abspath(one) for one in ("//table_%d.csv" % 1, f"//table_{1}.csv")]
+    folders = bpy.path.abspath("//"), os.path.dirname(bpy.data.filepath)
+    paths += [os.path.join(one, "table_1.csv") for one in folders]
+    paths.append(bpy.path.abspath(scene["table"]))
+    print("Found", sum(map(os.path.isfile, paths)), "of 5 files", flush=True)
+read.forgets_frames = True
+bpy.app.handlers.frame_change_pre.append(bpy.app.handlers.persistent(read))
+""")
 
 bpy.ops.wm.save_mainfile()
