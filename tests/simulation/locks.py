@@ -74,6 +74,7 @@ class Locks:
         if state.known is None or not rows.is_ahead_of(state.known, access):
             state.known = _known(access) if access.locks else None
         state.seen = stored, machine.starts, state.known
+        state.removed_by -= newcomers.ended_by_others(access, state.key)
         state.introduced -= access.removed
         state.admitted = rows.admitted_keys(access, state.known)
         record, wanted = newcomers.record_of(in_tables, machine.id), rows.parse_access(self._asked)
@@ -114,7 +115,7 @@ class Locks:
         for machine, state in zip(self._env.machines, self._states, strict=True):
             if machine.status.leader and self._env.network.reaches(machine.number, to.number):
                 manager = self._states[self._env.names.number(machine.status.leader)]
-                if manager.key in state.access.machines and not manager.outside:
+                if rows.may_introduce(state.access, manager.key):
                     yield state.key, manager.key
 
     def _next_request(self, manager, wanted):

@@ -154,6 +154,7 @@ def join(*, code: str, address: str) -> None:
     while clock.steady_s() < until_s:
         if _has_joined():
             print_line(f"This machine has joined the farm “{name}”.")
+            print_note("Its jobs have come along. The settings and hooks are now the farm's.")
             return
         time.sleep(_POLL_S)
     raise TemporarilyUnavailable(

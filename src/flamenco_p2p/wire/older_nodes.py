@@ -12,6 +12,7 @@ from flamenco_p2p.farm.text import join_names
 # Released nodes send no code for this, so their words have to do.
 _NO_ROUTE: Final = (b'"There is nothing at this address."', b'"This address does not ')
 _NO_NAME: Final = b'"There is no setting '
+_REMOVED: Final = "This machine was removed from the farm."
 _UPDATE: Final = "Update flamenco-p2p on"
 
 
@@ -24,6 +25,11 @@ def may_need_update(status: int, body: bytes) -> bool:
     """Return whether a newer node might accept the request, and the answer does not say so."""
     lacks_name = status == 400 and _NO_NAME in body and _UPDATE.encode() not in body
     return lacks_name or lacks_route(status, body)
+
+
+def merges_all_rows(refusal: str) -> bool:
+    """Return whether the manager that so refuses a removed machine would take over its changes."""
+    return refusal == _REMOVED
 
 
 def update_advice(versions: Mapping[str, str]) -> str:

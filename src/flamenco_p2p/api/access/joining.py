@@ -89,7 +89,7 @@ async def _read_application(
         raise Locked("This farm is locked, and only nodes may ask to join it.")
     application = await read_record(request, wire.Application, "application")
     if key in access.removed:
-        raise Gone("This machine was removed from the farm.")
+        raise Gone("This machine has left the farm or was removed, so it needs a new key.")
     if not set(application.locks) <= access.locks | access.ended:
         raise Conflict(  # its other machines would lose it without notice
             "This machine belongs to another locked farm.",

@@ -20,6 +20,7 @@ from flamenco_p2p.farm.access import LINK_PREFIX, AdmittedMachine, LinkRole, Rol
 from flamenco_p2p.farm.decisions import is_removed
 from flamenco_p2p.farm.errors import Conflict, NotManager, Unknown
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
+from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import list_some
 from flamenco_p2p.networks import url_for_others
 from flamenco_p2p.rules.access.codes import fingerprint
@@ -55,10 +56,11 @@ async def fetch_access(request: web.Request) -> wire.FarmAccess:
         )
         for name, one in room.waiting().items()
     )  # fmt: skip
+    names = {node.name for node in farm.cluster.view().nodes}  # their workers name them at sign-on
     workers = (
         wire.ShownWorker(id=format_id(worker.id), name=worker.name, address=worker.address)
         for worker in farm.manager.live_state.workers.values()
-        if worker.node is None
+        if worker.node is None and not (worker.status is WorkerStatus.NEW and worker.name in names)
     )
     return wire.FarmAccess(
         locked=farm.lock.lines.locked, role=role, machines=await _machines(farm),

@@ -32,6 +32,7 @@ from flamenco_p2p.rules.access.rows import KnownLock, link_id
 from flamenco_p2p.wire.access import ASK_PATH, CODE_PATH, LOCKED_HEADER, Application, Invitation
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, PATH, Address
 from flamenco_p2p.wire.farm_info import Error
+from flamenco_p2p.wire.older_nodes import merges_all_rows
 
 log = logging.getLogger(__name__)
 
@@ -167,8 +168,7 @@ class Applicant:
             self._code_refused_by.add(key)
             self._code_refusal = (
                 f"The setting `code` (FLAMENCO_P2P_CODE) does not let this machine in: "
-                f"{answer.message} Run `flamenco-p2p join CODE` with a new one, or start this node "
-                "without the setting, so that it asks to be admitted."
+                f"{answer.message} Run `flamenco-p2p join CODE` here, with a valid code or link."
             )
 
     def _tell(self, note: str) -> None:
@@ -195,6 +195,7 @@ class Applicant:
                 await self._accept(answer.invitation, at)
                 return answer.invitation.name
             if answer.status == HTTPStatus.GONE:
+                self._require_safe_return(answer)
                 await self._renew_key()
                 raise TemporarilyUnavailable(
                     "This machine was removed from the farm, so it restarts with a new key.",
@@ -216,6 +217,14 @@ class Applicant:
             else "No locked farm was found nearby.",
             remedy="Name one of its machines: `flamenco-p2p join CODE HOST[:PORT]`.",
         )
+
+    def _require_safe_return(self, refusal: _Answer) -> None:
+        if merges_all_rows(refusal.message) and self._lock.stored.admissions:
+            raise Conflict(
+                "The farm's manager runs version 0.2.0, so all that was deleted or unlocked on "
+                "this machine since its removal would be so in the farm.",
+                remedy="Update the farm's machines first: `flamenco-p2p update` there.",
+            )
 
     async def _candidates(self, named: Address | None) -> list[Address]:
         if named is not None:

@@ -27,7 +27,13 @@ from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.networks import NearbyNetworks
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.messages import AccessRecord
-from flamenco_p2p.rules.access.newcomers import is_newcomer, presumed_record, record_of
+from flamenco_p2p.rules.access.newcomers import (
+    ended_by_others,
+    is_newcomer,
+    presumed_record,
+    record_of,
+)
+from flamenco_p2p.rules.access.rows import may_introduce
 from flamenco_p2p.rules.cluster.join_policy import (
     FarmIdentityCard,
     FarmRelation,
@@ -124,6 +130,7 @@ class Membership:
         """Keep away from members that have missed this node's removal: they merge all its rows."""
         admitted = [one for ones in self._access.admissions.values() for one in ones]
         locks = {one.lock for one in admitted if one.key == told_by}
+        locks -= ended_by_others(self._access, self._identity.public_key)
         if locks and not all(self.has_missed_removal(told_by, [lock]) for lock in locks):
             own = self._identity.public_key
             members = {former_member(a.lock, a.key, own) for a in admitted if a.lock in locks}
@@ -131,7 +138,9 @@ class Membership:
 
     def has_missed_removal(self, key: bytes, locks: Iterable[str]) -> bool:
         """Return whether a member that lets this node in has a lock that has removed it."""
-        names = (former_member(lock, key, self._identity.public_key) for lock in locks)
+        own = self._identity.public_key
+        ended = ended_by_others(self._access, own)
+        names = (former_member(lock, key, own) for lock in locks if lock not in ended)
         return not self._affiliation.removed_by.isdisjoint(names)
 
     def _farms_left(self) -> Set[FarmId]:
@@ -220,7 +229,7 @@ class Membership:
         """Tell the members of a locked farm the key of a new manager."""
         leader = self._replica.status.leader
         key = self.greetings[leader].public_key if leader and leader in self.greetings else b""
-        key = key if key in self._access.machines else b""
+        key = key if may_introduce(self._access, key) else b""
         if key != self._manager_key:
             self._manager_key = key
             self.transport.greet_again()

@@ -42,10 +42,16 @@ def is_newcomer(access: Access, node: NodeId, record: Collection[str]) -> bool:
     for one in reversed(access.admissions.get(node, ())):
         if _admission(one) in record:
             unlocks = {_unlock(lock, key) for lock, key in access.unlocks if lock == one.lock}
-            return one.removed and unlocks.isdisjoint(record)
+            has_new_key = any(name.startswith(f"{one.lock}+") for name in unknown)
+            return one.removed and unlocks.isdisjoint(record) and not has_new_key
         if one.machine.applied and one.lock in access.locks:
             return True
     return False
+
+
+def ended_by_others(access: Access, key: bytes) -> frozenset[str]:
+    """Return the locks that another machine has ended, so that a removed one could return."""
+    return frozenset(lock for lock, by in access.unlocks if by != key.hex())
 
 
 def presumed_record(access: Access, node: NodeId, *, is_member: bool) -> tuple[str, ...]:

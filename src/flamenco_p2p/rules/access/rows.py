@@ -179,6 +179,11 @@ def admitted_keys(access: Access, known: KnownLock | None) -> frozenset[bytes] |
     return frozenset(access.machines) if access.locks else None
 
 
+def may_introduce(access: Access, manager: bytes) -> bool:
+    """Return whether to tell others a manager's key; some may have missed an unlock."""
+    return manager in access.machines if access.locks else bool(access.ended)
+
+
 def introduced_keys(access: Access, managers: Mapping[bytes, bytes]) -> frozenset[bytes]:
     """Return the unknown keys of the managers that admitted machines follow. `managers`: by those.
 

@@ -25,6 +25,7 @@ UNLOCK, OWN_UNLOCK = rows.unlocking(["one"], STUDIO), rows.unlocking(["one"], OL
         pytest.param(RETURNED, {}, True, id="arrives"),
         pytest.param(RETURNED, REMOVED, True, id="returns with a code"),
         pytest.param(RETURNED | UNLOCK, RETURNED, False, id="has returned, and missed the unlock"),
+        pytest.param(REMOVED, RETURNED, False, id="has returned while this member was off"),
         pytest.param(REMOVED | UNLOCK, REMOVED, True, id="returns to the open farm"),
         pytest.param(REMOVED | UNLOCK, REMOVED | UNLOCK, False, id="has returned to it"),
         pytest.param(REMOVED | UNLOCK, {}, False, id="has left, and its new farm is accepted"),
