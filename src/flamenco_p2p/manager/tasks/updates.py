@@ -199,7 +199,8 @@ class TaskUpdates(ManagerPart):
                     )
                 is_full = update.cause is ReturnCause.NO_DISK_SPACE
                 if is_full and await self._is_impossible_preview(worker, key):
-                    remark = f"There is no preview video. {activity}"
+                    name = f"“{self._live_state.worker(worker).name}”"
+                    remark = f"There is no preview video. {activity.replace('This machine', name)}"
                     await self._proposer.propose(
                         CompleteTask(
                             job=key.job, task=key.no, worker=worker, attempt=update.attempt,

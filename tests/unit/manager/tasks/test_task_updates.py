@@ -77,7 +77,7 @@ async def test_a_job_does_not_wait_for_a_preview_that_no_machine_has_disk_space_
         await farm.worker("bert")
     task = await farm.gets(anna)
     assert task is not None
-    activity = "They need 9 TB."
+    activity = "This machine has no room."
     await farm.manager.task_updates.handle(
         anna,
         task,
@@ -85,7 +85,7 @@ async def test_a_job_does_not_wait_for_a_preview_that_no_machine_has_disk_space_
     )
     assert (await farm.shown(job)).status == ("completed" if alone else "active")
     remarks = (await farm.manager.job_reports.details(job)).remarks
-    assert remarks == ((f"There is no preview video. {activity}",) if alone else ())
+    assert remarks == (("There is no preview video. “anna” has no room.",) if alone else ())
 
 
 class ReadsWithOlderMembers(FarmReads):
