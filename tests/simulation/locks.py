@@ -72,7 +72,7 @@ class Locks:
         in_tables = rows.parse_access(stored)
         state.access = access = rows.valid_access(in_tables, state.known, state.key)
         if state.known is None or not rows.is_ahead_of(state.known, access):
-            state.known = _known(access) if access.locks else None
+            state.known = rows.known_lock(access, state.key, ())
         state.seen = stored, machine.starts, state.known
         state.removed_by -= newcomers.ended_by_others(access, state.key)
         state.introduced -= access.removed
@@ -161,7 +161,7 @@ class Locks:
             laptop.note("hears of its removal")
             state.outside, state.removed_by = True, farm.locks
         elif state.outside and state.key in farm.machines and state.key in wanted.machines:
-            state.known, state.is_stranger = _known(farm, invited=True), False
+            state.known, state.is_stranger = rows.known_lock(farm, state.key, ()), False
         elif state.outside and state.access.locks and laptop.status.accepts_proposals:
             self._propose(laptop, rows.unlocking(state.access.locks, state.key))
             self._env.checks.counts["unlocks outside"] += 1
@@ -200,11 +200,6 @@ class Locks:
             is_new_job = one.key[0] == "job" and one.key[1] not in deleted
             if one.acknowledged_by in laptops and not is_new_job:
                 one.acknowledged_at = None  # it may have been the only machine that had it
-
-
-def _known(access, *, invited=False):
-    keys = access.permanent_keys()
-    return rows.KnownLock(locks=access.locks, keys=keys, farms=frozenset(), invited=invited)
 
 
 def _machine(machine, *, applied=False):

@@ -25,6 +25,7 @@ from flamenco_p2p.rules.access.rows import (
     admitted_keys,
     introduced_keys,
     is_ahead_of,
+    known_lock,
     parse_access,
     valid_access,
 )
@@ -122,14 +123,7 @@ class LockState:
         self.stored = parse_access(self._rows)
         self.access = access = valid_access(self.stored, self._known, self.lines.own.public)
         if not self.joining:
-            keys, farms = access.permanent_keys(), frozenset(self._farms())
-            own = access.machines.get(self.lines.own.public)
-            outside = own is not None and own.outside
-            known = (
-                KnownLock(locks=access.locks, keys=keys, farms=farms, outside=outside)
-                if access.locks
-                else None
-            )
+            known = known_lock(access, self.lines.own.public, self._farms())
             if known != self._known:
                 self._known = known
                 self._unsaved.set()

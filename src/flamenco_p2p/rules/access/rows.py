@@ -27,8 +27,8 @@ class KnownLock(Struct, frozen=True, kw_only=True):
     """What a node must know of a locked farm while its own tables do not say it.
 
     `keys`: of the permanent machines, since the tables may forget others before this node has seen
-    them. `farms`: the farm's ids. `outside`: this machine is. `invited`: it has just been
-    admitted, and may still have the tables of another history.
+    them. `farms`: the farm's ids. `outside`: this machine is. `invited`: it has applied, so
+    tables without its admission are of another history.
     """
 
     locks: frozenset[str]
@@ -158,6 +158,17 @@ def find_link(access: Access, link_key: str) -> str | None:
     digest = digest_of(link_key)
     link = access.links.get(link_id(digest))
     return link_id(digest) if link is not None and link.digest == digest else None
+
+
+def known_lock(access: Access, key: bytes, farms: Iterable[bytes]) -> KnownLock | None:
+    """Return what the node with this key keeps of its tables; None if the farm is open."""
+    if not access.locks:
+        return None
+    own = access.machines.get(key, AdmittedMachine(node="", name=""))
+    return KnownLock(
+        locks=access.locks, keys=access.permanent_keys(), farms=frozenset(farms),
+        outside=own.outside, invited=own.applied and not own.temporary,
+    )  # fmt: skip
 
 
 def valid_access(stored: Access, known: KnownLock | None, key: bytes) -> Access:
