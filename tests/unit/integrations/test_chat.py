@@ -102,7 +102,7 @@ async def test_the_stop_of_requests_for_machines_is_reported(tmp_path: Path) -> 
             await ends_in_its_first_task(farm)
         await farm.manager.provider.check(clock.now_ms())
         message = await room.messages.get()
-        assert message.startswith("The farm stopped requesting machines: 3 machines in a row")
+        assert message.startswith("The farm stopped requesting machines: 3 times in a row")
         assert message.endswith("provider resume http://anna/machines")
 
 

@@ -11,12 +11,13 @@ from msgspec.structs import replace
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.decisions import ForgetRequests
+from flamenco_p2p.farm.decisions import ChangeAccess, ForgetRequests
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.hooks import Hook
 from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId, format_id
 from flamenco_p2p.farm.workers import TEMPORARY_MARK
 from flamenco_p2p.manager.workers.machines import TEMPORARY_SILENCE_MS
+from flamenco_p2p.rules.access.rows import locking
 from flamenco_p2p.store.journal import Journal, JournalQuery
 from flamenco_p2p.wire.provider import FailedCall, MachineRequest
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once, small_farm
@@ -152,7 +153,7 @@ async def test_machines_that_cannot_work_are_a_failure(farm: SmallFarm) -> None:
     for worker in idle:
         await leaves(farm, worker)
     assert await asked(farm) == 1
-    assert "3 of 3 joined, but none could work" in (await farm.manager.provider.status()).trouble
+    assert "3 of 3 joined, but none finished" in (await farm.manager.provider.status()).trouble
 
 
 async def ends_in_its_first_task(farm: SmallFarm) -> None:
@@ -179,11 +180,74 @@ async def test_machines_that_finish_nothing_stop_the_requests_whoever_manages(
         farm.nodes.append(ANNA)
         assert [await asked(farm), await asked(farm)] == [0, 0]
         trouble = (await farm.manager.provider.status()).trouble
-        assert re.search("3 machines in a row .* without finishing.*provider resume", trouble)
+        assert re.search("3 times in a row.* without finishing.*provider resume", trouble)
         assert trouble in (await farm.manager.job_reports.why_job(job))[1][0].remedy
         assert await stops_in_the_journal(farm) == 1
         await farm.manager.provider.resume()
         assert await asked(farm) == 1
+
+
+async def test_machines_that_die_without_warning_stop_the_requests(farm: SmallFarm) -> None:
+    await set_provider(farm)
+    await farm.set(**{"provider.max_machines": 10})
+    job = await farm.job(Task())
+    for _ in range(3):
+        assert await asked(farm) == 1
+        await farm.gets(worker := await temporary(farm, works=False))
+        falls_silent(farm, worker)
+        assert await asked(farm, 2 * MINUTE_MS) == 0
+        await farm.manager.worker_sessions.fail_silent_workers(clock.now_ms() + 5 * MINUTE_MS)
+    assert await farm.manager.provider.claim(format_id(ANNA.id)) is None
+    assert await asked(farm) == 0
+    remedy = (await farm.manager.job_reports.why_job(job))[1][0].remedy
+    assert "without finishing" in remedy
+    assert "Wake" not in remedy
+
+
+async def test_a_lost_task_counts_although_the_next_machine_has_it_at_once(farm: SmallFarm) -> None:
+    await set_provider(farm)
+    await farm.job(Task())
+    for _ in range(4):
+        await ends_in_its_first_task(farm)
+    assert await stops_in_the_journal(farm) == 1
+
+
+async def test_a_wave_counts_once_and_a_first_result_lifts_the_stop(farm: SmallFarm) -> None:
+    await with_work(farm)
+    for waves in (1, 2, 3):
+        workers = [await temporary(farm, works=False) for _ in range(3)]
+        await all_at_once(*map(farm.gets, workers))
+        await farm.manager.provider.check(clock.now_ms())
+        for worker in workers:
+            await leaves(farm, worker)
+            await farm.manager.provider.check(clock.now_ms())
+        assert (await farm.manager.provider.ledger()).is_stopped == (waves == 3)
+    await temporary(farm)
+    assert await asked(farm) == 2
+
+
+async def test_a_person_ends_the_wait_after_a_call_that_succeeded(
+    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now_ms = clock.now_ms()
+    monkeypatch.setattr(clock, "now_ms", lambda: now_ms)
+    assert await asked(await with_work(farm)) == 3
+    await set_provider(farm)
+    assert await asked(farm) == 0  # this very change may have caused the request
+    for end in (farm.manager.provider.resume, lambda: set_provider(farm)):
+        now_ms += MINUTE_MS
+        summary = (await farm.manager.provider.status()).summary
+        await end()
+        assert await asked(farm) == 3
+        assert re.search("9 minutes.*provider resume", summary)
+
+
+async def test_a_locked_farm_says_that_missing_machines_need_a_link(farm: SmallFarm) -> None:
+    await farm.replica.propose(ChangeAccess(rows=locking("a", {})))
+    assert await asked(await with_work(farm)) == 3
+    assert "needs a link" in (await farm.manager.provider.status()).summary
+    assert await asked(farm, START_MS) == 1
+    assert "needs a link" in (await farm.manager.provider.status()).trouble
 
 
 async def test_a_machine_that_has_finished_something_ends_the_row(farm: SmallFarm) -> None:
@@ -260,8 +324,9 @@ async def test_only_a_new_provider_gets_a_limit_of_hours(farm: SmallFarm) -> Non
 async def test_no_request_is_promised_while_the_last_call_lasts(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.manager.provider.requests.CLAIM_WITHIN_S", -1)
     assert await asked(await with_work(farm)) == 3
+    monkeypatch.setattr(clock, "steady_s", lambda real=clock.steady_s: real() + 600)
+    await farm.manager.provider.check(clock.now_ms())
     await farm.manager.provider.check(clock.now_ms() + START_MS)
     assert "last call has not ended" in (await farm.manager.provider.status()).summary
 

@@ -79,7 +79,7 @@ class ProviderCaller:
         await self._report()
         ledger, node = await self._requests.ledger(), format_id(self._context.node)
         self.problem = self._requests.trouble(ledger)
-        if hook.node != node or ledger.open or not self._requests.demand.waiting_jobs():
+        if hook.node != node or not self._requests.demand.waiting_jobs():
             return
         async with FarmClient(self._context.url(), "the node") as farm:
             if (request := await farm.claim_machine_request(node)) is None:

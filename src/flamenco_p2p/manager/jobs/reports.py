@@ -116,8 +116,9 @@ class JobReports(ManagerPart):
         )
         # Of a worker's several tasks, one of this job counts.
         leases = sorted(self._live_state.leases.values(), key=lambda one: one.task.job == job.id)
+        ended = self._provider.demand.ended_workers()  # nobody can wake these
         return FarmContext(
-            workers=tuple(workers),
+            workers=tuple(one for one in workers if one.id not in ended),
             task_of_worker={
                 worker: (present.second_attempt, "a second attempt")
                 for worker, present in self._live_state.availability.items()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.ids import WorkerId, format_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
@@ -34,6 +34,17 @@ class QueueDemand(ManagerPart):
         """Return the workers of temporary machines that are not connected."""
         connected = {one.id for one in self._nodes() if one.online}
         return [one for one in self.temporary_workers() if one.node not in connected]
+
+    def ended_workers(self) -> set[WorkerId]:
+        """Return the temporary workers that have signed off, or are silent and have no task."""
+        off = [one for one in self.temporary_workers() if one.status is WorkerStatus.OFFLINE]
+        leases_of = self._live_state.leases_of
+        return {one.id for one in (*off, *self.silent_workers()) if not leases_of(one.id)}
+
+    def has_work(self) -> bool:
+        """Return whether any job waits or runs."""
+        jobs = self._live_state.jobs.values()
+        return not self._settings.now.is_paused and any(map(is_schedulable, jobs))
 
     def waiting_jobs(self) -> list[Job]:
         """Return the jobs with tasks that a new machine, which has no tags, might begin."""

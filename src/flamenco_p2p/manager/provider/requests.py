@@ -56,11 +56,13 @@ log = logging.getLogger(__name__)
 PATIENCE_S = 10.0
 """How long tasks wait for the farm's own machines, which also measure them meanwhile."""
 CLAIM_WITHIN_S = 10.0
-"""While a request is due, its machine asks for it more often, unless a call holds it up."""
+"""While tasks wait, the provider's machine asks more often, unless a call holds it up."""
 PROVEN_AFTER_MS: Final = 60_000
 """A machine that cannot work returns its task sooner. So long frames hold up no further request;
 `usage.judged` sees whether they are finished."""
 MAX_JOBS: Final = 20  # in a request
+_SETTING_MS: Final = 2000  # `provider set` has steps, and the first may already cause a request
+_LINK_HINT: Final = "The farm is locked, so each machine needs a link in FLAMENCO_P2P_CODE."
 _KEY: Final = HOOK_PREFIX + PROVIDER
 
 
@@ -103,7 +105,7 @@ class ProviderRequests(ManagerPart):
 
     async def save(self, hook: Hook, request: RequestId) -> None:
         """Set the provider. Raises `Refused`."""
-        hook = check_hook(hook)
+        hook, looked_ms = check_hook(hook), clock.now_ms() - _SETTING_MS
         await require_level(self._reads)
         if (node := self._node_of(hook)) is None or node.temporary:
             raise Refused(
@@ -115,7 +117,7 @@ class ProviderRequests(ManagerPart):
             await self._settings.change(limit, derive_request_id(request))
         values: dict[str, str | None] = {_KEY: msgspec.json.encode(hook).decode()}
         await self._proposer.propose(ChangeSettings(values=values), request=request)
-        await self._change(rules.resumed)
+        await self._change(partial(rules.resumed, looked_ms=looked_ms))
         self._unclaimed_since_s = clock.steady_s()
 
     async def delete(self, request: RequestId) -> None:
@@ -123,10 +125,11 @@ class ProviderRequests(ManagerPart):
         await self._proposer.propose(ChangeSettings(values={_KEY: None}), request=request)
 
     async def resume(self) -> None:
-        """Go on after failed requests, and count silent machines no longer."""
+        """Go on after failed requests, and count silent or missing machines no longer."""
+        looked_ms = clock.now_ms()
         removals = (RemoveWorker(worker=one.id) for one in self.demand.silent_workers())
         await asyncio.gather(*map(self._proposer.propose, removals))
-        await self._change(rules.resumed)
+        await self._change(partial(rules.resumed, looked_ms=looked_ms))
 
     async def status(self) -> ProviderStatus:
         """Return what the farm asks of the provider, and why."""
@@ -139,6 +142,8 @@ class ProviderRequests(ManagerPart):
         if hook is not None and (demand.machines or ledger.open):
             summary += f" {self._reason_to_wait(hook, ledger) or self._outlook()}"
         trouble = "\n".join(filter(None, (self.trouble(ledger) if hook else "", self._silence())))
+        if ledger.open and self._may_lack_link(ledger.open) and _LINK_HINT not in trouble:
+            summary += f" {_LINK_HINT}"
         return ProviderStatus(
             is_set=hook is not None, host=urlsplit(hook.address if hook else "").hostname or "",
             machine="" if node is None else node.name, node=hook.node if hook else "",
@@ -161,9 +166,14 @@ class ProviderRequests(ManagerPart):
 
     def trouble(self, ledger: Ledger) -> str:
         """Return what a person should know about the last requests, or ""."""
+        last = next((one for one in ledger.requests if not one.is_open), None)
+        hint = f"\n{_LINK_HINT}" if last and ledger.failures and self._may_lack_link(last) else ""
         if stop := self._stop(ledger):
-            return f"No more machines are requested: {stop}"
-        return rules.trouble_of(ledger, is_needed=bool(self.demand.waiting_jobs()))
+            return f"No more machines are requested: {stop}{hint}"
+        return rules.trouble_of(ledger, is_needed=bool(self.demand.waiting_jobs())) + hint
+
+    def _may_lack_link(self, request: Request) -> bool:
+        return bool(self._settings.access.locks) and not (request.joined or request.trouble)
 
     async def trouble_for(self, job: JobId) -> str:
         """Return the trouble, if this job waits for the provider's machines."""
@@ -208,7 +218,8 @@ class ProviderRequests(ManagerPart):
             demand, jobs = await self.demand.now(room)
             present = [_short(one.id) for one in self.demand.temporary_workers()]
             # A machine that has just left is judged first: it may be one too many.
-            if not demand.machines or not ledger.results.begun.issubset(present):
+            alive = {*present}.difference(map(_short, self.demand.ended_workers()))
+            if not demand.machines or ledger.results.begun - alive:
                 return None
             request = Request(
                 id=format_id(clock.fresh_request_id()), at_ms=clock.now_ms(),
@@ -242,7 +253,9 @@ class ProviderRequests(ManagerPart):
             return "The limit of hours is reached."
         is_full = self._room() <= 0  # then the end of the cooling time brings no request
         cooling_ms = 0 if is_full else settings.provider_cooling_ms
-        if why := rules.reason_to_wait(ledger, clock.now_ms(), cooling_ms):
+        if why := rules.reason_to_wait(
+            ledger, clock.now_ms(), cooling_ms, settings.provider_start_ms
+        ):
             return why
         if is_full:
             return (
@@ -270,7 +283,7 @@ class ProviderRequests(ManagerPart):
         with suppress(Conflict, Unknown):
             ledger = await self._change(partial(self._observed, now_ms, is_needed=is_needed))
             self._counts_machines = bool(ledger.hours.running)
-            if ledger.open or not is_needed:
+            if not is_needed:
                 self._unclaimed_since_s = clock.steady_s()
             if ledger.hours.is_spent:
                 await self._send_away(workers)
@@ -300,6 +313,8 @@ class ProviderRequests(ManagerPart):
         results = usage.judged(
             ledger.results, present=present, busy=busy, is_needed=is_needed,
             finished=[_short(one) for one in leases if one in self._have_completed],
+            ended=[*map(_short, self.demand.ended_workers())],
+            has_work=is_set and self.demand.has_work(),
         )  # fmt: skip
         ledger = rules.with_usage(ledger, hours, results)
         if (request := ledger.open) is None:

@@ -20,6 +20,7 @@ from flamenco_p2p.rules.provider.usage import MAX_WASTED, Hours, Results
 MAX_FAILURES: Final = 3
 KEPT_REQUESTS: Final = 10
 NOTABLE_REFUSALS: Final = 2
+_GIVEN_UP: Final = "Somebody has ended the wait."
 
 
 class Request(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -59,7 +60,7 @@ class Ledger(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def is_stopped(self) -> bool:
-        """Whether no request follows until a person says so."""
+        """Whether no request follows for lack of results."""
         return self.failures >= MAX_FAILURES or self.results.wasted >= MAX_WASTED
 
 
@@ -71,14 +72,18 @@ def parse_ledger(text: str) -> Ledger:
         return Ledger(failures=MAX_FAILURES)
 
 
-def reason_to_wait(ledger: Ledger, now_ms: int, cooling_ms: int) -> str:
+def reason_to_wait(ledger: Ledger, now_ms: int, cooling_ms: int, start_ms: int) -> str:
     """Return why no request may be made now, or ""."""
     if ledger.is_stopped:
         return "Requests are stopped."
     if (request := ledger.open) is not None:
         missing = request.machines - request.joined
         if missing > 0:
-            return f"Waiting for {count_noun(missing, 'machine')} to join."
+            left = rough_duration(max(0, start_ms - abs(now_ms - request.at_ms)) / 1000)
+            return (
+                f"Waiting for {count_noun(missing, 'machine')} to join, for up to {left}. If none "
+                "will, `flamenco-p2p provider resume` ends the wait."
+            )
         return "Waiting for the first work of the new machines."
     if ledger.requests and (left_ms := cooling_ms - abs(now_ms - ledger.requests[0].at_ms)) > 0:
         return f"The next request can follow in {rough_duration(left_ms / 1000)}."
@@ -133,11 +138,13 @@ def with_usage(ledger: Ledger, hours: Hours, results: Results) -> Ledger:
     return structs.replace(ledger, hours=hours, results=results)
 
 
-def resumed(ledger: Ledger) -> Ledger:
-    """Return the ledger after a person has looked at the provider: a failed call is settled."""
-    ledger = structs.replace(ledger, results=structs.replace(ledger.results, wasted=0))
+def resumed(ledger: Ledger, looked_ms: int) -> Ledger:
+    """Return the ledger after a person has looked at the provider: no machine is awaited."""
+    ledger = structs.replace(ledger, results=Results(finished=ledger.results.finished))
     if (request := ledger.open) is not None and request.trouble:
         return _closed(ledger, request, 0)
+    if request is not None and request.joined < request.machines and request.at_ms <= looked_ms:
+        return _closed(ledger, structs.replace(request, trouble=_GIVEN_UP), 0)
     return structs.replace(ledger, failures=0, refusals=0)
 
 
@@ -159,7 +166,9 @@ def outcome_of(request: Request) -> str:
         return f"{request.trouble} {joined} so far.".strip()
     if not request.joined:
         return request.trouble or "No machine joined in time."
-    return f"{joined}." if request.has_worked else f"{joined}, but none could work."
+    if request.has_worked or request.trouble == _GIVEN_UP:
+        return f"{joined}."
+    return f"{joined}, but none finished a task."
 
 
 def stop_of(ledger: Ledger, spent_until: datetime | None) -> str:
@@ -169,9 +178,9 @@ def stop_of(ledger: Ledger, spent_until: datetime | None) -> str:
     """
     if ledger.results.wasted >= MAX_WASTED:
         return (
-            f"{ledger.results.wasted} machines in a row have ended without finishing a task. If a "
-            "task takes longer than a machine lives, let machines live longer or make tasks "
-            "smaller. Then: flamenco-p2p provider resume"
+            f"{ledger.results.wasted} times in a row, machines have ended without finishing a "
+            "task. If a task takes longer than a machine lives, let machines live longer or make "
+            "tasks smaller. Then: flamenco-p2p provider resume"
         )
     if ledger.is_stopped:
         outcome = next((f" {outcome_of(one)}" for one in ledger.requests if not one.is_open), "")

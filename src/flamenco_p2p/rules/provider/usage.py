@@ -54,11 +54,13 @@ def counted(hours: Hours, now_ms: int, *, running: int, midnight_ms: int, limit:
 class Results(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The present workers that have `finished` a task, and those that have only `begun` some.
 
-    `wasted`: how many machines in a row have ended so while tasks waited.
+    `wasted`: how often in a row machines have ended so. Those that work side by side count once,
+    as one event may end them all: when the first ends, the others are `excused`.
     """
 
     finished: frozenset[str] = frozenset()
     begun: frozenset[str] = frozenset()
+    excused: frozenset[str] = frozenset()
     wasted: int = 0
 
 
@@ -68,12 +70,21 @@ def judged(
     present: Collection[str],
     busy: Collection[str],
     finished: Collection[str],
+    ended: Collection[str],
     is_needed: bool,
+    has_work: bool,
 ) -> Results:
-    """Return the results with what the temporary workers have done. `is_needed`: tasks wait."""
-    all_finished, wasted = results.finished.union(finished), results.wasted
-    begun = (results.begun.union(busy) if is_needed else frozenset(busy)) - all_finished
-    if wasted < MAX_WASTED:  # from then on, a person decides
-        # Only a first task counts: one lasting machine must not excuse all others.
-        wasted = (wasted if all_finished == results.finished else 0) + len(begun - {*present})
-    return Results(finished=all_finished & {*present}, begun=begun & {*present}, wasted=wasted)
+    """Return the results with what the temporary workers have done.
+
+    `ended` ones are still `present`. `is_needed`: tasks wait; `has_work`: they wait or run.
+    """
+    all_finished, alive = results.finished.union(finished), {*present}.difference(ended)
+    begun, excused = results.begun.union(busy) - all_finished, results.excused
+    # Only a first task counts: one lasting machine must not excuse all others.
+    wasted = results.wasted if all_finished == results.finished else 0
+    if has_work and begun - alive - excused:
+        wasted, excused = wasted + 1, results.begun
+    begun &= alive if is_needed else {*busy}  # an idle one's task was canceled or taken over
+    return Results(
+        finished=all_finished & {*present}, begun=begun, excused=excused & begun, wasted=wasted
+    )
