@@ -220,6 +220,14 @@ def test_a_wait_names_the_job_that_holds_up_a_chain(
     assert "“first”, which was canceled" in caplog.text
     with pytest.raises(FarmError, match="“first” must be completed first, but was canceled"):
         third.wait(give_up=True)
+    paused = farm.submit(**echo, paused=True)
+    with pytest.raises(FarmError, match="“first”, which was canceled"):
+        farm.wait([paused, second], 5, give_up=True)
+    paused.cancel()
+    with pytest.raises(TypeError, match="after is given twice"):
+        farm.submit(**echo, after=third, conditions={"after": [{"job_id": second.id}]})
+    with pytest.raises(TypeError, match=r"list of jobs.*'first'"):
+        farm.wait("first")
     for job in (second, third):
         farm.job(job.id).cancel()
     assert [job.status for job in farm.wait(iter((second, third)))] == ["canceled"] * 2

@@ -6,7 +6,8 @@ import asyncio
 import logging
 import math
 import os
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping
+from collections import deque
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from datetime import timedelta
 from pathlib import Path
@@ -37,6 +38,7 @@ log = logging.getLogger("flamenco_p2p")
 _POLL_INTERVAL_S: Final = 2.0  # events only make it faster
 _MIN_INTERVAL_S: Final = 0.1
 _FIRST_LOOK_S: Final = 5.0  # for a node to say that there is nothing to wait for
+_OTHERS_PER_POLL: Final = 5
 _REASON: Final = "asked for by a script"
 
 
@@ -187,7 +189,9 @@ class AsyncJob(JobFields):
         await wait_for_all([self], timeout, give_up=give_up)
         return self
 
-    async def _wait(self, began_s: float, timeout_s: float, *, give_up: bool) -> None:
+    async def _wait(
+        self, began_s: float, timeout_s: float, others: deque[AsyncJob], *, give_up: bool
+    ) -> None:
         delay, end_s = "", began_s + timeout_s
         limit = asyncio.timeout(max(end_s - clock.steady_s(), _FIRST_LOOK_S))
 
@@ -212,6 +216,7 @@ class AsyncJob(JobFields):
                             raise Conflict(f"“{self.name}” is held up. {delay}")
                         log.warning("“%s” is held up. %s", self.name, delay)
                     if not self.is_finished:
+                        await _refuse_held_up(others)
                         must_wait()
                 await self._members.call(self._find_output, patience_s=math.inf)
                 await wait_for_results(self._members, self.id, self._output, notice, log.warning)
@@ -341,10 +346,24 @@ class AsyncJob(JobFields):
 
 
 async def wait_for_all(
-    jobs: Iterable[AsyncJob], limit: float | timedelta | None, *, give_up: bool
+    jobs: Sequence[AsyncJob], limit: float | timedelta | None, *, give_up: bool
 ) -> None:
     """Wait for one job after the other, so that hundreds of them load the farm like one."""
     require("give_up", give_up, bool | int | None, "True or False")
     began_s, timeout_s = clock.steady_s(), seconds("timeout", limit, math.inf)
+    chained = deque(
+        job for job in jobs[1:] if give_up and job.data.get("conditions", {}).get("after")
+    )
     for job in jobs:
-        await job._wait(began_s, timeout_s, give_up=give_up)
+        await job._wait(began_s, timeout_s, chained, give_up=give_up)
+
+
+async def _refuse_held_up(jobs: deque[AsyncJob]) -> None:
+    """Look at the next few of these jobs, in turns. Raises `Conflict` if one is held up."""
+    for _ in range(min(len(jobs), _OTHERS_PER_POLL)):
+        job = jobs.popleft()
+        await job._members.call(job._load, patience_s=math.inf)
+        if why := await job._why_held_up():
+            raise Conflict(f"“{job.name}” is held up. {why}")
+        if not job.is_finished:
+            jobs.append(job)

@@ -166,7 +166,9 @@ async def submit(members: Members, file: AnyPath | None, options: SubmitOptions)
     fields: dict[str, Any] = {"owner": options["owner"]} if options.get("owner") else {}
     conditions = _without_none(options.get("conditions", {}))
     if named := _conditions(options):
-        conditions |= await members.call(named.for_api)
+        for key, value in (await members.call(named.for_api)).items():
+            if conditions.setdefault(key, value) != value:
+                raise TypeError(f"{key} is given twice: by itself, and in conditions.")
     if conditions:
         fields["conditions"] = conditions
     job, output = await _submit(members, file, options, fields)
