@@ -16,7 +16,8 @@ esac
 # Jobs may wait for longer than the farm waits for them, and must not pile up.
 # 75 tells the farm that no machine was started, so it asks again after the cooling time.
 waiting=$(squeue --noheader --user="$(id -u)" --name=flamenco-p2p --states=PENDING --format=%r) || exit 75
-[ -z "$waiting" ] || { echo "Earlier jobs still wait in Slurm's queue: $waiting"; exit 75; }
+cancel="If they cannot start: scancel --me --name=flamenco-p2p --state=PENDING"
+[ -z "$waiting" ] || { echo "Earlier jobs still wait in Slurm's queue: $waiting. $cancel"; exit 75; }
 
 # Only these variables go along: the others describe this machine's node.
 export FLAMENCO_P2P_JOIN="$FLAMENCO_JOIN" FLAMENCO_P2P_CODE="$link"

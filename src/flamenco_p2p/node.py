@@ -185,10 +185,13 @@ class _Node:
             wake_machines=cluster.membership.wake_machines,
             is_provisional=lambda: cluster.status.view().provisional,
         )  # fmt: skip
+        from flamenco_p2p.worker.process_registry import ProcessRegistry
+
         hooks = HookContext(
             node=self.id, data_dir=self.folder.path, reads=reads, settings=self.settings,
             output_folders=lambda: self.output_folders, url=lambda: self.server.url,
             public_url=self._manager_url,
+            commands=ProcessRegistry(self.folder.path / "hooks" / "commands"),
         )  # fmt: skip
         self.integrations = Integrations(
             hooks, self.config, self.bus, cluster, self.manager, previews=self.previews,
@@ -374,6 +377,7 @@ class _Node:
 
 def _import_optional_parts(config: Config) -> None:
     """Import what only some nodes need. This takes a while, so do it before it is used."""
+    import_module("flamenco_p2p.worker.process_registry")  # for the commands of hooks
     if config.discovery and not config.solo:
         import_module("flamenco_p2p.cluster.discovery.mdns")
     if config.worker:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+import signal
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterator
@@ -68,12 +69,20 @@ def test_a_requested_machine_renders_hands_over_and_is_forgotten(
     assert calls.read_text().count('"id"') == 2  # of one request and its job
 
 
-def test_an_idle_node_leaves_by_itself(studio: Studio, tmp_path: Path) -> None:
+def test_an_idle_node_leaves_by_itself_but_not_while_it_starts(
+    studio: Studio, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (slow := tmp_path / "blender").write_text(
+        '#!/bin/sh\n[ -e "$0.answered" ] || sleep 3\ntouch "$0.answered"\necho Blender 4.2.0\n'
+    )
+    slow.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     options = ("--host", "127.0.0.1", "--port", "0", "--no-discovery", "--leave-after", "1s")
     done = Terminal(tmp_path).run_apart(
         "--data-dir", "cloud", "--temporary", "--join", studio.url, *options
     )
     assert "there was nothing to do for 1 second" in done.stdout
+    assert (tmp_path / "blender.answered").exists()
 
 
 def test_a_failed_request_is_shown_and_only_a_person_ends_the_wait(studio: Studio) -> None:
@@ -107,15 +116,17 @@ def test_a_call_that_the_end_of_the_node_cuts_off_is_a_failed_one(
         assert "provider resume" in " ".join(studio.run("provider").split())
 
 
+def living_processes() -> set[int]:
+    return {one.pid for one in psutil.process_iter(["status"]) if one.info["status"] != "zombie"}
+
+
 def test_a_hung_command_ends_with_its_provider_and_the_next_one_is_asked(
     studio: Studio, tmp_path: Path
 ) -> None:
     (children := tmp_path / "children").touch()
 
     def running() -> list[bool]:
-        alive = {
-            one.pid for one in psutil.process_iter(["status"]) if one.info["status"] != "zombie"
-        }
+        alive = living_processes()
         return [int(pid) in alive for pid in children.read_text().split()]
 
     hangs = ("--", "sh", "-c", 'sleep 600 & echo $! >>"$0"; wait', children)
@@ -129,6 +140,24 @@ def test_a_hung_command_ends_with_its_provider_and_the_next_one_is_asked(
     patiently(lambda: running() == [False, False], 30)
     studio.run("provider", "set", *hangs)
     patiently(lambda: running() == [False, False, True], 30)
+
+
+def test_the_next_start_ends_the_commands_of_a_killed_node(tmp_path: Path) -> None:
+    """Shown with a hook, which runs like the provider, but at once."""
+    terminal = Terminal(tmp_path)
+    record = terminal.data_dir / "hooks" / "commands" / "running.json"
+    terminal.start("--no-worker")
+    try:
+        terminal.run("hooks", "add", "hangs", "--event", "job-submitted", "--", "sleep", "60")
+        with terminal.api() as api:
+            submit(api, "shot")
+        patiently(record.exists, 20)
+        pid = json.loads(record.read_text())[0][0]
+    finally:
+        terminal.stop(signal.SIGKILL)
+    assert pid in living_processes()
+    with studio_in(terminal.data_dir):
+        patiently(lambda: pid not in living_processes(), 20)
 
 
 def test_a_command_is_checked_and_shown_and_a_late_limit_gets_a_hint(
@@ -250,6 +279,13 @@ def test_an_instance_uses_docker_only_after_its_boot_and_always_powers_off(tmp_p
         "docker login", f"password of eu-west-1 for {registry}", "docker run", "off now",
     ]  # fmt: skip
     assert "off now" in run_with_stand_ins(tmp_path, {"systemd-run": "exit 1"}, "boot")[1]
+
+
+def test_slurm_jobs_that_can_never_start_get_a_remedy(tmp_path: Path) -> None:
+    programs = {"id": "echo 1", "squeue": "echo PartitionTimeLimit"}
+    status, text = run_with_stand_ins(tmp_path, programs, ROOT / "examples" / "start_on_slurm.sh")
+    assert status == 75
+    assert re.search("PartitionTimeLimit.*scancel", text.splitlines()[-1])
 
 
 def test_the_job_for_kubernetes_fits_its_schema_and_pods_do_not_pile_up(tmp_path: Path) -> None:

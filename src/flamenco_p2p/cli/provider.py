@@ -55,6 +55,11 @@ def _show(*, as_json: bool) -> None:
     if "hours_today" in status:  # a manager of version 0.2.0 does not count them
         limit = f" of at most {most}" if (most := status["hours_per_day"]) else ", without a limit"
         print_line(f"Machine hours today: {status['hours_today']:g}{limit}.")
+    elif status["is_set"]:
+        print_line(
+            "Machine hours have no limit, as the manager's version knows none. Update it, then: "
+            f"flamenco-p2p settings {PROVIDER_HOURS} {DEFAULT_HOURS}"
+        )
     for line in (status["summary"], *status["trouble"].splitlines()):
         print_line(line)
     rows = [
@@ -145,7 +150,7 @@ def off() -> None:
 @provider.command()
 @farm_options
 def resume(*, as_json: bool) -> None:
-    """Go on after failed requests, and count silent machines no longer.
+    """Go on after failed requests, and count silent or missing machines no longer.
 
     First make sure that none of these machines runs.
     """

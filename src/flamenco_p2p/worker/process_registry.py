@@ -1,4 +1,4 @@
-"""Remember the worker's running programs on disk, so that a restart can end what a crash left."""
+"""Remember running programs on disk, so that a restart can end what a crash left."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class ProcessRegistry:
         """End programs that a crashed worker left behind, and delete their temporary files."""
         left = await asyncio.to_thread(read_json, self._path, list[tuple[int, float]], warns=True)
         for pid in await process.kill_orphans(left or []):
-            log.info("ended process %d, which a previous run of this worker had started", pid)
+            log.info("ended process %d, which a previous run of this node had started", pid)
         await asyncio.to_thread(delete_abandoned)
         with suppress(OSError):
             await asyncio.to_thread(self._path.unlink, missing_ok=True)

@@ -25,7 +25,7 @@ _OWN: Final = re.compile(
             rf"(attic|worker/attic)/({_DATABASE}|outbox\.sqlite)\.[0-9]+{_SIDE}",
             rf"snapshots/([0-9]{{19}}\.{_SHA}\.db|unfinished){_SIDE}",
             rf"incoming/{_SHA}\.(db|part){_SIDE}",
-            r"hooks/[a-z0-9_-]+\.json(\.part)?",
+            r"hooks/([a-z0-9_-]+|commands/running)\.json(\.part)?",
             r"logs/(node\.log(\.[0-9]+)?|last-failure\.txt)",
             rf"worker/(outbox\.sqlite{_SIDE}|(credentials|running)\.json(\.part)?)",
             rf"job-files/job-[0-9a-f]{{4}}/{_ID}",

@@ -155,6 +155,7 @@ async def _run_command(
             status = await process.run(
                 command.argv, on_output=keep, on_line=lambda _: asyncio.sleep(0),
                 cwd=Path(command.folder), env={**os.environ, **variables}, on_stdin=write,
+                on_start=context.commands.add, on_end=context.commands.remove,
             )  # fmt: skip
     except process.CannotStart as error:
         raise NothingDone(end_sentence(f"The node {error}")) from None

@@ -21,12 +21,14 @@ from flamenco_p2p.store.reads.farm import FarmReads
 
 if TYPE_CHECKING:
     from flamenco_p2p.integrations.hooks.runner import HookRunner
+    from flamenco_p2p.worker.process_registry import ProcessRegistry
 
 
 class HookContext(Struct, frozen=True, kw_only=True):
     """What hooks need of their node.
 
     `url`: its address on this machine; `public_url`: that of the farm for other machines.
+    `commands`: those of hooks and the provider that run.
     """
 
     node: NodeId
@@ -36,6 +38,7 @@ class HookContext(Struct, frozen=True, kw_only=True):
     output_folders: Callable[[], OutputFolders]
     url: Callable[[], str]
     public_url: Callable[[], str]
+    commands: ProcessRegistry
 
 
 class HookService:
@@ -70,7 +73,9 @@ class HookService:
 
     async def run(self) -> None:
         """Run the hooks, until cancelled."""
+        await self._context.commands.kill_orphans()
         async with asyncio.TaskGroup() as group:
+            group.create_task(self._context.commands.save_changes())
             while True:
                 self._changed.clear()
                 wanted = self._own_hooks()

@@ -31,6 +31,8 @@ log = logging.getLogger(__name__)
 ROUND_S: Final = 1.0
 _POLL_S: Final = 0.2
 _SIGN_OFF_S: Final = 5.0
+_START_S: Final = 600.0  # for the search for Blender, which is no idle time
+_NOT_STARTED: Final = (WorkerStatus.STARTING, WorkerStatus.OFFLINE)
 _STALLED_S: Final = 120.0  # without another result being copied
 
 
@@ -104,13 +106,17 @@ class TemporaryNode:
 
     async def _watch_work(self) -> None:
         watch, reason = IdleWatch(self._leave_after_s, clock.steady_s()), ""
+        starts_until_s = clock.steady_s() + _START_S
         while not reason:
             await clock.aligned_sleep(ROUND_S)
+            is_starting = clock.steady_s() < starts_until_s
+            if any(one.status not in _NOT_STARTED for one in self._own_workers()):
+                starts_until_s = clock.steady_s()
             is_busy = self._had_task or any(map(self._is_at_work, self._own_workers()))
             self._had_task = False
             has_manager = self._cluster.manager() is not None
             reason = watch.reason_to_leave(
-                clock.steady_s(), is_busy=is_busy, has_manager=has_manager
+                clock.steady_s(), is_busy=is_busy or is_starting, has_manager=has_manager
             )
         self._leave(reason)
 
