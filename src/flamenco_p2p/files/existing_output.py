@@ -28,17 +28,23 @@ class FolderRecords(Protocol):
     def deliveries_in(self, folder: Path) -> Mapping[str, frozenset[Blob]]:
         """Return the delivered files by their paths below a folder."""
 
-    def release(self, folder: Path, files: Mapping[str, Blob]) -> None:
+    def release(self, folder: Path, files: Mapping[str, Blob], *, of_jobs: bool = True) -> None:
         """Let any job replace what was delivered into a folder, and these files."""
 
 
 def existing_output(
-    wanted: ExistingOutputWanted, records: FolderRecords, *, writes_there: bool
+    wanted: ExistingOutputWanted,
+    records: FolderRecords,
+    *,
+    writes_there: bool,
+    by_node: bool = False,
 ) -> ExistingOutput:
     """Return which files exist. If only the farm's do, or as agreed, let the next job replace them.
 
     `writes_there`: machines write into the folder themselves. If they skip frames that exist, these
-    are renamed. Raises `InvalidPath` for names that lead out of the folder.
+    are renamed. Raises `InvalidPath` for names that lead out of the folder. `by_node`: a node
+    delivers the results. With *Overwrite*, it replaces those of earlier jobs, but not of later
+    ones, so it has to know whose they are.
     """
     folder = Path(wanted.folder)
     written = (*wanted.names, *(() if writes_there else wanted.passes))
@@ -52,7 +58,8 @@ def existing_output(
     unrecorded = [name for name in names if not _is_one_of(folder / name, delivered.get(name, ()))]
     others = [name for name in unrecorded if not has_output_mark(str(folder / name))]
     if not writes_there and (wanted.replace or not others):
-        records.release(folder, {name: _blob_of(folder / name) for name in unrecorded})
+        files = {name: _blob_of(folder / name) for name in unrecorded}
+        records.release(folder, files, of_jobs=not (by_node and wanted.overwrites))
     return ExistingOutput(existing=names, others=others)
 
 

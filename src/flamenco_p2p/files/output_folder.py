@@ -159,7 +159,7 @@ def deliver_file(
     `Unwritable` and `DiskNotMounted`. The call can be repeated after these errors and after a
     crash. The file's name is durable after `flush_folders`.
     """
-    names = _name_candidates(folder, path, platform)
+    names = name_candidates(folder, path, platform)
     for name in names:
         try:
             with _on_disk(disk, folder, name):
@@ -179,7 +179,7 @@ def flush_folders(folder: Path, files: Iterable[DeliveredFile]) -> None:
         raise Unwritable(folder, error) from error
 
 
-def _name_candidates(folder: Path, path: str, platform: str) -> list[str]:
+def name_candidates(folder: Path, path: str, platform: str) -> list[str]:
     """Return the file's name for this platform, for disks with Windows' rules, and a short one."""
     names = [delivered_path(validate_file_path(path), each) for each in (platform, "windows")]
     if len(f"{folder}/{names[-1]}") + _PART_LENGTH > MAX_PATH:
@@ -254,7 +254,7 @@ def find_lost_folder(
 
     That is the output folder, or one below it. Raises `InvalidPath`.
     """
-    for name in _name_candidates(folder, path, platform):
+    for name in name_candidates(folder, path, platform):
         for parent in reversed(PurePosixPath(name).parents):
             if _is_missing(folder / parent):
                 start = "" if parent == PurePosixPath() else f"{parent}/"
@@ -275,7 +275,7 @@ def _is_missing(folder: Path) -> bool:
 
 def find_delivered(folder: Path, path: str, blob: Blob, platform: str) -> Path | None:
     """Return where `deliver_file` has delivered a blob, if it is still there and unchanged."""
-    for name in _name_candidates(folder, path, platform):
+    for name in name_candidates(folder, path, platform):
         for number in range(MAX_ALTERNATIVE_NAMES):
             target = folder / name
             target = target.with_name(_alternative_name(target.name, number))

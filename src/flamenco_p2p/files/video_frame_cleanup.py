@@ -6,6 +6,7 @@ loses none of them. Everything here blocks.
 
 from __future__ import annotations
 
+import os
 from contextlib import suppress
 from pathlib import Path
 
@@ -14,6 +15,11 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.integrity_mark import sha256_of
 from flamenco_p2p.files.output_folder import DeliveryRecords
 from flamenco_p2p.rules.frames.output_paths import VIDEO_FRAMES
+
+
+def has_video_frames(path: Path) -> bool:
+    """Return whether frames wait for this file; without *File Extensions*, nothing else tells."""
+    return os.path.isdir(path.with_name(path.stem + VIDEO_FRAMES))  # noqa: PTH112 -- never raises
 
 
 def delete_video_frames(folder: Path, beside: Path, records: DeliveryRecords) -> None:

@@ -24,12 +24,13 @@ from flamenco_p2p.files.output_folder import (
     deliver_file,
     find_lost_folder,
     flush_folders,
+    name_candidates,
     require_mounted,
 )
-from flamenco_p2p.files.video_frame_cleanup import delete_video_frames
+from flamenco_p2p.files.video_frame_cleanup import delete_video_frames, has_video_frames
 from flamenco_p2p.rules.files.platform_file_names import delivered_path
 from flamenco_p2p.rules.frames.image_slices import is_range_file
-from flamenco_p2p.rules.frames.output_paths import VIDEO_FRAMES, is_video
+from flamenco_p2p.rules.frames.output_paths import VIDEO_FRAMES, is_image, is_video
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.files import JobWithFiles, UndeliveredResults
 from flamenco_p2p.store.reads.results import PAGE
@@ -363,8 +364,9 @@ class Delivery(TransferPart):
             if not is_range_file(file.path)
         ]
         flush_folders(folder, delivered)
-        for file in (one for one in delivered if is_video(one.path.name)):
-            self._videos[job] = folder, file.path.parent
+        for path in (one.path for one in delivered):
+            if is_video(path.name) or (not is_image(path.name) and has_video_frames(path)):
+                self._videos[job] = folder, path.parent
 
     def _deliver_file(
         self, job: JobId, folder: Path, disk: Path | None, file: OutputFile, earlier: Set[Blob]
@@ -380,8 +382,8 @@ class Delivery(TransferPart):
             self._lost_folders = self._output_folders.lost_folders()
         with self._path_locks[hash(file.path.lower()) % len(self._path_locks)]:
             if (own := self._jobs.get(job)) is not None and own.overwrites:
-                path = delivered_path(file.path, self._platform)
-                records.take_over(folder, path, lambda other: self._is_before(other, own))
+                for path in name_candidates(folder, file.path, self._platform):
+                    records.take_over(folder, path, lambda job: self._gives_way(job, own, file))
             delivered = deliver_file(
                 folder, file.path, file.blob, self._blobs.path(file.blob), records, self._platform,
                 disk=disk, earlier=earlier,
@@ -395,6 +397,12 @@ class Delivery(TransferPart):
             )  # fmt: skip
         return delivered
 
-    def _is_before(self, job: JobId, later: JobWithFiles) -> bool:
-        """Return whether a job was submitted before another one, or is deleted."""
-        return (known := self._jobs.get(job)) is None or known.created_ms < later.created_ms
+    def _gives_way(self, job: JobId, later: JobWithFiles, file: OutputFile) -> bool:
+        """Return whether a job was submitted before another one, or is deleted.
+
+        The preview videos of unrelated scenes may have one name, which nobody has chosen.
+        """
+        if (known := self._jobs.get(job)) is None:
+            return True
+        is_unrelated = known.scene != later.scene and known.output_path != later.output_path
+        return known.created_ms < later.created_ms and not (is_unrelated and is_video(file.path))

@@ -89,7 +89,7 @@ async def find_existing_output(request: web.Request) -> ExistingOutput:
     shared = farm.manager.settings.shared_folders
     mode = choose_transfer_mode(wanted.blendfile, shared, wanted.way).mode
     return await asyncio.to_thread(
-        existing_output, wanted, farm.output_folders, writes_there=mode == "shared"
+        existing_output, wanted, farm.output_folders, writes_there=mode == "shared", by_node=True
     )
 
 

@@ -46,6 +46,11 @@ def expected_image_paths(pattern: str, frames: Iterable[int]) -> dict[int, str]:
     return {frame: _IMAGE_EXTENSION.sub("", frame_path(pattern, frame)) for frame in frames}
 
 
+def is_image(path: str) -> bool:
+    """Return whether a file has the extension of one of Blender's images."""
+    return _IMAGE_EXTENSION.search(path) is not None
+
+
 def is_video(path: str) -> bool:
     """Return whether a file has the extension of one of Blender's videos."""
     return _VIDEO.search(path) is not None

@@ -141,15 +141,15 @@ class OutputFolders:
         if missing and (disk is None or is_mounted(disk)):
             self._database.run(lambda db: db.executemany(SQL["forget_delivery"], missing))
 
-    def release(self, folder: Path, files: Mapping[str, Blob]) -> None:
+    def release(self, folder: Path, files: Mapping[str, Blob], *, of_jobs: bool = True) -> None:
         """Let any job replace what was delivered into a folder, and these files.
 
-        Each is replaced only while it is unchanged.
+        Each is replaced only while it is unchanged. `of_jobs`: else the files of jobs stay theirs.
         """
         place = self._text(folder)
 
         def release(db: sqlite3.Connection) -> None:
-            db.execute(SQL["release"], (ANY_JOB, place))
+            db.execute(SQL["release"], (ANY_JOB, place, of_jobs))
             db.executemany(
                 SQL["begin_delivery"],
                 [(place, path, ANY_JOB, *blob) for path, blob in files.items()],

@@ -57,6 +57,8 @@ class JobWithFiles(Struct, frozen=True):
     checkout: Checkout
     ended: bool
     created_ms: int
+    scene: str | None  # with its file
+    output_path: str | None
     overwrites: bool
     has_work: bool
 
@@ -239,9 +241,15 @@ class FileReads(ResultReads):
         rows, successors = db.execute(FILES["travelling"]), _successors(db)
         return [
             JobWithFiles(
-                job, _present_checkout(text, successors), bool(ended), ms, *map(bool, flags)
+                job,
+                _present_checkout(text, successors),
+                bool(ended),
+                ms,
+                scene,
+                path,
+                *map(bool, flags),
             )
-            for job, text, ended, ms, *flags in rows
+            for job, text, ended, ms, scene, path, *flags in rows
         ]
 
     @query

@@ -106,6 +106,10 @@ SELECT job_id, checkout,
                         WHERE tasks.job_id = jobs.job_id AND away = 1),
        created_ms,
        CASE WHEN json_valid(CAST(settings AS TEXT))
+            THEN json_extract(CAST(settings AS TEXT), '$.blendfile', '$.scene') END,
+       CASE WHEN json_valid(CAST(settings AS TEXT))
+            THEN json_extract(CAST(settings AS TEXT), '$.render_output_path') END,
+       CASE WHEN json_valid(CAST(settings AS TEXT))
             THEN json_type(CAST(settings AS TEXT), '$.overwrite') = 'true' END,
        status NOT IN ('completed', 'failed', 'canceled')
   FROM jobs
