@@ -131,6 +131,8 @@ function lastTask(settings, image, isSliced) {
 /** Return a name without the signs that some system or Blender gives a meaning in paths. */
 const inFileName = (name) => name.replace(/[\x00-\x1f"#%*/:<>?\\{|}]/g, (sign) => `%${sign.charCodeAt(0).toString(16)}`);
 
+const inFolderName = (name) => inFileName(name).replace(/\.$/, "%2e");
+
 function blender(settings, { camera }, frameArguments) {
   return {
     exe: "{blender}",
@@ -138,6 +140,7 @@ function blender(settings, { camera }, frameArguments) {
     argsBefore: [],
     blendfile: settings.blendfile,
     ...(settings.shown_file ? { shownFile: settings.shown_file } : {}),
+    outputRules: "fixed=image" + (namesIn(settings.cameras).length > 1 ? `&camera=${encodeURIComponent(inFolderName(camera))}` : ""),
     args: [
       ...sceneArguments(settings),
       "--python-expr", SAVING,

@@ -62,6 +62,18 @@ const JOB_TYPE = {
       description: "Where File Output nodes save below the output root; by default, beside the frames",
     },
     {
+      key: "output_rules", type: "string", required: false, visible: "hidden",
+      description: "How machines find the places for paths that change while the scene is rendered",
+    },
+    {
+      key: "frame_files", type: "string", required: false, visible: "hidden",
+      description: "The files of frames below the output root, if the output path does not tell: in each line, a first frame and a name",
+    },
+    {
+      key: "no_extension", type: "bool", required: false, visible: "hidden",
+      description: "Whether frames are saved without the extension of their format",
+    },
+    {
       key: "other_files", type: "string", required: false, visible: "hidden",
       description: "The files below the output root that the job saves besides its frames, one in each line",
     },
@@ -196,6 +208,8 @@ const pythonText = (text) =>
   `'${Array.from(text, (sign) => "\\U" + sign.codePointAt(0).toString(16).padStart(8, "0")).join("")}'`;
 
 function blender(settings, pattern, chunk, also = "") {
+  const fixed = also ? "fixed=test" : isVideo(settings) && "fixed=video";
+  const outputRules = [!also && settings.output_rules, fixed].filter(Boolean).join("&");
   return {
     exe: "{blender}",
     exeArgs: "{blenderArgs}",
@@ -203,9 +217,11 @@ function blender(settings, pattern, chunk, also = "") {
     blendfile: settings.blendfile,
     ...(settings.shown_file ? { shownFile: settings.shown_file } : {}),
     ...(settings.node_folders && !also ? { nodeFolders: settings.node_folders } : {}), // not for small test frames
+    ...(outputRules ? { outputRules } : {}),
     args: [
       ...sceneArguments(settings),
       "--python-expr", savingOfFrames(settings, pattern) + also,
+      ...(settings.no_extension && !also ? ["--use-extension", "0"] : []),
       "--render-output", pattern,
       "--render-format", isVideo(settings) ? "PNG" : settings.format,
       "--render-frame", chunk.replaceAll("-", ".."), // Blender's syntax for ranges
@@ -229,7 +245,7 @@ function videoTask(settings, folder) {
   task.addCommand(author.Command("frames-to-video", {
     exe: "ffmpeg",
     fps: settings.fps,
-    inputGlob: path.join(folder, `*${extensionOf(settings)}`),
+    inputGlob: path.join(folder, settings.no_extension ? "*" : `*${extensionOf(settings)}`),
     outputFile: path.join(settings.video_folder || folder, `${stem}-${rangeInFileName(frames)}.mp4`),
     args: [
       "-c:v", "h264",

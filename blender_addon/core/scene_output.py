@@ -5,7 +5,7 @@ program's `submit` runs this file, too, so it imports nothing of the add-on.
 """
 
 # Paths are texts: symlinks stay as the artist knows them, and there may be many names.
-# ruff: noqa: PTH100, PTH110, PTH116, PTH118, PTH119, PTH120, PTH122, TID251
+# ruff: noqa: PTH100, PTH110, PTH116, PTH117, PTH118, PTH119, PTH120, PTH122, TID251
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ PROBE = 1_234_567  # a frame whose number is recognised in a path
 VIDEO_FRAMES = " (farm frames)"  # ends the name of the folder for the frames of a video
 NODE_FOLDERS = "node_folders"  # job types with this setting tell machines where nodes save
 _LAST_HASHES = re.compile(r"#+(?=[^#/]*$)")
+_CHANGING = re.compile(r"\{(camera_name|resolution_[xy]|fps)\b")  # variables of templates
 _EXTENSIONS = {
     **{"OPEN_EXR": "exr", "OPEN_EXR_MULTILAYER": "exr", "JPEG": "jpg", "JPEG2000": "jp2"},
     **{"TIFF": "tif", "TARGA": "tga", "TARGA_RAW": "tga", "CINEON": "cin", "IRIS": "rgb"},
@@ -48,6 +49,9 @@ class SceneOutput:
     `overwrite`: Blender's setting; without it, frames that exist are not rendered.
     `node_folders`: the paths of File Output nodes below `folder`, by how the nodes name them; ""
     for those that are elsewhere. `passes`: their files below `folder`, with `#` for digits.
+    `files`: the whole paths of frames, each with the frame from which it applies, or of videos; for
+    views, cameras and other endings. `project`: the folder of the .blend. `template`: the output
+    path, if it changes from frame to frame.
     """
 
     folder: str
@@ -57,6 +61,10 @@ class SceneOutput:
     overwrite: bool = True
     node_folders: Mapping[str, str] = field(default_factory=dict)
     passes: tuple[str, ...] = ()
+    files: tuple[tuple[int, str], ...] = ()
+    project: str = ""
+    template: str = ""
+    no_extension: bool = False
 
     @property
     def shown_path(self) -> str:
@@ -66,7 +74,10 @@ class SceneOutput:
     @property
     def settings(self) -> dict[str, Any]:
         """The settings that make a job save its files there; its type may lack some of them."""
-        video = [_below(self.video, self.folder)] if self.video else []
+        video = [*self.file_names(())] if self.video else []
+        files = () if self.video else self.files
+        rules = {"root": self.folder, "project": self.project, "template": self.template}
+        rules = {key: one[:2] + one[2:].replace(os.sep, "/") for key, one in rules.items() if one}
         return {
             "render_output_root": self.folder,
             "render_output_path": self.pattern,
@@ -74,14 +85,21 @@ class SceneOutput:
             "video_folder": os.path.dirname(self.video),
             NODE_FOLDERS: urlencode(self.node_folders),
             "other_files": "\n".join((*video, *self.passes)),
+            "frame_files": "\n".join(f"{at} {_below(path, self.folder)}" for at, path in files),
+            "output_rules": urlencode(rules) if self.project else "",
+            "no_extension": self.no_extension,
         }
 
     def file_names(self, frames: Iterable[int]) -> dict[str, int]:
         """Return the frame of each file below `folder`; of a video, the first one."""
+        files = [(at, _below(one, self.folder)) for at, one in self.files or [(0, self.shown_path)]]
         if self.video:
-            return {_below(self.video, self.folder): min(frames, default=0)}
-        pattern = _below(self.pattern, self.folder)
-        return {_numbered(pattern, frame) + self.extension: frame for frame in frames}
+            return dict.fromkeys((name for _, name in files), min(frames, default=0))
+        names: dict[str, int] = {}
+        for frame in frames:
+            first = max((at for at, _ in files if at <= frame), default=0)
+            names |= {_numbered(name, frame): frame for at, name in files if at == first}
+        return names
 
     def pass_names(self, frames: Iterable[int]) -> list[str]:
         """Return the files of File Output nodes below `folder`."""
@@ -93,12 +111,56 @@ def output_of(bpy: Any, scene: Any, *, with_nodes: bool) -> SceneOutput:
     render = scene.render
     output = read_scene_output(
         lambda frame: render.frame_path(frame=frame),
-        render.file_extension,
+        render.file_extension if render.use_file_extension or not with_nodes else "",
         is_video=render.is_movie_format,
         overwrite=render.use_overwrite,
     )
-    nodes = _file_output_nodes(scene) if with_nodes else ()
-    return with_node_outputs(output, [_node_output(bpy, node) for node in nodes])
+    if not with_nodes:
+        return output
+    output = _with_all_names(bpy, scene, output)
+    folders = {output.folder, *(os.path.dirname(path) for _, path in output.files)}
+    if os.path.isabs(start := bpy.path.abspath(output.template.partition("{")[0])):
+        folders.add(os.path.abspath(os.path.dirname(start)))
+    root = os.path.commonpath([*folders])
+    if output.project and any(text.use_module for text in bpy.data.texts):
+        root = _common_folder({root, output.project}) or root  # scripts may save anywhere in it
+    nodes = [_node_output(bpy, node) for node in _file_output_nodes(scene)]
+    return with_node_outputs(replace(output, folder=root), nodes)
+
+
+def _with_all_names(bpy: Any, scene: Any, output: SceneOutput) -> SceneOutput:
+    """Add the names that frames have for each view and camera, to find those that exist."""
+    render, project = scene.render, os.path.dirname(bpy.data.filepath)
+    views = [""]
+    if render.use_multiview and render.image_settings.views_format == "INDIVIDUAL":
+        chosen = render.stereo_views if render.views_format == "STEREO_3D" else render.views
+        views = [view.file_suffix for view in chosen if view.use]
+    path = output.video or _pattern(lambda frame: render.frame_path(frame=frame))
+    cuts, template = {0: path}, ""
+    if not output.video and bpy.app.version >= (4, 5) and _CHANGING.search(render.filepath):
+        stem = os.path.splitext(os.path.basename(bpy.data.filepath))[0]  # a copy has another one
+        template = render.filepath.replace("{blend_name}", re.sub("([{}])", r"\1\1", stem))
+        template = re.sub(r"^\{blend_dir\}[/\\]?", "//", template)
+        markers = [one for one in scene.timeline_markers if one.camera and scene.camera]
+        for at, marker in enumerate(sorted(markers, key=lambda one: one.frame)):
+            parts = path.rsplit(scene.camera.name, template.count("{camera_name}"))
+            name = re.sub(r'[/\\:*?"<>|]', "_", marker.camera.name)
+            cuts[max(0, marker.frame) if at else 0] = name.join(parts)
+    views = views if len(views) > 1 else [""]
+    files = [(at, view.join(os.path.splitext(one))) for at, one in cuts.items() for view in views]
+    return replace(
+        output,
+        files=() if files == [(0, output.shown_path)] else tuple(files),
+        project=project,
+        template=template,
+        no_extension=not (render.use_file_extension or output.video),
+    )
+
+
+def _pattern(path_of: Callable[[int], str]) -> str:
+    before, _, after = path_of(PROBE).rpartition(str(PROBE))
+    digits = len(path_of(0)) - len(before) - len(after)
+    return os.path.abspath(before + "#" * digits + after)
 
 
 def read_scene_output(
@@ -112,9 +174,7 @@ def read_scene_output(
         video = os.path.abspath(path_of(0))
         frames = os.path.join(os.path.splitext(video)[0] + VIDEO_FRAMES, "######")
         return SceneOutput(os.path.dirname(video), frames, video=video)
-    before, _, after = path_of(PROBE).rpartition(str(PROBE))
-    digits = len(path_of(0)) - len(before) - len(after)
-    pattern = os.path.abspath(before + "#" * digits + after.removesuffix(extension))
+    pattern = _pattern(path_of).removesuffix(extension)
     return SceneOutput(os.path.dirname(pattern), pattern, extension, overwrite=overwrite)
 
 
@@ -161,8 +221,19 @@ def _existing(folder: str) -> str:
     return folder
 
 
-def _file_output_nodes(scene: Any) -> Iterator[Any]:
-    """Yield the nodes that save files when a scene is rendered, also those in groups."""
+def _file_output_nodes(first: Any) -> Iterator[Any]:
+    """Yield the nodes that save files when a scene is rendered, with the scenes of its strips."""
+    scenes = [first]
+    for scene in scenes:  # grows meanwhile
+        yield from _nodes_of(scene)
+        editor = scene.sequence_editor if first.render.use_sequencer else None
+        for strip in getattr(editor, "strips_all", getattr(editor, "sequences_all", ())):
+            if strip.type == "SCENE" and not strip.mute and strip.scene not in (None, *scenes):
+                scenes.append(strip.scene)
+
+
+def _nodes_of(scene: Any) -> Iterator[Any]:
+    """Yield the File Output nodes of a scene's compositor, also those in groups."""
     if hasattr(scene, "compositing_node_group"):  # since Blender 5
         first = scene.compositing_node_group
     else:

@@ -147,6 +147,8 @@ def test_a_node_whose_files_cannot_arrive_in_its_folder_is_named(farm: Farm) -> 
     file = scene(farm.folder / "film", "//", more=NODES.replace("//passes/", "/elsewhere/"))
     done = farm.run("submit", str(file), "--output", "scene", "--paused")
     assert "A File Output node saves to “/elsewhere/”, too far from the frames" in done.stderr
+    done = farm.run("submit", str(file), "--way", "shared", "--paused")
+    assert "saves to “/elsewhere/”, which is not known to be shared" in done.stderr
 
 
 @pytest.mark.parametrize("way", ["peer", "shared"])
@@ -184,3 +186,85 @@ def test_a_result_is_listed_by_the_name_that_it_has_in_the_folder(farm: Farm) ->
     farm.run("resume", "last")
     patiently((file.parent / "shot_0008 (farm).png").exists)
     patiently(lambda: "shot_0008 (farm).png " in farm.run("files", "last").stdout)
+
+
+def test_files_of_one_name_keep_their_own_preview_videos(farm: Farm) -> None:
+    for name, percent in (("a", 100), ("b", 200)):
+        more = f"scene.render.resolution_percentage = {percent}"
+        file = scene(farm.folder / name, f"//../out/{name}_", more=more)
+        farm.run("submit", str(file), "--output", "scene", "--wait", "--frames", "8")
+    assert len(files_below(farm.folder / "out", "*.mp4")) == 2
+
+
+def test_a_third_submission_lets_the_first_job_replace_no_frame_of_the_second(farm: Farm) -> None:
+    file = scene(farm.folder / "film", "//shot_")
+    submit = ("submit", str(file), "--output", "scene", "--frames", "8", *NO_VIDEO)
+    first = farm.answer(*submit, "--paused", "--override", "size=50%")
+    farm.run(*submit, "--wait")
+    second = (file.parent / "shot_0008.png").read_bytes()
+    farm.run(*submit, "--paused")
+    farm.run("resume", first["id"])
+    patiently((file.parent / "shot_0008 (farm).png").exists)
+    assert (file.parent / "shot_0008.png").read_bytes() == second
+
+
+def with_script(code: str) -> str:
+    code = f"import bpy, os\nfrom bpy.app import handlers\n{code}"
+    return f"text = bpy.data.texts.new('own.py'); text.write({code!r}); text.use_module = True\n"
+
+
+DATA_SET = """
+def name(scene, *_):
+    scene.render.filepath = "//take %d/f_" % (scene.frame_current % 2)
+def label(scene, *_):
+    open(bpy.path.abspath("//labels/%d.txt" % scene.frame_current), "w").close()
+    open(bpy.path.abspath("//all.csv"), "a").close()
+    open({far!r}, "w").close()
+    os.rename(scene.render.frame_path(), scene.render.frame_path().replace("/f_", "/g_"))
+handlers.render_pre.append(name)
+handlers.render_write.append(label)
+"""
+
+
+def test_files_that_scripts_name_or_write_arrive_or_are_named(farm: Farm) -> None:
+    more = with_script(DATA_SET.format(far=str(farm.folder / "far.txt")))
+    file = scene(farm.folder / "film", "//out/", more=more)
+    done = farm.run("submit", str(file), "--output", "scene", "--wait")
+    assert results(file.parent) == {
+        "take 0/g_0008.png", "take 1/g_0009.png", "take 0/g_0010.png",
+        "labels/8.txt", "labels/9.txt", "labels/10.txt", "all.csv", "shot.blend",
+    }  # fmt: skip
+    assert (file.parent / "out/shot-8-10.mp4").exists()
+    said = done.stdout + done.stderr
+    assert f"stay on the machine that has rendered them: {farm.folder}" in said
+    assert "one file for several frames: all.csv" in said
+
+
+def test_a_frame_that_leaves_no_file_is_not_done(farm: Farm) -> None:
+    code = "handlers.render_write.append(lambda scene, *_: os.remove(scene.render.frame_path()))"
+    file = scene(farm.folder / "film", "//out/", more=with_script(code))
+    done = farm.run("submit", str(file), "--wait", "--frames", "8-9", *NO_VIDEO, expect=1)
+    assert "left no file to deliver" in done.stdout + done.stderr
+
+
+def test_views_without_extensions_are_skipped_and_named_as_by_blender(farm: Farm) -> None:
+    more = "scene.render.use_multiview, scene.render.use_file_extension = True, False"
+    file = scene(farm.folder / "film", "//f.##.img", overwrite=False, more=more)
+    (file.parent / "f.08_R.img").write_text("earlier")
+    farm.run("submit", str(file), "--output", "scene", "--wait", "--frames", "8-9", *NO_VIDEO)
+    assert results(file.parent) == {"shot.blend", "f.08_R.img", "f.09_L.img", "f.09_R.img"}
+
+
+def test_a_stereo_film_has_a_video_for_each_eye(farm: Farm) -> None:
+    more = "scene.render.image_settings.file_format, scene.render.use_multiview = 'FFMPEG', True"
+    file = scene(farm.folder / "film", "//", more=more)
+    farm.run("submit", str(file), "--output", "scene", "--wait")
+    assert {one.name for one in file.parent.glob("*.mkv")} == {"0008-0010_L.mkv", "0008-0010_R.mkv"}
+
+
+def test_each_camera_of_an_image_has_its_own_passes(farm: Farm) -> None:
+    more = "scene.collection.objects.link(bpy.data.objects.new('side', scene.camera.data))"
+    file = scene(farm.folder / "film", "//", more=NODES + more)
+    settings = "--set", "cameras=Camera, side", "--set", "in_one_piece=true"
+    farm.run("submit", str(file), "--still", "--wait", *settings)
+    assert {one.parent.name for one in files_below(file.parent, "depth_*")} == {"Camera", "side"}

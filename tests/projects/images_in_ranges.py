@@ -279,7 +279,7 @@ def render_frame(folder):
     """Render the frame, with what File Output nodes save, into a folder."""
     scene = bpy.context.scene
     scene.render.filepath = f"{folder}/######"
-    script("file_output_nodes").redirect_file_outputs(str(folder))
+    script("render_outputs").follow_outputs(str(folder))
     if scene.frame_subframe:  # as F12
         scene.render.filepath = f"{folder}/{FRAME:06}"
         bpy.ops.render.render(write_still=True)

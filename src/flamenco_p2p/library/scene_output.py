@@ -15,18 +15,16 @@ from typing import Any, Final
 from flamenco_p2p.disk import replace
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
-from flamenco_p2p.rules.frames.output_paths import backup_path, expected_image_paths, frame_path
+from flamenco_p2p.rules.frames.output_paths import backup_path, frame_path
+from flamenco_p2p.submit.frame_files import frame_files
 
 SCENE: Final = "scene"
 """The value of `--output`; a folder of this name is `./scene`."""
 
 
 def existing_frames(settings: dict[str, Any]) -> dict[int, Path]:
-    """Return the files that have the names of a job's frames. Blocks."""
-    stems = expected_image_paths(settings["render_output_path"], parse_frames(settings["frames"]))
-    extension = settings.get("image_file_extension", "")
-    paths = {frame: Path(f"{stem}{extension}") for frame, stem in stems.items()}
-    return {frame: path for frame, path in paths.items() if path.exists()}
+    """Return a file of each frame that exists; for Blender, one view is enough. Blocks."""
+    return {frame: path for frame, path in frame_files(settings) if path.exists()}
 
 
 def passes_of(settings: Mapping[str, Any]) -> list[Path]:
@@ -40,7 +38,8 @@ def files_to_replace(settings: dict[str, Any]) -> list[Path]:
     """Return the files that have the names of a job's frames, passes or video. Blocks."""
     videos = [path for path in _other_files(settings) if "#" not in path.name]
     others = [path for path in (*videos, *passes_of(settings)) if path.exists()]
-    return [*({} if videos else existing_frames(settings)).values(), *others]
+    frames = () if videos else frame_files(settings)
+    return [*(path for _, path in frames if path.exists()), *others]
 
 
 def _other_files(settings: Mapping[str, Any]) -> list[Path]:

@@ -226,6 +226,16 @@ def distant_passes(path: str) -> Problem:
     return _problem("passes", path, "compositor", sentence, remedy)
 
 
+def unshared_passes(path: str) -> Problem:
+    """Report File Output nodes that save outside the shared folders."""
+    sentence = (
+        f"A File Output node saves to “{path}”, which is not known to be shared: its files may "
+        "stay on the machines that render them."
+    )
+    remedy = "Let it save into a shared folder, or have the job's files copied (--way peer)."
+    return _problem("passes", path, "compositor", sentence, remedy)
+
+
 def no_preview_video(size_bytes: int) -> Problem:
     """Report that the frames which a job skips are too large to be copied for its video."""
     sentence = (

@@ -17,6 +17,7 @@ from flamenco_p2p.rules.frames.output_paths import expected_image_paths
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan import ScanResult
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
+from flamenco_p2p.submit.frame_files import frame_files
 
 MAX_SKIPPED_BYTES: Final = 500_000_000  # each machine waits for them before its first frame
 _FOLDER: Final = "skipped-frames"  # in the checkout
@@ -44,7 +45,12 @@ def _skipped_files(settings: Mapping[str, Any]) -> Iterator[NeededFile]:
     if extension == ".exr" and settings.get("has_previews"):
         extension = ".jpg"
     frames = parse_frames(str(settings["skipped_frames"]))
-    for stem in expected_image_paths(str(settings.get(OUTPUT_PATH_SETTING)), frames).values():
-        path = Path(stem + extension)
-        if path.is_file() and os.access(path, os.R_OK) and path.stat().st_size:
-            yield NeededFile.of(path, f"{_FOLDER}/{path.name}")
+    stems = expected_image_paths(str(settings.get(OUTPUT_PATH_SETTING)), frames).values()
+    paths = [Path(stem + extension) for stem in stems]
+    if settings.get("frame_files") or settings.get("no_extension"):
+        paths += [
+            path for _, path in frame_files({**settings, "frames": settings["skipped_frames"]})
+        ]
+    usable = (one for one in paths if one.is_file() and os.access(one, os.R_OK))
+    for name, path in {one.name: one for one in usable if one.stat().st_size}.items():
+        yield NeededFile.of(path, f"{_FOLDER}/{name}")

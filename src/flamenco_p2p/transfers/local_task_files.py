@@ -27,6 +27,7 @@ from flamenco_p2p.files.storage_errors import StorageError, StorageFull
 from flamenco_p2p.rules.file_sizes import size_text
 from flamenco_p2p.rules.files.checkout_paths import validate_file_path
 from flamenco_p2p.rules.frames.image_slices import is_range_file
+from flamenco_p2p.rules.frames.output_paths import is_image, is_video
 from flamenco_p2p.transfers.awaited_results import TaskInputs, add_awaited_results
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
@@ -278,6 +279,8 @@ class LocalTaskFiles(TransferPart):
 def _check(path: str, source: str) -> None:
     """Raise `Refused` if a result cannot be used."""
     validate_file_path(path)
+    if not (is_image(path) or is_video(path) or Path(source).stat().st_size):
+        return  # such as the labels of a frame that shows nothing
     if check_image(Path(source)) is ImageState.BROKEN:
         raise IncompleteOutput(
             f"The task's result “{path}” is empty or incomplete.",

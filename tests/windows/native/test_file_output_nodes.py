@@ -26,7 +26,7 @@ node.file_output_items.new("RGBA", "c:d")
 image = tree.nodes.new("CompositorNodeRLayers").outputs[0]
 for target in (node, tree.nodes.new("NodeGroupOutput")):
     tree.links.new(image, target.inputs[0])
-runpy.run_path(scripts + "/file_output_nodes.py")["redirect_file_outputs"](outputs)
+runpy.run_path(scripts + "/render_outputs.py")["follow_outputs"](outputs)
 bpy.ops.render.render(animation=True)
 assert (node.directory, node.file_name) == ("//why?/", "a|b_")
 

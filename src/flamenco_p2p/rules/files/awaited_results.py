@@ -95,6 +95,8 @@ def saved_folders(settings: Mapping[str, Any], name: str = "") -> tuple[str, ...
     for _, folder in parse_qsl(str(settings.get("node_folders") or "")):
         folders.append("" if folder == "." else folder)
     folders += map(posixpath.dirname, str(settings.get("other_files") or "").splitlines())
+    for line in str(settings.get("frame_files") or "").splitlines():
+        folders.append(posixpath.dirname(line.partition(" ")[2]))
 
     def before_variables(folder: str) -> str:
         """Variables have other values in each task; braces in the job's `name` are text."""

@@ -49,6 +49,7 @@ from flamenco_p2p.submit.blend.project_files import project_of, project_settings
 from flamenco_p2p.submit.blend.render_visibility import visible_in_render
 from flamenco_p2p.submit.blend.same_frames import same_frame_paths
 from flamenco_p2p.submit.blend.scene_checks import (
+    absolute_node_folders,
     device_need,
     only_reads_texture_cache,
     scene_problems,
@@ -102,6 +103,7 @@ class DependencyTracer:
         self.references: dict[str, list[ResolvedReference]] = defaultdict(list)
         self.links: dict[str, list[tuple[Link, str]]] = {}
         self.found_by_name: list[tuple[str, str]] = []
+        self.node_folders: set[str] = set()
         self.problems: list[Problem] = []
         self.device = NO_DEVICE_NEED
         self.scene_name = ""
@@ -179,6 +181,7 @@ class DependencyTracer:
         self._linked_scene = scene.name if scene.is_linked else b""
         self._reads_texture_cache |= only_reads_texture_cache(blend, scene)
         self.problems += scene_problems(blend, address)
+        self.node_folders.update(absolute_node_folders(blend, scene))
         self.device = join_device_needs(self.device, device_need(blend, address))
 
     def _rendered(self, blend: Blend) -> list[int]:

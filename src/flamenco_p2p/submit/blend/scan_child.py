@@ -89,6 +89,11 @@ def scan(request: ScanRequest) -> Iterator[ScanMessage]:
         found_problems = [one for one in tracer.problems if one.kind not in TRANSFER_PROBLEMS]
         if shared := [_text(folder) for folder in request.shared]:
             found_problems += folder_problems(tracer, shared, problems.not_shared)
+        found_problems += [
+            problems.unshared_passes(path)
+            for path in sorted(tracer.node_folders)
+            if not any(is_inside(path, folder) for folder in shared or [rewriting.root])
+        ]
     lacks_files = any(one.kind == "missing" and one.blocks for one in found_problems)
     yield from _report_problems([*found_problems, *tracer.awaited.notes(lacks_files=lacks_files)])
     awaited = tuple(tracer.awaited.files(rewriting.layout))

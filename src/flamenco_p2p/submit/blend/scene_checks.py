@@ -250,6 +250,24 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
             yield path.decode(errors="replace")
 
 
+def absolute_node_folders(blend: Blend, scene: DataBlock) -> Iterator[str]:
+    """Yield the absolute paths of a scene's File Output nodes, also in its groups and strips."""
+    owners = [scene]
+    for owner in (one for one in owners if not one.is_linked):  # grows meanwhile
+        if owner.name.startswith(b"SC"):
+            nodes = _compositor_nodes(blend, owner)
+            used = [strip[b"scene"] for strip in _rendered_strips(blend, owner)]
+        else:
+            nodes, used = [one for one in owner.pieces if blend.structure(one) == b"bNode"], []
+        used += [node[b"id"] for node in _unmuted(nodes, b"CompositorNodeGroup")]
+        owners += [one for one in map(blend.data_blocks.get, used) if one and one not in owners]
+        for node in _unmuted(nodes, b"CompositorNodeOutputFile"):
+            files = blend.block_at(node[b"storage"])
+            path = "" if files is None else files[b"base_path"].decode(errors="replace")
+            if path and not path.startswith(("//", "{")):
+                yield path
+
+
 def _names_of_files(blend: Blend, node: BlendFileBlock, files: BlendFileBlock) -> Iterator[str]:
     """Yield the paths to which a File Output node saves, without frame number."""
     folder = files[b"base_path"]

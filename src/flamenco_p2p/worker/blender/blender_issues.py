@@ -70,6 +70,9 @@ def _missing_file_pattern(pattern: str, kind: str) -> _IssuePattern:
 
 
 MAYBE_INCOMPLETE: Final = "Something may be missing in the frames."
+SAVED_ELSEWHERE: Final = (
+    "Files outside the job's folders stay on the machine that has rendered them: {0}"
+)
 
 NO_CARD: Final = (
     "The scene is set to GPU Compute, but this machine has no graphics card that Blender can use."
@@ -209,6 +212,23 @@ _PATTERNS: Final = (
         f"This Blender ignores scripts in Open Shading Language. {MAYBE_INCOMPLETE}",
         Effect.WARNING,
     ),
+    _IssuePattern(r"^Saved elsewhere: (.+)", SAVED_ELSEWHERE, Effect.WARNING),
+    _IssuePattern(
+        r"^Saved beside the frames: (.+)",
+        "Files for a folder outside the job's output folder arrive beside the frames: {0}",
+        Effect.WARNING,
+    ),
+    _IssuePattern(
+        r"^One file for all frames: (.+)",
+        "A script seems to write one file for several frames: {0}. It may have only some of them.",
+        Effect.WARNING,
+    ),
+    _IssuePattern(
+        r"^Output path not used: (.+)",
+        "The result has the job's name for it, although a script sets the output path: {0}",
+        Effect.WARNING,
+    ),
+    _IssuePattern(r"^(The files of the node .+ are not delivered: .+)", "{0}", Effect.WARNING),
     _IssuePattern(
         r"^The file name is stamped as a note",
         "The burnt-in file name is a line of the note, so that corner has another layout than in "

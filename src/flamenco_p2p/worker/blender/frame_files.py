@@ -18,7 +18,12 @@ from flamenco_p2p.files.existing_output import move_aside
 from flamenco_p2p.files.image_check import ImageState, check_image
 from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
 from flamenco_p2p.rules.frames.blender_arguments import render_commands
-from flamenco_p2p.rules.frames.output_paths import backup_path, expected_image_paths, frame_path
+from flamenco_p2p.rules.frames.output_paths import (
+    backup_path,
+    expected_image_paths,
+    frame_path,
+    is_backup,
+)
 
 # Formats, by their names in Blender's Python API and on its command line, with the extensions of
 # their files. Blender keeps the longer ones if the path already has them.
@@ -145,6 +150,11 @@ def check_saved_frames(saved: Iterable[str]) -> str | None:
         elif state is ImageState.BROKEN:
             problems.append(f"Blender said it saved {path}, but the file is incomplete: disk full?")
     return " ".join(problems) or None
+
+
+def has_files(folder: str) -> bool:
+    """Return whether there is a result anywhere below a folder. Blocks."""
+    return any(not is_backup(name) for _, _, names in os.walk(folder) for name in names)
 
 
 def file_identity(path: str) -> tuple[int, ...]:

@@ -29,6 +29,7 @@ from flamenco_p2p.worker.blender.blender_issues import (
 # Blender 5 puts a time and a category before the message: `00:00.327  render           | Saved: …`.
 _LINE_PREFIX: Final = r"(?:^\s*|render +\| +)"
 _SAVED: Final = lazy_pattern(_LINE_PREFIX + r"Saved: '(.+)'")
+_REMOVED: Final = "A script has removed: "  # by scripts/render_outputs
 _FRAME_TIME: Final = lazy_pattern(
     _LINE_PREFIX + r"Time: ([0-9:]+[0-9.]*)(?: \(Saving: ([0-9:]+[0-9.]*)\))?"
 )
@@ -79,6 +80,8 @@ class BlenderOutput:
         self._secondary = secondary
         self._timed = self._written = 0
         self.saved: list[str] = []
+        self.removed: set[str] = set()
+        """Files that scripts have renamed or deleted."""
         self.doubtful: list[str] = []
         """Frames that were saved after an error that fails the task."""
         self._issues: list[BlenderIssue] = []
@@ -120,6 +123,11 @@ class BlenderOutput:
         if _READ_BLEND.search(line):
             self._file_read = True
             return ParsedLine()
+        return self._parse_message(line)
+
+    def _parse_message(self, line: str) -> ParsedLine:
+        if line.startswith(_REMOVED):
+            self.removed.add(line.removeprefix(_REMOVED))
         exception_issue = self._parse_traceback(line)
         issue = self._find_issue(line) or exception_issue
         self._remember_error(line, issue)

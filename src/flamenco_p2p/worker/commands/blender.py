@@ -30,7 +30,7 @@ from flamenco_p2p.worker.commands.parameters import Parameters
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs
 
 _SCRIPTS: Final = Path(__file__).parents[1] / "blender" / "scripts"
-_PASSES_SCRIPT: Final = _SCRIPTS / "file_output_nodes.py"
+_OUTPUTS_SCRIPT: Final = _SCRIPTS / "render_outputs.py"
 _SCENE_SCRIPT: Final = _SCRIPTS / "scene_settings.py"
 _OVERRIDES_SCRIPT: Final = _SCRIPTS / "held_overrides.py"
 _SERVER_SCRIPT: Final = _SCRIPTS / "frame_server.py"
@@ -87,7 +87,7 @@ async def _render(
     own_args = parameters.arguments("exeArgs")
     profile = await asyncio.to_thread(artist_profile.find_profile, context.folders)
     shown_file = parameters.optional_text("shownFile")
-    node_folders = parameters.optional_text("nodeFolders")
+    node_folders, rules = map(parameters.optional_text, ("nodeFolders", "outputRules"))
     if not blendfile:
         before, args = [], [*before, *args]
 
@@ -105,7 +105,7 @@ async def _render(
         program,
         [
             *begin,
-            *_file_output_arguments(context, node_folders),
+            *_output_arguments(context, node_folders, rules),
             *before,
             *file,
             *_portable_arguments(args),
@@ -147,6 +147,8 @@ async def _render(
                 "batch_limit_s": BATCH_LIMIT_S if is_batch else None,
                 "outputs": None if context.folders is None else context.folders.outputs,
                 "node_folders": node_folders,
+                "checkout": None if context.folders is None else context.folders.checkout,
+                "output_rules": rules,
                 **_image_request(image, request.setup, context),
             },
         )
@@ -241,12 +243,14 @@ def early_command_line(
     return _without_file(program, parameters.arguments("exeArgs"))
 
 
-def _file_output_arguments(context: CommandContext, node_folders: str) -> Sequence[str]:
+def _output_arguments(context: CommandContext, node_folders: str, rules: str) -> Sequence[str]:
     """Return arguments that make Blender save all results of the job in its output folder."""
-    if context.folders is None:
+    folders = context.folders
+    if folders is None and not rules:
         return ()
-    outputs = context.folders.outputs
-    return script_call_arguments(_PASSES_SCRIPT, "redirect_file_outputs", outputs, node_folders)
+    outputs, checkout = ("", "") if folders is None else (folders.outputs, folders.checkout)
+    values = outputs, node_folders, checkout, rules
+    return script_call_arguments(_OUTPUTS_SCRIPT, "follow_outputs", *values)
 
 
 def _formats(args: Sequence[str]) -> tuple[str, ...]:

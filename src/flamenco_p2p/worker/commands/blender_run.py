@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import signal
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
+from glob import escape
 from itertools import takewhile
 from pathlib import Path, PurePath
 from typing import Any, Final
@@ -16,10 +18,16 @@ import msgspec
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender.blender_issues import BlenderIssue, Effect, lacks_something
+from flamenco_p2p.worker.blender.blender_issues import (
+    SAVED_ELSEWHERE,
+    BlenderIssue,
+    Effect,
+    lacks_something,
+)
 from flamenco_p2p.worker.blender.frame_files import (
     check_saved_frames,
     file_identity,
+    has_files,
     mark_as_farms,
     matching_files,
     move_doubtful_frames_aside,
@@ -261,6 +269,8 @@ class BlenderRun:
             if context.folders is None:
                 await asyncio.to_thread(mark_as_farms, path)
             await context.saved(path)
+            if self._is_lost(path):
+                await self._remark(SAVED_ELSEWHERE.format(PurePath(path).parent))
         if parsed.kept is not None:
             context.skipped(await _absolute(parsed.kept))
         if parsed.progress is not None:
@@ -291,6 +301,28 @@ class BlenderRun:
         self._remarked.add(kind)
         await self._context.remark(sentence)
 
+    def _is_lost(self, path: str) -> bool:
+        """Return whether a saved file is in no folder from which it is delivered."""
+        folders, file = self._context.folders, PurePath(os.path.normpath(path))
+        if folders is None or any(map(file.is_relative_to, (folders.outputs, folders.checkout))):
+            return False
+        return not self._saves_elsewhere(folders.outputs)
+
+    def _saves_elsewhere(self, outputs: str) -> bool:
+        """Return whether the job itself names a folder that is not delivered."""
+        return not all(PurePath(one).is_relative_to(escape(outputs)) for one in self._patterns)
+
+    def _check_files(self) -> str | None:
+        """Return what is wrong with the files that Blender has saved. Blocks."""
+        output, folders = self._output, self._context.folders
+        kept = [one for one in output.saved if os.path.normpath(one) not in output.removed]
+        if (problem := check_saved_frames(kept)) or folders is None or not self._frames:
+            return problem
+        if self._saves_elsewhere(folders.outputs) or has_files(folders.outputs):
+            return None
+        where = f" Blender saved {output.saved[-1]}." if output.saved else ""
+        return f"The render left no file to deliver.{where} Check the output path, and the scripts."
+
     async def _judge(self, status: int) -> None:
         """Raise `CommandFailed` if Blender crashed, reported an error or did not save frames."""
         output = self._output
@@ -305,7 +337,7 @@ class BlenderRun:
                 f"only {output.frames} of {self._frames} frames" if output.frames else "no frame"
             )
             raise CommandFailed(f"Blender rendered {count}. {reason}")
-        if problem := await asyncio.to_thread(check_saved_frames, output.saved):
+        if problem := await asyncio.to_thread(self._check_files):
             raise CommandFailed(problem)
         await self._name_artists_file()
 

@@ -84,8 +84,8 @@ def sound_runs(frames: Sequence[int], per_second: float) -> list[tuple[int, int]
 
 async def run_in_blender(
     request: VideoRequest, source: RenderSource, temp: Path, context: CommandContext
-) -> str:
-    """Make the requested files in Blender; return the path of the video, if one was requested.
+) -> list[str]:
+    """Make the requested files in Blender; return the paths of the videos, one for each view.
 
     `temp`: a folder for this call only. Raises `CommandFailed`.
     """
@@ -100,21 +100,20 @@ async def run_in_blender(
 
 async def _run_request(
     source: RenderSource, request_file: Path, context: CommandContext, program: Sequence[str]
-) -> str:
-    """Let a Blender make the requested files; return the path of the video."""
+) -> list[str]:
+    """Let a Blender make the requested files; return the paths of the videos."""
     argv = [
         *program, *shell_words.split(source.program_args), "--python-exit-code", "1",
         *([source.blendfile] if source.blendfile else []),
         *script_call_arguments(_SCRIPT, "run_video_request", str(request_file)),
     ]  # fmt: skip
     output = BlenderOutput()
-    made = ""
+    made: list[str] = []
 
     async def parse_output(line: str) -> None:
-        nonlocal made
         output.parse_line(line)
         if line.startswith(_VIDEO_PREFIX):
-            made = line.removeprefix(_VIDEO_PREFIX)
+            made.append(line.removeprefix(_VIDEO_PREFIX))
         elif line.startswith(_REMARK_PREFIX):
             await context.remark(line.removeprefix(_REMARK_PREFIX))
 
@@ -142,7 +141,7 @@ async def tag_colours(video: str, ffmpeg: str, temp: Path, context: CommandConte
         return
     tagged = temp / f"video{Path(video).suffix}"
     argv = [
-        ffmpeg, "-v", "error", "-i", video, "-map", "0", "-c", "copy", "-bsf:v",
+        ffmpeg, "-y", "-v", "error", "-i", video, "-map", "0", "-c", "copy", "-bsf:v",
         _BLENDER_COLOUR_TAGS,
         str(tagged),
     ]  # fmt: skip

@@ -32,7 +32,13 @@ from flamenco_p2p.worker.commands.blender_video import (
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
 from flamenco_p2p.worker.commands.parameters import Parameters
 from flamenco_p2p.worker.commands.program_runner import exit_status_text, run_logged
-from flamenco_p2p.worker.commands.video_frames import Frame, find_frames, with_skipped_frames
+from flamenco_p2p.worker.commands.video_frames import (
+    Frame,
+    VideoFrames,
+    find_frames,
+    with_renamed_frames,
+    with_skipped_frames,
+)
 from flamenco_p2p.worker.ffmpeg_arguments import (
     add_colour_conversion,
     exact_frame_rate,
@@ -128,11 +134,11 @@ class _Video:
             video=video,
             folder=str(Path(self._output).parent),
         )
-        path = await run_in_blender(request, self._source, folder, self._context)
-        if (ffmpeg := self._context.programs.ffmpeg) is not None:
-            await tag_colours(path, ffmpeg.path, folder, self._context)
-        if self._context.folders is None:
-            await asyncio.to_thread(mark_as_farms, path)
+        for path in await run_in_blender(request, self._source, folder, self._context):
+            if (ffmpeg := self._context.programs.ffmpeg) is not None:
+                await tag_colours(path, ffmpeg.path, folder, self._context)
+            if self._context.folders is None:
+                await asyncio.to_thread(mark_as_farms, path)
 
     async def _prepare_inputs(self, frames: list[Frame], folder: Path) -> tuple[list[Frame], str]:
         """Return frames that FFmpeg can read, and the sound file; "" if there is no sound.
@@ -177,17 +183,23 @@ class _Video:
     async def _frames(self) -> list[Frame]:
         try:
             frames = await asyncio.to_thread(find_frames, self._pattern, self._rendered)
+            if (folders := self._context.folders) is not None:
+                frames = await asyncio.to_thread(self._with_renamed, frames, folders.outputs)
             if all(self._skipped):
                 frames = await asyncio.to_thread(with_skipped_frames, frames, *self._skipped)
         except OSError as error:
             raise CommandFailed(f"The frames cannot be listed: {error}") from error
         if not frames.found:
             raise CommandFailed(f"There are no frames at {self._pattern}.")
-        if frames.missing and all(self._skipped):
+        if frames.missing:
             await self._context.remark(f"The video lacks the frames {frames.missing}.")
-        elif frames.missing:
-            await self._context.log(f"note: these frames are missing: {frames.missing}")
         return frames.found
+
+    def _with_renamed(self, frames: VideoFrames, outputs: str) -> VideoFrames:
+        frames = with_renamed_frames(frames, self._pattern, self._rendered, outputs)
+        if frames.found and Path(self._output).is_relative_to(outputs):
+            Path(self._output).parent.mkdir(parents=True, exist_ok=True)
+        return frames
 
     async def _run(self, argv: Sequence[str]) -> None:
         before = await asyncio.to_thread(file_identity, self._output)

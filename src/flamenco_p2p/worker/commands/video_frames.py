@@ -60,6 +60,28 @@ def find_frames(pattern: str, rendered: Sequence[tuple[str, str]] = ()) -> Video
     )
 
 
+def with_renamed_frames(
+    frames: VideoFrames, pattern: str, rendered: Sequence[tuple[str, str]], outputs: str
+) -> VideoFrames:
+    """Add the frames that scripts or templates have named, if there is no doubt. Blocks.
+
+    `outputs`: a folder with nothing but the job's results.
+    """
+    wanted = {number for _, numbers in rendered for number in parse_frames(numbers)}
+    found = {frame.number or 0: frame for frame in frames.found}
+    if frames.found and not frames.missing:
+        return frames
+    candidates: dict[int | None, list[Path]] = {}
+    for path in Path(outputs).rglob(f"*{Path(pattern).suffix}"):
+        if path.suffix.lower() in _PICTURES:
+            candidates.setdefault(_number(path.name), []).append(path)
+    for number in wanted - found.keys():
+        if len(paths := candidates.get(number, [])) == 1:
+            found[number] = Frame(str(paths[0]), number)
+    missing = format_frames(wanted - found.keys())
+    return VideoFrames([found[number] for number in sorted(found)], missing)
+
+
 def with_skipped_frames(frames: VideoFrames, output: str, numbers: str) -> VideoFrames:
     """Add the frames that existed before their job. Blocks. Raises `OSError`.
 
@@ -111,6 +133,8 @@ def _select_rendered(found: Iterable[Path], rendered: Sequence[tuple[str, str]])
     by_stem: dict[str, str] = {}
     for path in sorted(found, key=_preference):
         by_stem.setdefault(path.stem, str(path))
+        if path.suffix.lower() not in _PICTURES:  # without Blender's File Extensions
+            by_stem.setdefault(path.name, str(path))
     frames: dict[int, str] = {}
     missing: set[int] = set()
     for output, numbers in rendered:

@@ -1,6 +1,6 @@
 """Runs inside Blender: save the files of File Output nodes in the job's output folder.
 
-This is for jobs whose files the farm copies, because only files in that folder are delivered.
+`render_outputs` uses this, because only files in that folder are delivered.
 Unless the job names a place for it, the artist's `//passes/` becomes the folder `passes` next to
 the frames; file names stay. If the script cannot change a node, the node saves to its own folder,
 and the log reports it.
@@ -12,14 +12,13 @@ import os
 import re
 import runpy
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Container, Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
-from urllib.parse import parse_qsl
 
 import bpy
 
-escape_braces = runpy.run_path(str(Path(__file__).with_name("scene_settings.py")))["escape_braces"]
 _names = (
     runpy.run_path(str(Path(__file__).parents[3] / "rules/files/windows_names.py"))
     if os.name == "nt"
@@ -28,64 +27,107 @@ _names = (
 valid_path = _names.get("template_with_stand_ins", str)
 
 
-def redirect_file_outputs(outputs: str, node_folders: str = "") -> None:
-    """Redirect the File Output nodes of every file rendered from now on.
+class Nodes:
+    """The File Output nodes of all scenes.
 
-    `outputs`: the folder for all results. After a frame, the nodes have the artist's folders again,
-    so that the next call can redirect them to another one. `node_folders`: folders below `outputs`
-    by the paths that nodes have, written as the query of a URL.
+    `root`: the folder for all results; "": nodes keep their folders. `places`: folders below it, by
+    the paths that nodes have. `subfolder`: is added to each folder. `saved`: the paths that are in
+    the file; scripts have set the others.
     """
-    root = _forward_slashes(escape_braces(outputs))
-    places = dict(parse_qsl(node_folders))
-    folders: list[tuple[Any, str, str]] = []  # node, name and value of the property
 
-    def move(scene: Any, *_: Any) -> None:
-        frames = _forward_slashes(os.path.dirname(scene.render.filepath))  # noqa: PTH120 -- may begin with //
-        frame_folder = frames if _is_inside(frames, root) else root
-        taken: set[str] = set()
-        for node in _file_output_nodes(scene):
-            name = "directory" if hasattr(node, "directory") else "base_path"
-            folders.append((node, name, getattr(node, name)))
+    def __init__(
+        self, root: str, places: Mapping[str, str], subfolder: str, saved: Container[str]
+    ) -> None:
+        self._root, self._places, self._subfolder, self._saved = root, places, subfolder, saved
+        self._changes: dict[tuple[Any, str], tuple[str, str]] = {}  # the artist's value, and ours
+        self._taken: dict[Any, set[str]] = {}
+
+    def redirect(self, scene: Any, frame_folder: str, place_of: Callable[[str], str]) -> None:
+        """Redirect the nodes whose paths are new. `place_of`: for the paths of scripts."""
+        for node in _file_output_nodes(scene) if self._root or self._subfolder else ():
             try:
-                _redirect_node(node, root, frame_folder, taken, places.get(getattr(node, name), ""))
+                key = _path_property(node)
+                if getattr(node, key) != self._changes.get((node, key), (None, None))[1]:
+                    self._set(node, key, self._new_path(node, frame_folder, place_of))
                 for owner, key in _parts_of_names(node):
                     if (valid := valid_path(text := _forward_slashes(getattr(owner, key)))) != text:
-                        folders.append((owner, key, getattr(owner, key)))
-                        setattr(owner, key, valid)
-            except (
-                AttributeError,
-                TypeError,
-            ) as error:  # in a Blender that is newer than this script
+                        self._set(owner, key, valid)
+            except (AttributeError, TypeError) as error:  # in a Blender that is newer than this
                 sys.stdout.write(
                     f"The files of the node “{node.name}” are not delivered: {error}\n"
                 )
 
-    def restore(*_: Any) -> None:
-        while folders:
-            setattr(*folders.pop())
+    def restore(self, scene: Any) -> None:
+        """Give the nodes the artist's paths again. Scripts may have deleted some meanwhile."""
+        for node in _file_output_nodes(scene, also_muted=True) if self._changes else ():
+            with suppress(AttributeError):  # it is reported
+                for owner, key in ((node, _path_property(node)), *_parts_of_names(node)):
+                    own, ours = self._changes.get((owner, key), (None, None))
+                    if getattr(owner, key) == ours:
+                        setattr(owner, key, own)
+        self._changes.clear()
+        self._taken.clear()
 
-    # Before that, scripts and arguments may still change the scene, its nodes and its path.
-    _replace_handler(bpy.app.handlers.render_init, move)
-    _replace_handler(bpy.app.handlers.render_complete, restore)
-    _replace_handler(bpy.app.handlers.render_cancel, restore)
+    def _set(self, owner: Any, key: str, value: str) -> None:
+        own = getattr(owner, key)
+        if self._root and own.startswith(self._root):  # a script has made it of ours
+            own = self._changes.get((owner, key), (own,))[0]
+        self._changes[owner, key] = own, value
+        setattr(owner, key, value)
+
+    def _new_path(self, node: Any, frame_folder: str, place_of: Callable[[str], str]) -> str:
+        own: str = getattr(node, _path_property(node))
+        if self._root and _is_inside(_forward_slashes(own), _forward_slashes(self._root)):
+            return own
+        folder, name = own, ""
+        if not hasattr(node, "directory") and node.format.file_format == "OPEN_EXR_MULTILAYER":
+            name = _forward_slashes(own).rpartition("/")[2]
+            folder = own.removesuffix(name)
+        if place := self._root and self._places.get(own):
+            folder = self._root + valid_path("/" if place == "." else f"/{place}/")
+        elif self._root and own in self._saved:
+            folder = self._beside_frames(node, folder, name, frame_folder)
+        else:
+            folder = place_of(folder if folder.endswith(("/", "\\")) else f"{folder}/")
+        return f"{folder}{self._subfolder and self._subfolder + '/'}{valid_path(name)}"
+
+    def _beside_frames(self, node: Any, folder: str, name: str, frame_folder: str) -> str:
+        """Return a folder with the last name of the node's own, where no other node's files are."""
+        if node.format.file_format == "OPEN_EXR_MULTILAYER":
+            parts = [getattr(node, "file_name", name)]  # one file for all
+        elif hasattr(node, "directory"):
+            parts = [node.file_name + item.name for item in node.file_output_items]
+        else:
+            parts = [slot.path for slot in node.file_slots]
+        names = _forward_slashes(folder).split("/")
+        names = [one for one in names if one.strip(". ") and not one.endswith(":")]
+        target = preferred = f"{frame_folder}/{names[-1] if names else 'passes'}"
+        taken = {file for other, files in self._taken.items() if other != node for file in files}
+        number = 1
+        while taken & (files := {f"{target}/{part}".lower() for part in parts}):
+            number += 1
+            target = f"{preferred} {number}"
+        self._taken[node] = files
+        return f"{self._root}{valid_path(target[len(self._root) :])}/"
 
 
-def _replace_handler(handlers: list[Any], function: Any) -> None:
-    """Add a handler in place of the one from an earlier call."""
-    handlers[:] = [
-        one for one in handlers if getattr(one, "__qualname__", "") != function.__qualname__
-    ]
-    function.forgets_frames = True  # for frame_server: frames do not depend on earlier ones
-    handlers.append(bpy.app.handlers.persistent(function))
+def paths_of_nodes(scene: Any) -> set[str]:
+    """Return the paths that the nodes of all scenes have now."""
+    nodes = _file_output_nodes(scene, also_muted=True)
+    return {getattr(node, _path_property(node), "") for node in nodes}
 
 
-def _file_output_nodes(first: Any) -> Iterator[Any]:
+def _path_property(node: Any) -> str:
+    return "directory" if hasattr(node, "directory") else "base_path"  # since 5.0, and before
+
+
+def _file_output_nodes(first: Any, *, also_muted: bool = False) -> Iterator[Any]:
     """Yield the nodes of all scenes, those of the first scene first, as they keep their folders."""
     scenes = (getattr(scene, "node_tree", None) for scene in (first, *bpy.data.scenes))
     own = getattr(first, "compositing_node_group", None)  # since 5.0
     for tree in (own, *scenes, *bpy.data.node_groups):
         for node in () if tree is None else tree.nodes:
-            if node.bl_idname == "CompositorNodeOutputFile" and not node.mute:
+            if node.bl_idname == "CompositorNodeOutputFile" and (also_muted or not node.mute):
                 yield node
 
 
@@ -95,38 +137,6 @@ def _parts_of_names(node: Any) -> list[tuple[Any, str]]:
         return [(node, "file_name")]  # Blender makes the names of items valid, on all systems
     is_one_file = node.format.file_format == "OPEN_EXR_MULTILAYER"
     return [] if is_one_file else [(slot, "path") for slot in node.file_slots]
-
-
-def _redirect_node(node: Any, root: str, frame_folder: str, taken: set[str], place: str) -> None:
-    is_new = hasattr(node, "directory")  # since 5.0
-    folder, name = _forward_slashes(node.directory if is_new else node.base_path), ""
-    if is_new:
-        name = node.file_name
-        parts = [item.name for item in node.file_output_items]
-    else:
-        parts = [slot.path for slot in node.file_slots]
-    if node.format.file_format == "OPEN_EXR_MULTILAYER":
-        parts = [""]  # one file for all
-        if not is_new:
-            folder, _, name = folder.rpartition("/")
-    if _is_inside(folder, root):
-        return
-    folder_names = [
-        part for part in folder.split("/") if part.strip(". ") and not part.endswith(":")
-    ]
-    target = preferred = f"{frame_folder}/{folder_names[-1] if folder_names else 'passes'}"
-    if place:
-        target = root if place == "." else f"{root}/{place}"
-    number = 1
-    while taken & (files := {f"{target}/{name}{part}".lower() for part in parts}) and not place:
-        number += 1
-        target = f"{preferred} {number}"
-    taken |= files
-    target = root + valid_path(target[len(root) :])
-    if is_new:
-        node.directory = f"{target}/"
-    else:
-        node.base_path = f"{target}/{valid_path(name)}"
 
 
 def _forward_slashes(path: str) -> str:

@@ -33,7 +33,7 @@ import bpy
 
 _FIRST_REQUEST_S = 0.005  # to read one that was sent during the start
 _USUAL_SCRIPTS = (
-    *("command_line", "feedback_drivers", "file_output_nodes", "frame_batches", "frame_memory"),
+    *("command_line", "feedback_drivers", "render_outputs", "frame_batches", "frame_memory"),
     *("frame_preparation", "render_calls", "render_devices", "scene_settings", "simulations"),
     *("hair_growth", "sequence_gaps"),
 )
@@ -149,9 +149,8 @@ class _Session:
             self._begin(scene, files_may_change=request["files_may_change"])
         self._is_used = True
         scene.render.filepath = _script("scene_settings").escape_braces(request["output"])
-        if request["outputs"] is not None:
-            redirect = _script("file_output_nodes").redirect_file_outputs
-            redirect(request["outputs"], request.get("node_folders", ""))
+        places = ("outputs", "node_folders", "checkout", "output_rules")
+        _script("render_outputs").follow_outputs(*(request.get(key) or "" for key in places))
         if bpy.app.version >= (4, 0) and _print_progress not in bpy.app.handlers.render_stats:
             bpy.app.handlers.render_stats.append(_print_progress)
         if "image" in request:
@@ -169,6 +168,7 @@ class _Session:
 
     def _begin(self, scene: Any, *, files_may_change: bool) -> None:
         """Find out what the frames of a file need that was just opened."""
+        _script("render_outputs").forget_file()
         drivers = list(_script("feedback_drivers").find_drivers())
         _script("feedback_drivers").keep_values(drivers)
         expressions = [curve.driver.expression for _, curve in drivers]

@@ -117,8 +117,14 @@ def show_own_output_path() -> None:
         scene.render.filepath = own
 
     def show_real(scene: Any, *_: Any) -> None:
-        if real:
-            scene.render.filepath = real.pop()
+        nonlocal own
+        if not real:
+            return
+        path = real.pop()
+        if scene.render.filepath == own or scene != bpy.context.scene:
+            scene.render.filepath = path
+        else:  # a script has set it; see `render_outputs`
+            own = scene.render.filepath
 
     show_own.forgets_frames = show_real.forgets_frames = True  # type: ignore[attr-defined]
     bpy.app.handlers.frame_change_pre.insert(0, show_own)

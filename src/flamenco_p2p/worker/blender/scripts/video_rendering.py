@@ -66,7 +66,7 @@ def run_video_request(request_path: str) -> None:
     for speaker in live:
         speaker.muted = True
         speaker.update_tag()
-    current = scene.frame_current
+    current, output = scene.frame_current, scene.render.filepath
     request["gain"] = lower_volume(scene) if sound and request["video"] else 1
     if sound and not save_sound(scene, sound, request["runs"]):
         sound = ""
@@ -74,8 +74,33 @@ def run_video_request(request_path: str) -> None:
     if request["video"]:
         for speaker in bpy.data.speakers:
             speaker.muted = speaker not in live  # else it is in the saved sound already
-        path = save_video(scene, frames, sound, request, request["runs"][0][0] if live else 1)
-        sys.stdout.write(f"Video: {path}\n")
+        remove_handlers(keeps_movement=bool(live))
+        scene.render.filepath = output  # Blender names a video before scripts see any frame
+        start = request["runs"][0][0] if live else 1
+        views = frames_of_views(scene, frames) if request["video"] == "scene" else {"": frames}
+        for view, files in views.items():
+            path = save_video(scene, files, sound, request | {"view": view}, start)
+            sys.stdout.write(f"Video: {path}\n")
+
+
+def remove_handlers(*, keeps_movement: bool) -> None:
+    """Keep the file's scripts from setting paths and writing files again, for other numbers."""
+    for name in dir(bpy.app.handlers):
+        if name.startswith("render_") or (name.startswith("frame_change") and not keeps_movement):
+            getattr(bpy.app.handlers, name).clear()
+
+
+def frames_of_views(scene: Any, frames: Sequence[str]) -> dict[str, Sequence[str]]:
+    """Return the frames of all views that were saved, by suffix. `frames`: those of one view."""
+    suffixes = [view.file_suffix for view in scene.render.views if view.use]
+    paths = [*map(Path, frames)]
+    given = max((one for one in suffixes if paths[0].stem.endswith(one)), key=len, default="")
+    views: dict[str, Sequence[str]] = {given: frames}
+    for suffix in suffixes if scene.render.use_multiview else ():
+        files = [path.with_stem(path.stem.removesuffix(given) + suffix) for path in paths]
+        if files[0].exists():
+            views[suffix] = [*map(str, files)]
+    return views if len(views) > 1 else {"": frames}
 
 
 def live_speakers(scene: Any, request: dict[str, Any]) -> set[Any]:
@@ -371,6 +396,6 @@ def video_path(scene: Any, video: Any, request: dict[str, Any]) -> str:
         name = names["template_with_stand_ins"](name)
     named.frame_start, named.frame_end = request["named_for"]
     named.render.filepath = f"{escape_braces(request['folder'])}/{name}"
-    path = str(named.render.frame_path())
+    path = Path(named.render.frame_path())
     bpy.data.scenes.remove(named)
-    return path
+    return str(path.with_stem(path.stem + request.get("view", "")))

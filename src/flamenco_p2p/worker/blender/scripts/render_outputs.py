@@ -1,0 +1,298 @@
+"""Runs inside Blender: let all files of a render end in the folder that is delivered.
+
+Scripts may set the paths of frames and nodes at any time, so these are read after each group of
+handlers. Files that scripts write into the copy of the project are copied. What cannot be as in
+Blender alone is printed, for `blender_issues`. jobtypes/README.md describes the `outputRules`.
+"""
+
+# Paths are texts, as they may begin with // or end with a slash.
+# ruff: noqa: PTH100, PTH120
+
+from __future__ import annotations
+
+import os
+import posixpath
+import re
+import shutil
+import sys
+import types
+from collections.abc import Callable
+from functools import cache, partial
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
+from typing import Any
+from urllib.parse import parse_qsl
+
+import bpy
+
+# The first and the last event of each group of handlers within a frame.
+_GROUPS = (
+    ("frame_change_pre", "frame_change_post"),
+    *((event, event) for event in ("render_pre", "render_post", "render_write")),
+)
+_ENDS = ("render_complete", "render_cancel")
+_EVENTS = {"render_init", *_ENDS, *(event for group in _GROUPS for event in group)}
+_OUTPUTS = "\0"  # in a remembered path: the output folder, which differs from task to task
+
+
+@cache
+def _script(name: str) -> Any:
+    script = types.ModuleType("script")
+    script.__file__ = str(Path(__file__).with_name(f"{name}.py"))
+    SourceFileLoader("script", script.__file__).exec_module(script)
+    return script
+
+
+@cache
+def _script_files() -> Any:
+    return _script("script_files").ScriptFiles()
+
+
+_nodes = _script("file_output_nodes")
+_escape: Callable[[str], str] = _script("scene_settings").escape_braces
+_chosen_paths: dict[str, str] = {}  # by scene: the last output path that a script has set
+_saved_paths: set[str] = set()  # of File Output nodes, before any handler has run
+_first_frames: dict[Path, int] = {}  # in which scripts wrote these files
+
+
+def follow_outputs(
+    outputs: str, node_folders: str = "", checkout: str = "", rules: str = ""
+) -> None:
+    """Follow all renders from now on. `outputs`, `checkout`: "" if the files are shared."""
+    _remove_handlers()
+    places = _Places(outputs, checkout, dict(parse_qsl(rules)))
+    _Renders(places, dict(parse_qsl(node_folders, keep_blank_values=True))).add_handlers()
+
+
+def forget_file() -> None:
+    """Begin anew, as a file was opened."""
+    _remove_handlers()
+    _chosen_paths.clear()
+    _first_frames.clear()
+    _saved_paths.clear()
+    _saved_paths.update(_nodes.paths_of_nodes(bpy.context.scene))
+
+
+class _Places:
+    """Finds the place in the output folder for a path of the artist."""
+
+    def __init__(self, outputs: str, checkout: str, rules: dict[str, str]) -> None:
+        self.outputs, self.checkout, self.rules = _slashes(outputs), _slashes(checkout), rules
+        self.frames = self.outputs  # the job's own folder for frames; a template
+        self._distant: dict[str, str] = {}
+
+    def for_blender(self, path: str) -> str:
+        """Return the place for a path in a setting, which may be a template."""
+        root = _escape(self.outputs)
+        if not root or _below(_slashes(path), root) is not None:
+            return path
+        path = re.sub(r"^\{blend_dir\}/?", "//", _slashes(path))
+        folder, name = posixpath.split(path)
+        below = self._folder(folder)[len(root) :].rstrip("/")
+        return root + str(_nodes.valid_path(f"{below}/{name}"))
+
+    def for_file(self, path: Path) -> Path:
+        """Return the place for a file in the checkout."""
+        place = self._folder(_escape(path.parent.as_posix()))
+        if _escape("{") != "{":
+            place = place.replace("{{", "{").replace("}}", "}")
+        return Path(place, self.rules.get("camera", ""), path.name)
+
+    def _folder(self, folder: str) -> str:
+        opened = _escape(_slashes(os.path.dirname(bpy.data.filepath)))
+        whole = f"{opened}/{folder[2:]}" if folder.startswith("//") else folder
+        if self.checkout and _below(whole, _escape(self.checkout)) is not None:
+            # The scripts of a baked copy lead to the folder of its original.
+            original = bpy.path.abspath(bpy.context.scene.get("baked_from", bpy.data.filepath))
+            here = _escape(_slashes(os.path.dirname(original)))
+            folder = "//" + posixpath.relpath(f"/{whole}", f"/{here}")
+        is_relative = folder.startswith("//")
+        # All names stay, so that no two folders become one.
+        names = (one for one in folder.split("/") if one.strip(". ") and not one.endswith(":"))
+        beside = "/".join((self.frames, *names))
+        if root := _escape(self.rules.get("root", "")):
+            own = f"{_escape(self.rules['project'])}/{folder[2:]}" if is_relative else folder
+            if (below := _below(own, root)) is not None:
+                return f"{_escape(self.outputs)}/{below}"
+            self._distant[beside] = posixpath.normpath(own)
+        return beside
+
+    def name_distant(self) -> None:
+        """Name the folders that have another place than for the artist, and were really used."""
+        for place, own in self._distant.items():
+            if "{" in place or Path(place).exists():
+                _say(f"Saved beside the frames: {own}")
+
+
+class _Renders:
+    """The handlers. Strips of scenes cause renders within a render."""
+
+    def __init__(self, places: _Places, node_folders: dict[str, str]) -> None:
+        self._places = places
+        # With the scene's own output, only `node_folders` were in the file when it was submitted.
+        saved = node_folders if "root" in places.rules else _saved_paths
+        self._nodes = _nodes.Nodes(
+            _escape(places.outputs), node_folders, places.rules.get("camera", ""), saved
+        )
+        self._files: Any = None  # only if there are scripts
+        self._scene: Any = None
+        self._depth = 0  # also 0 while earlier frames are evaluated
+        self._own_path = ""
+        self._paths_before: list[str] = []
+        self._frame = 0
+
+    def add_handlers(self) -> None:
+        """Add the handlers that every file needs."""
+        _add("render_init", self._begin, at=0)
+        _add("render_init", partial(self._after, event="render_init"))
+        for event in _ENDS:
+            _add(event, self._end)
+        self._surround_scripts()
+
+    def _surround_scripts(self) -> None:
+        if self._files is not None or not any(
+            _is_of_artist(one) for event in _EVENTS for one in _handlers(event)
+        ):
+            return
+        self._files = _script_files()
+        self._files.checkout = self._places.checkout
+        for first, last in _GROUPS:
+            _add(first, self._before, at=0)
+            _add(last, partial(self._after, event=last))
+        for event in _ENDS:
+            _add(event, self._before, at=0)
+        for event in ("render_init", *_ENDS):  # the file may have been opened after the call
+            _handlers(event).sort(key=lambda one: getattr(one, "comes_after", False))
+
+    def _begin(self, scene: Any) -> None:
+        self._depth += 1
+        if self._depth == 1:
+            places = self._places
+            self._scene, self._own_path = scene, scene.render.filepath
+            self._surround_scripts()
+            root, frames = _escape(places.outputs), _slashes(os.path.dirname(self._own_path))
+            places.frames = root if _below(frames, root) is None else frames
+            path = _chosen_paths.get(scene.name) or places.rules.get("template")
+            if not path and root and self._own_path.startswith("//"):  # the job has left it
+                path = self._own_path
+            if path:
+                scene.render.filepath = places.for_blender(path.replace(_OUTPUTS, root))
+            if self._files is None or not _saved_paths:
+                _saved_paths.update(_nodes.paths_of_nodes(scene))
+            if self._files is not None:
+                self._files.begin()
+        self._before(scene)
+
+    def _before(self, scene: Any) -> None:
+        self._paths_before.append(scene.render.filepath)
+        if self._files is not None:
+            self._files.is_on = True
+
+    def _after(self, scene: Any, event: str) -> None:
+        before = self._paths_before.pop() if self._paths_before else scene.render.filepath
+        if self._files is not None:
+            self._files.is_on = bool(self._paths_before)
+        if scene.render.filepath != before and (not self._depth or scene == self._scene):
+            scene.render.filepath = self._follow_path(scene, before, event)
+        if self._depth:
+            self._nodes.redirect(self._scene, self._places.frames, self._places.for_blender)
+        if self._depth == 1 and event == "render_write":
+            self._frame = scene.frame_current
+            self._collect()
+
+    def _follow_path(self, scene: Any, before: str, event: str) -> str:
+        """Return the output path to go on with, after a script has set one."""
+        path, root = _slashes(scene.render.filepath), _escape(self._places.outputs)
+        if kind := self._places.rules.get("fixed"):
+            # Blender names a video before its first frame.
+            if kind == "image" or (kind == "video" and event == "render_init"):
+                _say(f"Output path not used: {path}")
+            return before
+        if event == "render_init" and scene.name in _chosen_paths:
+            return before  # each call to render repeats this event, which an animation has once
+        # Earlier frames are evaluated with a temporary folder.
+        is_temporary = not self._depth and path.startswith(_slashes(os.path.dirname(before)))
+        if event != "render_init" and not is_temporary:
+            _chosen_paths[scene.name] = path.replace(root, _OUTPUTS) if root else path
+        return self._places.for_blender(scene.render.filepath) if self._depth else before
+
+    def _end(self, scene: Any) -> None:
+        self._depth = max(0, self._depth - 1)
+        del self._paths_before[-1:]
+        if self._files is not None:
+            self._files.is_on = False
+        if self._depth or self._scene is None:
+            return
+        self._nodes.restore(scene)
+        if scene.render.filepath != self._own_path:
+            scene.render.filepath = self._own_path
+        if self._files is not None:
+            self._collect(is_end=True)
+        self._places.name_distant()
+
+    def _collect(self, *, is_end: bool = False) -> None:
+        """Copy the new files of scripts to the output folder, or name them."""
+        places, files = self._places, self._files
+        for path in files.removed:
+            if not path.exists():
+                _say(f"A script has removed: {path}")
+        files.removed.clear()
+        for path in files.take():
+            if places.checkout and path.is_relative_to(places.checkout):
+                target = places.for_file(path)
+                try:
+                    target.parent.mkdir(parents=True, exist_ok=True)
+                    shutil.copyfile(path, target)
+                except OSError as error:
+                    _say(f"Error: Render error ({error.strerror}) cannot save: '{target}'")
+            elif path.is_relative_to(os.path.abspath(bpy.app.tempdir)):
+                continue
+            elif places.outputs and not path.is_relative_to(places.outputs):
+                _say(f"Saved elsewhere: {path.parent}")
+                continue
+            key = Path(_below(path.as_posix(), places.outputs) or path)
+            is_again = _first_frames.setdefault(key, self._frame) != self._frame
+            # A Blender that renders one frame never sees a file again, so its name must tell.
+            has_number = re.search(rf"(?<!\d)0*{self._frame}(?!\d)", "/".join(path.parts[-2:]))
+            is_of_all = is_again or not (has_number or _chosen_paths) or is_end
+            if (is_of_all or path in files.extended) and places.rules.get("fixed") != "image":
+                _say(f"One file for all frames: {path.name}")
+
+
+def _handlers(event: str) -> list[Any]:
+    return getattr(bpy.app.handlers, event, [])
+
+
+def _add(event: str, method: Callable[[Any], None], at: int | None = None) -> None:
+    def follow_render(scene: Any, *_: Any) -> None:
+        method(scene)
+
+    vars(follow_render).update(forgets_frames=True, comes_after=at is None)
+    handlers = _handlers(event)
+    handlers.insert(len(handlers) if at is None else at, bpy.app.handlers.persistent(follow_render))
+
+
+def _remove_handlers() -> None:
+    for handlers in map(_handlers, _EVENTS):
+        handlers[:] = [one for one in handlers if not hasattr(one, "comes_after")]
+
+
+def _is_of_artist(function: Any) -> bool:
+    code = getattr(function, "__code__", None)
+    return code is None or Path(code.co_filename).parent != Path(__file__).parent
+
+
+def _slashes(path: str) -> str:
+    """Return a path with slashes; a server of Windows must not look like the file's folder."""
+    return path[:2] + path[2:].replace("\\", "/")
+
+
+def _below(path: str, folder: str) -> str | None:
+    """Return a path as seen from a folder; None if it is not in there."""
+    path, start = posixpath.normpath(path) + "/", posixpath.normpath(folder).rstrip("/") + "/"
+    return path[len(start) : -1] if path.startswith(start) else None
+
+
+def _say(line: str) -> None:
+    sys.stdout.write(f"\n{line}\n")  # Blender's own line may be unfinished
+    sys.stdout.flush()
