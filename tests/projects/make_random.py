@@ -4,6 +4,7 @@
 
 FOLDER/SEED/scene.blend   the file; the files that it uses are beside it
 FOLDER/SEED/parts.txt     the names of its parts
+FOLDER/SEED/overrides.json   for its job, if it has any
 
 The same seed gives the same scene in the same version of Blender.
 """
@@ -18,6 +19,7 @@ from random import Random
 import bpy
 
 sys.path.append(str(Path(__file__).parent))
+from random_outputs import choose_outputs
 from random_scene import ALWAYS, Scene, choose_parts
 
 HERE = Path(__file__).parent
@@ -31,7 +33,7 @@ def make(folder: Path, seed: int) -> None:
     made = Scene(random, folder)
     blendfile = str(folder / "scene.blend")
     bpy.ops.wm.save_as_mainfile(filepath=blendfile)  # so that paths can begin with it
-    parts = choose_parts(random)
+    parts = [*choose_parts(random), *choose_outputs(Random(f"outputs {seed}"))]
     names = [part.__name__ for part in parts]
     (folder / "parts.txt").write_text(" ".join(names), encoding="utf-8")
     for part in (*ALWAYS, *parts):

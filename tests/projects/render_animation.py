@@ -1,6 +1,6 @@
 """Renders the open scene of a file as `blender -a` does, for a Blender without a command line.
 
-Arguments: the .blend, and the output path.
+Arguments: the .blend, and code to run before.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ import sys
 
 import bpy
 
-file, output = sys.argv[-2:]
+file, code = sys.argv[-2:]
 bpy.context.preferences.system.use_gpu_subdivision = False  # as the farm does
 bpy.ops.wm.open_mainfile(filepath=file, use_scripts=True)
-bpy.context.scene.render.filepath = output
+exec(code)  # noqa: S102
 bpy.ops.render.render(animation=True)

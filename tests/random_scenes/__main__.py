@@ -18,7 +18,7 @@ from tests.random_scenes.rendering import VERSIONS, running_farm
 
 
 def main() -> int:
-    """Compare the scenes that the arguments name; return 0 if all are equal."""
+    """Compare the scenes that the arguments name; return 0 if none differs in silence."""
     parser = argparse.ArgumentParser(prog="python -m tests.random_scenes", description=__doc__)
     parser.add_argument("--seeds", type=int, default=20, help="number of seeds")
     parser.add_argument("--first", type=int, default=1, help="the first seed")
@@ -41,7 +41,7 @@ async def _compare(version: str, seeds: list[int], folder: Path) -> int:
     _print(f"Blender {version}: {', '.join(f'{n} {one.value}' for one, n in counts.items())}")
     if counts.keys() - {Verdict.EQUAL}:
         _print(f"Their files are in {folder}.")
-    return 0 if counts.keys() == {Verdict.EQUAL} else 1
+    return 0 if counts.keys() <= {Verdict.EQUAL, Verdict.SAID} else 1
 
 
 def _print_result(result: Result, version: str) -> None:

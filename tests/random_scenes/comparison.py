@@ -13,6 +13,7 @@ from tests.random_scenes.rendering import (
     BlenderFailed,
     Farm,
     files_below,
+    has_video,
     make_scenes,
     render_alone,
 )
@@ -26,6 +27,7 @@ class Verdict(Enum):
     """What became of a scene."""
 
     EQUAL = "equal"
+    SAID = "different, as the job has said"
     DIFFERENT = "DIFFERENT"
     CHANCE = "Blender alone does not make the same files twice"
     UNUSABLE = "Blender alone cannot render it"
@@ -44,6 +46,7 @@ async def compare(
     version: str, seeds: Sequence[int], folder: Path, farm: Farm
 ) -> AsyncIterator[Result]:
     """Render the scene of each seed in both ways. Files of equal ones are deleted."""
+    said: dict[int, str] = {}
     for at in range(0, len(seeds), BATCH):
         batch = seeds[at : at + BATCH]
         scenes = {seed: folder / "scenes" / str(seed) / "scene.blend" for seed in batch}
@@ -56,7 +59,10 @@ async def compare(
             await render_alone(version, files[seed], folder / "again" / str(seed))
 
         async def together(seed: int, files: dict[int, Path] = scenes) -> None:
-            await farm.render(files[seed], folder / "farm" / str(seed))
+            is_video = has_video(folder / "alone" / str(seed))
+            said[seed] = await farm.render(
+                files[seed], folder / "farm" / str(seed), is_video=is_video
+            )
 
         why |= await _each(alone, set(batch) - set(why), RENDERS_AT_ONCE)
         failures = await _each(together, set(batch) - set(why), JOBS_AT_ONCE)
@@ -78,7 +84,9 @@ async def compare(
             elif text := _difference(folder, "again", seed):
                 yield Result(seed, Verdict.CHANCE, parts, text)
             else:
-                yield Result(seed, Verdict.DIFFERENT, parts, differences[seed])
+                rest = failures.get(seed) or _difference(folder, "farm", seed, said[seed])
+                verdict = Verdict.DIFFERENT if rest else Verdict.SAID
+                yield Result(seed, verdict, parts, rest or differences[seed])
 
 
 async def _make(version: str, folder: Path, seeds: Sequence[int]) -> dict[int, str]:
@@ -111,10 +119,20 @@ async def _each(
     return failures
 
 
-def _difference(folder: Path, kind: str, seed: int) -> str:
-    """Return how the files differ from those of Blender alone; "" if they do not."""
+def _difference(folder: Path, kind: str, seed: int, said: str = "") -> str:
+    """Return how the files differ from those of Blender alone; "" if they do not.
+
+    `said`: by the job. The differences that it names do not count.
+    """
     expected, made = (files_below(folder / one / str(seed)) for one in ("alone", kind))
     others = [name for name in expected if name in made and made[name] != expected[name]]
+    others = [name for name in others if f"for several frames: {name}." not in said]
+    if "although a script sets the output path" in said:  # only the names of videos may differ
+        for name in sorted(expected.keys() - made.keys()):
+            if same := [
+                one for one in made.keys() - expected.keys() if made[one] == expected[name]
+            ]:
+                made[name] = made.pop(same[0])
     lines = {
         "missing": sorted(expected.keys() - made.keys()),
         "only here": sorted(made.keys() - expected.keys()),

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import re
 import shutil
 import subprocess
 import sys
+import time
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.rules.frames.output_paths import VIDEO_FRAMES
 from tests import on_disk
 from tests.bench.many_workers import farm_of
 from tests.bench.own_node import python_environment
@@ -23,8 +26,9 @@ from tests.forked_nodes import start_process
 PROJECTS: Final = Path(__file__).parents[1] / "projects"
 VERSIONS: Final = ("3.4", "5")
 PROGRAM: Final = (sys.executable, "-m", "flamenco_p2p.cli")
-FRAMES: Final = "######"
 WITHIN_S: Final = 120.0
+_MATROSKA: Final = b"\x1a\x45\xdf\xa3"
+_DPX_AND_CINEON: Final = (b"SDPX", b"\x80\x2a\x5f\xd7")
 
 # With EEVEE and the Workbench, Blender subdivides shapes on the processor in the first frame and on
 # the graphics card in the others, which differs in the last digits. The farm never uses the card.
@@ -36,7 +40,7 @@ const compileInOrder = compileJob;
 compileJob = (job) => {
   const tasks = [];
   compileInOrder(Object.create(job, { addTask: { value: (task) => tasks.push(task) } }));
-  const place = (task) => [...job.name, ...task.name]
+  const place = (task) => task.name === "video" ? Infinity : [...job.name, ...task.name]
     .reduce((sum, sign) => (sum * sum + sign.charCodeAt(0)) % 10007, 3);
   for (const task of tasks.sort((a, b) => place(a) - place(b))) job.addTask(task);
 };
@@ -77,20 +81,23 @@ async def make_scenes(version: str, folder: Path, seeds: Sequence[int]) -> None:
     await run_program(_blender(version, "make_random", folder, *seeds))
 
 
+def _overrides(scene: Path) -> dict[str, object]:
+    file = scene.with_name("overrides.json")
+    return json.loads(file.read_text()) if file.exists() else {}
+
+
 async def render_alone(version: str, scene: Path, output: Path) -> None:
-    """Render a copy of a scene's folder as `blender -a` does; its new files are the result."""
+    """Render a copy of a scene's folder as `blender -a` does."""
     shutil.copytree(scene.parent, output)
-    before = on_disk.files_below(output)
+    before = len(on_disk.files_below(output))
     blendfile = output / scene.name
+    lines = [f"bpy.context.scene.{name} = {value!r}" for name, value in _overrides(scene).items()]
     if version == "3.4":
         start = ["blender", "-b", "--factory-startup", "-y", str(blendfile)]
-        start += ["--python-expr", ON_PROCESSOR]
-        await run_program([*start, "-o", f"{output}/{FRAMES}", "-a"])
+        await run_program([*start, "--python-expr", "; ".join((ON_PROCESSOR, *lines)), "-a"])
     else:
-        await run_program(_blender(version, "render_animation", blendfile, f"{output}/{FRAMES}"))
-    for path in before:
-        path.unlink()
-    if not on_disk.files_below(output):
+        await run_program(_blender(version, "render_animation", blendfile, "; ".join(lines)))
+    if len(on_disk.files_below(output)) == before:
         raise BlenderFailed("it saves no frames")
 
 
@@ -100,17 +107,35 @@ class Farm:
     def __init__(self, data_folder: Path) -> None:
         self._data_folder = data_folder
 
-    async def render(self, scene: Path, output: Path) -> None:
-        """Render a scene, and wait for its files. Raises `BlenderFailed`."""
-        await run_program(
+    async def render(self, scene: Path, output: Path, *, is_video: bool) -> str:
+        """Render a copy of a scene's folder; return what the job says. Raises `BlenderFailed`."""
+        shutil.copytree(scene.parent, output)
+        said = await run_program(
             [
-                *(*PROGRAM, "submit", str(scene), "--name", scene.parent.name, "--wait"),
+                *(*PROGRAM, "submit", str(output / scene.name), "--name", output.name, "--wait"),
                 *("--data-dir", str(self._data_folder), "--way", "peer", "--missing-ok"),
-                *("--output", str(output), "--set", "fps=0"),  # without a video
+                *("--output", "scene", *(() if is_video else ("--set", "fps=0"))),  # no preview
+                *(f"--override={name}={value}" for name, value in _overrides(scene).items()),
                 # Blender renders the frames of a task in one call, as those of a batch.
                 *("--set", f"chunk_size={1 + int(scene.parent.name) % 3}"),
             ]
         )
+        await asyncio.to_thread(_wait_for_cleanup, output)
+        return said
+
+
+def _wait_for_cleanup(folder: Path) -> None:
+    """The frames of a video are deleted a moment after it has arrived."""
+    end_s = time.monotonic() + 15
+    while time.monotonic() < end_s and any(
+        one.endswith(VIDEO_FRAMES) for one, *_ in os.walk(folder)
+    ):
+        time.sleep(0.05)
+
+
+def has_video(folder: Path) -> bool:
+    """Return whether there is a video below a folder, whatever its name."""
+    return any(path.read_bytes().startswith(_MATROSKA) for path in on_disk.files_below(folder))
 
 
 @asynccontextmanager
@@ -127,20 +152,26 @@ async def running_farm(folder: Path) -> AsyncIterator[Farm]:
 
 
 def files_below(folder: Path) -> dict[str, bytes]:
-    """Return the content of each file, by its path below the folder with the frames.
+    """Return the content of each file, by its path below a folder.
 
-    Empty ones are left out: Blender leaves *Placeholders* beside the frames of both eyes.
+    Empty frames are left out: Blender leaves *Placeholders* where it then saves nothing.
     """
-    files = [path for path in on_disk.files_below(folder) if path.stat().st_size]
-    frames = min((path.parent for path in files), key=lambda one: len(one.parts), default=folder)
-    return {os.fspath(path.relative_to(frames)): _content(path) for path in files}
+    files = [
+        one for one in on_disk.files_below(folder) if one.stat().st_size or one.suffix == ".txt"
+    ]
+    return {os.fspath(path.relative_to(folder)): _content(path) for path in files}
 
 
 def _content(path: Path) -> bytes:
     """Return a file's content, without the times at which a frame was made and for how long."""
     content = path.read_bytes()
-    if path.suffix in (".dpx", ".cin"):  # their headers have the date
+    if content.startswith(_MATROSKA):
+        argv = ["ffmpeg", "-v", "error", "-i", path, "-f", "rawvideo", "-pix_fmt", "rgb24", "-"]
+        return subprocess.run(argv, capture_output=True, check=False).stdout or content
+    if content.startswith(_DPX_AND_CINEON):  # their headers have the date
         return content[int.from_bytes(content[4:8], "big") :]
+    if content[3::-1] in _DPX_AND_CINEON:
+        return content[int.from_bytes(content[4:8], "little") :]
     return _TIMES.sub(b"", content)
 
 
