@@ -21,6 +21,7 @@ VIDEO_FRAMES = " (farm frames)"  # ends the name of the folder for the frames of
 NODE_FOLDERS = "node_folders"  # job types with this setting tell machines where nodes save
 _LAST_HASHES = re.compile(r"#+(?=[^#/]*$)")
 _CHANGING = re.compile(r"\{(camera_name|resolution_[xy]|fps)\b")  # variables of templates
+_SAVING = re.compile(r"""filepath|base_path|\.directory|abspath|["']//""")
 _EXTENSIONS = {
     **{"OPEN_EXR": "exr", "OPEN_EXR_MULTILAYER": "exr", "JPEG": "jpg", "JPEG2000": "jp2"},
     **{"TIFF": "tif", "TARGA": "tga", "TARGA_RAW": "tga", "CINEON": "cin", "IRIS": "rgb"},
@@ -122,10 +123,19 @@ def output_of(bpy: Any, scene: Any, *, with_nodes: bool) -> SceneOutput:
     if os.path.isabs(start := bpy.path.abspath(output.template.partition("{")[0])):
         folders.add(os.path.abspath(os.path.dirname(start)))
     root = os.path.commonpath([*folders])
-    if output.project and any(text.use_module for text in bpy.data.texts):
+    if output.project and _may_save_files(bpy.data.texts):
         root = _common_folder({root, output.project}) or root  # scripts may save anywhere in it
     nodes = [_node_output(bpy, node) for node in _file_output_nodes(scene)]
     return with_node_outputs(replace(output, folder=root), nodes)
+
+
+def _may_save_files(texts: Any) -> bool:
+    """Return whether scripts seem to name or write files; those of rigs do not.
+
+    If one does so after all, its files arrive beside the frames, and the job says so.
+    """
+    are_run = any(text.use_module for text in texts)
+    return are_run and any(_SAVING.search(text.as_string()) for text in texts)
 
 
 def _with_all_names(bpy: Any, scene: Any, output: SceneOutput) -> SceneOutput:
