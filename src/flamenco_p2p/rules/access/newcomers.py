@@ -50,8 +50,11 @@ def is_newcomer(access: Access, node: NodeId, record: Collection[str]) -> bool:
 
 
 def ended_by_others(access: Access, key: bytes) -> frozenset[str]:
-    """Return the locks that another machine has ended, so that a removed one could return."""
-    return frozenset(lock for lock, by in access.unlocks if by != key.hex())
+    """Return the locks that no removed machine has ended, nor the one with this key."""
+    removed = (one for one in chain(*access.admissions.values()) if one.removed or one.key == key)
+    return access.ended - {
+        one.lock for one in removed if (one.lock, one.key.hex()) in access.unlocks
+    }
 
 
 def presumed_record(access: Access, node: NodeId, *, is_member: bool) -> tuple[str, ...]:

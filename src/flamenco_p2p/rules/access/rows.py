@@ -174,7 +174,9 @@ def known_lock(access: Access, key: bytes, farms: Iterable[bytes]) -> KnownLock 
 def valid_access(stored: Access, known: KnownLock | None, key: bytes) -> Access:
     """Return what counts of a node's tables: after an invitation, nothing until they have it."""
     own = (one.lock for ones in stored.admissions.values() for one in ones if one.key == key)
-    return Access() if known and known.invited and known.locks.isdisjoint(own) else stored
+    if known and known.invited and key in known.keys and known.locks.isdisjoint(own):
+        return Access()
+    return stored
 
 
 def is_ahead_of(known: KnownLock, access: Access) -> bool:
