@@ -97,6 +97,10 @@ class LogCompacted(Struct, frozen=True):
     first: int
 
 
+def _is_never_new(_node: NodeId, _record: AccessRecord) -> bool:
+    return False
+
+
 class FarmIdentity(Struct, frozen=True):
     """The node's farm: tags of all its ids, and its name.
 
@@ -106,7 +110,7 @@ class FarmIdentity(Struct, frozen=True):
     farms: tuple[bytes, ...]
     name: str
     record: AccessRecord = ()
-    is_newcomer: Callable[[NodeId, AccessRecord], bool] = lambda _node, _record: False
+    is_newcomer: Callable[[NodeId, AccessRecord], bool] = _is_never_new
 
 
 class Health(Struct, frozen=True):
