@@ -36,5 +36,6 @@ def run_current_version(arguments: Sequence[str], named: Path | None) -> None:
     if sys.platform == "win32":  # a process cannot become another program there
         signal.signal(signal.SIGINT, lambda *_: None)  # the other program gets Ctrl+C, too
         sys.exit(subprocess.call(argv, env=variables))  # noqa: S603 -- this program
-    signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)  # they wait for that version's `main`
-    os.execve(argv[0], argv, variables)  # noqa: S606 -- this program
+    else:
+        signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)  # until that version's `main`
+        os.execve(argv[0], argv, variables)  # noqa: S606 -- this program
