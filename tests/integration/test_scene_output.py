@@ -268,3 +268,15 @@ def test_each_camera_of_an_image_has_its_own_passes(farm: Farm) -> None:
     settings = "--set", "cameras=Camera, side", "--set", "in_one_piece=true"
     farm.run("submit", str(file), "--still", "--wait", *settings)
     assert {one.parent.name for one in files_below(file.parent, "depth_*")} == {"Camera", "side"}
+
+
+@pytest.mark.parametrize("way", ["peer", "shared"])
+def test_a_chosen_folder_wins_over_the_path_of_a_script(farm: Farm, way: str) -> None:
+    own, chosen = farm.folder / "film/out", farm.folder / "chosen"
+    path = "//out/" if way == "shared" else f"{own}/"
+    code = f"handlers.frame_change_pre.append(lambda s, *_: setattr(s.render,'filepath',{path!r}))"
+    file = scene(farm.folder / "film", "//", more=with_script(code))
+    done = farm.run("submit", str(file), "--way", way, "--output", str(chosen), "--wait", *NO_VIDEO)
+    assert {Path(one).name for one in frames(chosen)} == {"000008.png", "000009.png", "000010.png"}
+    assert not own.exists()
+    assert "although a script sets the output path" in done.stdout + done.stderr

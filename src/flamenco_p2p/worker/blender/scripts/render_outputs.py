@@ -81,6 +81,15 @@ class _Places:
         self.frames = self.outputs  # the job's own folder for frames; a template
         self._distant: dict[str, str] = {}
 
+    def allows(self, path: str, of_job: str) -> bool:
+        """Return whether frames follow a script's path. A folder that was asked for wins."""
+        if "root" in self.rules or of_job.startswith("//"):  # the scene's own output
+            return True
+        if self.outputs and path.startswith(("//", "{blend_dir}", _OUTPUTS)):
+            return True  # it gets a place in the job's folder
+        folders = _slashes(os.path.dirname(of_job)), _escape(self.outputs), _escape(self.checkout)
+        return any(one and _below(path, one) is not None for one in folders)
+
     def for_blender(self, path: str) -> str:
         """Return the place for a path in a setting, which may be a template."""
         root = _escape(self.outputs)
@@ -175,7 +184,7 @@ class _Renders:
             path = _chosen_paths.get(scene.name) or places.rules.get("template")
             if not path and root and self._own_path.startswith("//"):  # the job has left it
                 path = self._own_path
-            if path:
+            if path and places.allows(path, self._own_path):
                 scene.render.filepath = places.for_blender(path.replace(_OUTPUTS, root))
             if self._files is None or not _saved_paths:
                 _saved_paths.update(_nodes.paths_of_nodes(scene))
@@ -207,6 +216,9 @@ class _Renders:
             # Blender names a video before its first frame.
             if kind == "image" or (kind == "video" and event == "render_init"):
                 _say(f"Output path not used: {path}")
+            return before
+        if not self._places.allows(path, self._own_path if self._depth else before):
+            _say(f"Output path not used: {path}")
             return before
         if event == "render_init" and scene.name in _chosen_paths:
             return before  # each call to render repeats this event, which an animation has once

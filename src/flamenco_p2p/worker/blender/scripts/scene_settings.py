@@ -121,7 +121,8 @@ def show_own_output_path() -> None:
         if not real:
             return
         path = real.pop()
-        if scene.render.filepath == own or scene != bpy.context.scene:
+        is_followed = any(hasattr(one, "comes_after") for one in bpy.app.handlers.render_init)
+        if scene.render.filepath == own or scene != bpy.context.scene or not is_followed:
             scene.render.filepath = path
         else:  # a script has set it; see `render_outputs`
             own = scene.render.filepath
