@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
+import stat
 import sys
 import time
 from contextlib import suppress
@@ -71,6 +73,8 @@ class ScriptFiles:
             path = _absolute(arguments[0])
             if event != "open":
                 self.removed.add(path)
+                if os.name == "nt":  # it deletes no read-only file
+                    self._make_writable(path)
                 if event == "os.rename":
                     self._add(_absolute(arguments[1]))
             elif arguments[2] & (os.O_WRONLY | os.O_RDWR) and path != self._claims:
@@ -86,6 +90,37 @@ class ScriptFiles:
             path.parent.mkdir(parents=True, exist_ok=True)  # only folders with inputs are copied
             with self._claims.open("ab") as claims:
                 claims.write(os.fsencode(path) + b"\0")
+            self._make_writable(path)
+
+    def _make_writable(self, path: Path) -> None:
+        """Replace an input, which is a read-only link to the node's cache, with a copy."""
+        if not self.checkout or not path.is_file():
+            return
+        path = path.resolve()
+        status = path.stat()
+        is_own = status.st_nlink == 1 and status.st_mode & stat.S_IWUSR
+        if is_own or not path.is_relative_to(Path(self.checkout).resolve()):
+            return
+        copy = Path(f"{self._claims}-{os.getpid()}")
+        self.is_on = False
+        try:
+            shutil.copyfile(path, copy)
+            if os.path.samestat(status, path.stat()):  # else another Blender was faster
+                _replace_read_only(path, copy)
+        finally:
+            with suppress(OSError):
+                copy.unlink()
+            self.is_on = True
+
+
+def _replace_read_only(path: Path, new: Path) -> None:
+    if os.name == "nt":  # for all links; the node protects its file again at the next use
+        path.chmod(stat.S_IWRITE)
+    try:
+        new.replace(path)
+    except OSError:
+        path.chmod(path.stat().st_mode & ~0o222)  # the script must not write to the cache
+        raise
 
 
 def _absolute(path: Any) -> Path:
