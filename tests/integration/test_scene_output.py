@@ -280,3 +280,17 @@ def test_a_chosen_folder_wins_over_the_path_of_a_script(farm: Farm, way: str) ->
     assert {Path(one).name for one in frames(chosen)} == {"000008.png", "000009.png", "000010.png"}
     assert not own.exists()
     assert "although a script sets the output path" in done.stdout + done.stderr
+
+
+FOLLOWING = """
+def follow(scene, *_):
+    folder = os.path.dirname(scene.render.filepath)
+    scene.node_tree.nodes["File Output"].base_path = os.path.join(folder, "layers")
+handlers.render_pre.append(follow)
+"""
+
+
+def test_a_node_keeps_the_folder_that_a_script_makes_of_the_output_path(farm: Farm) -> None:
+    file = scene(farm.folder / "film", "//out/", more=NODES + with_script(FOLLOWING))
+    farm.run("submit", str(file), "--output", "scene", "--wait", "--frames", "8-9", *NO_VIDEO)
+    assert list((file.parent / "out/layers").rglob("*0009*"))

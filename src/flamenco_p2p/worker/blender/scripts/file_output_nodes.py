@@ -57,6 +57,15 @@ class Nodes:
                     f"The files of the node “{node.name}” are not delivered: {error}\n"
                 )
 
+    def keep_for_next_frame(self, scene: Any, path_of: Callable[[str], str]) -> None:
+        """Put new paths below the root in the artist's terms, so that they outlast the task."""
+        for node in _file_output_nodes(scene) if self._root else ():
+            key = _path_property(node)
+            path = getattr(node, key, "")
+            is_new = path != self._changes.get((node, key), (None, None))[1]
+            if is_new and _is_inside(_forward_slashes(path), _forward_slashes(self._root)):
+                self._changes[node, key] = path_of(path), path
+
     def restore(self, scene: Any) -> None:
         """Give the nodes the artist's paths again. Scripts may have deleted some meanwhile."""
         for node in _file_output_nodes(scene, also_muted=True) if self._changes else ():

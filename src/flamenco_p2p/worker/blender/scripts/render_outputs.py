@@ -100,6 +100,15 @@ class _Places:
         below = self._folder(folder)[len(root) :].rstrip("/")
         return root + str(_nodes.valid_path(f"{below}/{name}"))
 
+    def for_artist(self, place: str) -> str:
+        """Return a path of which `for_blender` makes this place in the output folder."""
+        if "root" in self.rules:
+            return _escape(self.rules["root"]) + _slashes(place)[len(_escape(self.outputs)) :]
+        start = (
+            _escape(self.outputs) if _below(_slashes(place), self.frames) is None else self.frames
+        )
+        return "//" + _slashes(place)[len(start) :].lstrip("/")
+
     def for_file(self, path: Path) -> Path:
         """Return the place for a file in the checkout."""
         place = self._folder(_escape(path.parent.as_posix()))
@@ -203,6 +212,9 @@ class _Renders:
             self._files.is_on = bool(self._paths_before)
         if scene.render.filepath != before and (not self._depth or scene == self._scene):
             scene.render.filepath = self._follow_path(scene, before, event)
+        if self._depth and event == "render_pre" and self._places.rules.get("fixed") != "image":
+            # Blender has evaluated the nodes already, so the change shows in the next frame.
+            self._nodes.keep_for_next_frame(self._scene, self._places.for_artist)
         if self._depth:
             self._nodes.redirect(self._scene, self._places.frames, self._places.for_blender)
         if self._depth == 1 and event == "render_write":
