@@ -171,6 +171,9 @@ def delete(*, name: str) -> None:
 @click.argument("name")
 @node_options
 def skip(*, name: str) -> None:
-    """Leave out the events at which the hook NAME fails, so that later ones follow."""
+    """Leave out the events at which the hook NAME fails.
+
+    Later ones follow then.
+    """
     call_farm(FarmClient.skip_hook_events, name)
     print_line(f"The hook “{name}” goes on with the next events.")

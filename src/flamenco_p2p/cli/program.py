@@ -10,12 +10,15 @@ import click
 
 from flamenco_p2p import __version__
 from flamenco_p2p.cli import exit_on_interrupt
-from flamenco_p2p.cli.command_list import COMMANDS
+from flamenco_p2p.cli.command_list import COMMANDS, GROUPS
 from flamenco_p2p.cli.errors import ErrorReportingGroup
 from flamenco_p2p.cli.libraries import lean_imports
 from flamenco_p2p.cli.target import data_dir_option, manager_option, target_node
 
 _EPILOG = """
+Most options can also be set as FLAMENCO_P2P_* variables, or in the file flamenco-p2p.toml in the
+data folder.
+
 \b
 To complete commands and names with the Tab key, add a line to your shell's settings:
   bash   eval "$(_FLAMENCO_P2P_COMPLETE=bash_source flamenco-p2p)"   in ~/.bashrc
@@ -35,6 +38,14 @@ class LazyCommandGroup(ErrorReportingGroup):
         """Return a command as the help lists it; None if there is none with this name."""
         listed = COMMANDS.get(name)
         return None if listed is None else click.Command(name, help=listed.summary)
+
+    def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the commands in groups, and then the options, which fewer people need."""
+        width = max(map(len, COMMANDS))
+        for heading, group in GROUPS.items():
+            with formatter.section(heading):
+                formatter.write_dl([(name.ljust(width), summary) for name, _, summary in group])
+        click.Command.format_options(self, context, formatter)
 
     def resolve_command(
         self, context: click.Context, args: list[str]
@@ -127,8 +138,7 @@ def program(
 ) -> None:
     """Run this machine's node of a render farm, or control the farm.
 
-    Without a command, the node runs until Ctrl+C. Most options can also be set as FLAMENCO_P2P_*
-    variables, or in the file flamenco-p2p.toml in the data folder.
+    Without a command, the node runs until Ctrl+C. `flamenco-p2p COMMAND --help` explains a command.
     """
     if context.invoked_subcommand is None:
         with exit_on_interrupt():

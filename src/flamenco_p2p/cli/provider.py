@@ -113,7 +113,7 @@ def set_(
     timeout: str | None,
     as_json: bool,
 ) -> None:
-    """Ask ADDRESS for machines, or run COMMAND on this machine to start them.
+    """Ask ADDRESS for machines, or run COMMAND here to start them.
 
     ADDRESS gets a POST with JSON. COMMAND gets the JSON as its input, and the number of machines in
     FLAMENCO_MACHINES. No request is sent twice.
@@ -150,7 +150,7 @@ def off() -> None:
 @provider.command()
 @farm_options
 def resume(*, as_json: bool) -> None:
-    """Go on after failed requests, and count silent or missing machines no longer.
+    """Go on after failed requests. Silent or missing machines no longer count.
 
     First make sure that none of these machines runs.
     """

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 
@@ -82,6 +83,23 @@ def test_every_command_has_help(command: str) -> None:
     result = CliRunner().invoke(program, [command, "--help"])
     assert result.exit_code == 0
     assert "Usage:" in result.stdout
+    assert not re.search(r"(?m)[a-z,;]\.\.\.$", result.stdout), "a line is cut off"
+
+
+def test_the_help_begins_with_five_everyday_commands_and_cuts_off_nothing() -> None:
+    text = CliRunner().invoke(program, ["--help"], terminal_width=60).stdout
+    first = re.split(r"(?m)^\w.*:$", text)[1]
+    assert re.findall(r"(?m)^  (\S+)", first) == ["submit", "status", "jobs", "cancel", "doctor"]
+    letters = "".join(text.split())
+    assert all(name + one.summary.replace(" ", "") in letters for name, one in COMMANDS.items())
+
+
+def test_the_options_of_submit_are_in_small_groups() -> None:
+    groups = CliRunner().invoke(program, ["submit", "--help"]).stdout.split("---\n")
+    sizes = [group.count("\n  -") + group.startswith("  -") for group in groups]
+    assert sizes[0] == 0
+    assert max(sizes) <= 7
+    assert sum(sizes) == len(import_command("submit").params)  # with --help, without FILE
 
 
 @pytest.mark.parametrize("command", COMMANDS)

@@ -14,6 +14,7 @@ import click
 import msgspec
 from msgspec import Raw
 
+from flamenco_p2p.cli.help_groups import OptionGroupsCommand
 from flamenco_p2p.cli.jobs.condition_options import condition_options
 from flamenco_p2p.cli.libraries import lean_imports
 from flamenco_p2p.cli.output import can_ask, escape_controls, print_json, print_note
@@ -47,17 +48,14 @@ class _OutputFolder(click.Path):
         return value if str(value).startswith("//") else super().convert(value, param, ctx)
 
 
-@click.command()
+@click.command(
+    cls=OptionGroupsCommand,
+    headings={
+        "--frames": "Everyday", "--still": "What to render", "--priority": "When",
+        "--max-machines": "On which machines", "--check": "Files", "--json": "Other",
+    },
+)  # fmt: skip
 @click.argument("file", required=False, type=click.Path(path_type=Path))
-@click.option(
-    "--type",
-    "job_type",
-    default=job_builder.DEFAULT_JOB_TYPE,
-    show_default=True,
-    shell_complete=_complete_job_type,
-    help="Job type; `flamenco-p2p job-types` lists them.",
-)
-@click.option("--name", default="", help="Name of the job. Default: the file's name.")
 @click.option(
     "--frames",
     help='Frames, such as "1-10, 20, 30-60x3" (x3: every third). Default: as in the scene.',
@@ -69,18 +67,19 @@ class _OutputFolder(click.Path):
     "folder that Blender's Render Animation would write.",
 )
 @click.option(
-    "--priority",
-    type=click.IntRange(0, 100),
-    default=50,
-    show_default=True,
-    help="Priority of the job; a higher one goes first.",
+    "--wait",
+    is_flag=True,
+    help="Show progress until the results are delivered; exit status 1 if the job fails.",
+)
+@click.option("--name", default="", help="Name of the job. Default: the file's name.")
+@click.option("--comment", default="", help="Comment shown with the job.")
+@click.option(
+    "--still",
+    is_flag=True,
+    help="Render one image on all machines together: the scene's current frame, or --frames.",
 )
 @click.option(
-    "--set",
-    "assignments",
-    multiple=True,
-    metavar="KEY=VALUE",
-    help="Set a setting of the job type.",
+    "--test", is_flag=True, help="Render three test frames, then wait for approval with `resume`."
 )
 @click.option(
     "--override",
@@ -90,17 +89,30 @@ class _OutputFolder(click.Path):
     help="Render with this value instead of the one in FILE: samples, size, device, camera, "
     "view_layers, engine, or any property by its path, such as cycles.max_bounces.",
 )
+@click.option(
+    "--type",
+    "job_type",
+    default=job_builder.DEFAULT_JOB_TYPE,
+    show_default=True,
+    shell_complete=_complete_job_type,
+    help="Job type; `flamenco-p2p job-types` lists them.",
+)
+@click.option(
+    "--set",
+    "assignments",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Set a setting of the job type.",
+)
+@click.option(
+    "--priority",
+    type=click.IntRange(0, 100),
+    default=50,
+    show_default=True,
+    help="Priority of the job; a higher one goes first.",
+)
 @click.option("--paused", is_flag=True, help="Submit the job paused; `resume` starts it.")
-@click.option(
-    "--test", is_flag=True, help="Render three test frames, then wait for approval with `resume`."
-)
-@click.option(
-    "--still",
-    is_flag=True,
-    help="Render one image on all machines together: the scene's current frame, or --frames.",
-)
 @condition_options
-@click.option("--comment", default="", help="Comment shown with the job.")
 @click.option(
     "--tag", default="", metavar="TAG", help="Run the job only on machines with this tag."
 )
@@ -114,18 +126,10 @@ class _OutputFolder(click.Path):
     "Default: the job waits for a graphics card.",
 )
 @click.option(
-    "--way",
-    type=click.Choice(["auto", "shared", "peer"]),
-    default="auto",
-    show_default=True,
-    help="How machines get the files. shared: all see them in one folder. peer: they are copied.",
-)
-@click.option(
-    "--idle-limit",
-    default=format_duration(int(IDLE_S * 1000)),
-    show_default=True,
-    metavar="TIME",
-    help="Give up when Blender is idle for this long while it reads FILE; 0s: never.",
+    "--check",
+    "only_check",
+    is_flag=True,
+    help="Only check FILE and the files that it uses; exit status 1 if the job could not render.",
 )
 @click.option(
     "--missing-ok/--no-missing-ok",
@@ -148,15 +152,18 @@ class _OutputFolder(click.Path):
     "each.",
 )
 @click.option(
-    "--check",
-    "only_check",
-    is_flag=True,
-    help="Only check FILE and the files that it uses; exit status 1 if the job could not render.",
+    "--way",
+    type=click.Choice(["auto", "shared", "peer"]),
+    default="auto",
+    show_default=True,
+    help="How machines get the files. shared: all see them in one folder. peer: they are copied.",
 )
 @click.option(
-    "--wait",
-    is_flag=True,
-    help="Show progress until the results are delivered; exit status 1 if the job fails.",
+    "--idle-limit",
+    default=format_duration(int(IDLE_S * 1000)),
+    show_default=True,
+    metavar="TIME",
+    help="Give up when Blender is idle for this long while it reads FILE; 0s: never.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the job as JSON.")
 @node_options
