@@ -10,6 +10,7 @@ import hashlib
 import os
 import sys
 from pathlib import Path
+from threading import Lock
 from typing import Final
 
 from flamenco_p2p import __version__, updates
@@ -24,13 +25,15 @@ from flamenco_p2p.store.database import local_formats
 _INSTALLERS: Final = frozenset(("pip", "setuptools", "wheel"))
 _MARKS_OF_TOOLS: Final = ("pipx_metadata.json", "uv-receipt.toml")
 _NOT_OF_THE_BUILD: Final = ("/_version.py", f"/{updates.COMMITTED_FILE}")
+_READING: Final = Lock()  # else each repeated question would read all files, and slow the first
 RESTART: Final = "Its program was replaced: restart flamenco-p2p there."
 
 
 def running_build() -> Build | None:
     """Return the version that runs; None if its files are no longer there."""
     try:
-        return None if was_replaced() else _first_build()
+        with _READING:
+            return None if was_replaced() else _first_build()
     except (OSError, ModuleNotFoundError):  # the latter: the package was never installed
         return None
 
