@@ -105,14 +105,15 @@ class FarmClient:
         return f"{first.get('sentence') or ''} {first.get('remedy') or ''}".strip()
 
     def first_error(self, job_id: str) -> tuple[str, answers.Repair | None]:
-        """Return a job's most frequent error with the frames that failed, and its repair.
+        """Return a job's main error with the frames that failed, and its repair.
 
         Without a repair, the error says what people can do. Errors of frames that others have
         rendered meanwhile come last.
         """
         errors = self._json("GET", f"{_P2P}/jobs/{job_id}/errors").get("errors") or [{}]
         error = next((one for one in errors if one.get("failure")), errors[0])
-        message = error.get("failure") or (error.get("example") or {}).get("message") or ""
+        example = (error.get("example") or {}).get("message") or ""
+        message = error.get("failure") or error.get("text") or example
         repair = answers.read_repair(error)
         remedy = "" if repair else error.get("remedy") or ""
         return f"{message} {remedy}".strip(), repair

@@ -42,7 +42,7 @@ scene.node_tree.links.new(scene.node_tree.nodes["Render Layers"].outputs[0], nod
 HANDLER = """
 text = bpy.data.texts.new("crash.py")
 text.write("import bpy, os\\n"
-           "bpy.app.handlers.render_pre.append(lambda s, *_: s.frame_current == 2 and os._exit(1))")
+           "bpy.app.handlers.render_pre.append(lambda s, *_: s.frame_current == 2 and os.abort())")
 text.use_module = True
 """
 COUNTING = """
@@ -124,13 +124,20 @@ def test_a_frame_that_ends_blender_fails_alone(farm: Studio, scenes: Path, tmp_p
     patiently(lambda: len(list(tmp_path.glob("farm/*/*/*.png"))) == FRAMES - 1)
 
 
-def test_a_frame_says_if_an_earlier_one_has_ended_blender(
+def test_the_frame_that_crashes_is_named_before_those_that_need_it(
     farm: Studio, scenes: Path, tmp_path: Path
 ) -> None:
     farm.run(*ONE_TRY)
-    _, tasks = render(farm, scenes / "ends_at_2.blend", tmp_path, frames="2-3", expect=1)
-    first, second = (farm.task(task["id"])["activity"] for task in tasks.values())
-    assert ["An earlier frame" in one for one in (first, second)] == [False, True]
+    shot = shutil.copy(scenes / "ends_at_2.blend", tmp_path / "shot.blend")
+    waited = farm.run("submit", shot, "--wait", "--frames=1-4", "--set=chunk_size=2", expect=1)
+    ending = waited[waited.index("shot has failed") :].splitlines()
+    assert len(ending) == 5
+    assert ending[1] == "Frames 1, 2: Blender crashed (signal 6: aborted). It happened at frame 2."
+    assert "because an earlier frame" in ending[3]
+    assert waited.count("crashed") == 2  # when it happens, and at the end
+    errors = farm.run("errors", "shot")
+    assert errors.startswith(ending[1])
+    assert not [one for one in ("pid=", "#", "→", "abnormally") if one in waited + errors]
 
 
 def test_a_long_frame_does_not_keep_its_batch(

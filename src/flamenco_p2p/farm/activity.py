@@ -9,11 +9,19 @@ from __future__ import annotations
 from enum import Enum, auto
 from typing import Final
 
+from flamenco_p2p.farm.patterns import lazy_pattern
+
 TEST_FRAMES_READY: Final = "Its test frames are there: look at them, then let it go on"
 AWAITED_JOB_DELETED: Final = "Paused, as a job that it waited for was deleted permanently"
 FAILED: Final = "Failed: "
 """How the activity of a failed task begins, and that of a job whose tasks have ended with it."""
+IN_AN_EARLIER_FRAME: Final = (
+    "An earlier frame, on which this one depends, went wrong; see the first one that has failed. "
+)
+"""Precedes an error that came while Blender evaluated the frames before the task's own."""
 _ALL_FAIL_ALIKE: Final = "All its tasks fail alike"
+_EXIT_CODE: Final = lazy_pattern(r" \(command exited abnormally with code -?[0-9]+\)")
+_FRAME: Final = lazy_pattern(r" \(at frame (-?[0-9]{1,9})\)$")
 
 
 class Cause(Enum):
@@ -49,6 +57,26 @@ def failure_message(activity: str) -> str:
     return activity.removeprefix(FAILED)
 
 
+def with_frame(error: str, frame: int) -> str:
+    """Add to the error of a task with several frames at which one it came."""
+    return f"{error} (at frame {frame})"
+
+
+def split_frame(activity: str) -> tuple[str, int | None]:
+    """Return the two parts of `with_frame`."""
+    found = _FRAME.search(activity)
+    return (activity[: found.start()], int(found[1])) if found else (activity, None)
+
+
+def error_text(activity: str) -> str:
+    """Return the error for people: without its program's exit code, and where it came."""
+    return _without_details(failure_message(activity))
+
+
+def _without_details(text: str) -> str:
+    return _EXIT_CODE.sub("", split_frame(text)[0]).replace(IN_AN_EARLIER_FRAME, "")
+
+
 def stop_text(activity: str) -> str:
     """Return the activity of a stopped job in the words of artists."""
-    return activity.replace(_ALL_FAIL_ALIKE, "All its frames fail alike")
+    return _without_details(activity).replace(_ALL_FAIL_ALIKE, "All its frames fail alike")

@@ -294,10 +294,12 @@ class ErrorGroup(Struct, frozen=True, kw_only=True):
     `count`: the number of attempts; `tasks`: the number of tasks; `task_numbers`: which, such as
     "1-7,9". `workers`: the number of failures on each, the highest first. `example`: the latest
     failure. `remedy`: what most likely helps, or "". `needs_new_file`: trying again does not help,
-    as the job's file must be changed.
+    as the job's file must be changed. `text`: for people. `is_consequence`: of another group.
     """
 
     words: str
+    text: str
+    is_consequence: bool
     remedy: str
     needs_new_file: bool
     count: int

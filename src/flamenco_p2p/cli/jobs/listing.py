@@ -134,7 +134,7 @@ def _is_failing(job: AnyJson) -> bool:
 def _retry_lines(job: AnyJson) -> Iterator[str]:
     """Yield the errors of frames that are still being tried."""
     for error in job["errors"] if _is_failing(job) else ():
-        if not error.get("failure"):
+        if not error.get("failure") and not error.get("is_consequence"):
             yield f"Being tried again after: {first_sentence(error['example']['message'])}"
 
 

@@ -14,9 +14,11 @@ from rich.text import Text
 from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.output import duration, print_note
 from flamenco_p2p.cli.tables import STYLES, console
+from flamenco_p2p.farm.text import end_sentence
 
 MAX_CELLS: Final = 200
 ACTIVE_SHOWN: Final = 4
+_OUTPUT_SHOWN: Final = 3
 _LINE_INTERVAL_S: Final = 1.0
 _CELLS: Final = {
     "completed": "█",
@@ -43,8 +45,13 @@ class TaskFailure:
         """Return the failure as one sentence."""
         where = f" on {self.worker}" if self.worker else ""
         then = "" if self.final else " It will be tried again."
-        why = f": {self.why}" if self.why else "."
+        why = f": {end_sentence(self.why)}" if self.why else "."
         return f"{self.task} failed{where}{why}{then}"
+
+    def last_output(self) -> list[str]:
+        """Return the program's last lines if the reason is only its exit code."""
+        printed = [line.partition(" > ")[2] for line in self.log if line.startswith("pid=")]
+        return printed[-_OUTPUT_SHOWN:] if self.why.startswith("command exited") else []
 
 
 class Display:
@@ -131,7 +138,7 @@ class TerminalDisplay(Display):
         """Print it above the bar."""
         style = "bold red" if failure.final else "magenta"
         self._live.console.print(Text(failure.headline(), style))
-        for line in failure.log:
+        for line in failure.last_output():
             self._live.console.print(Text(f"  {line}", "dim"))
 
     def message(self, text: str) -> None:
@@ -165,7 +172,7 @@ class LineDisplay(Display):
     def task_failed(self, failure: TaskFailure) -> None:
         """Print it."""
         print_note(failure.headline())
-        for line in failure.log:
+        for line in failure.last_output():
             print_note(f"  {line}")
 
     def message(self, text: str) -> None:

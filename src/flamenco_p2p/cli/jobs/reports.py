@@ -117,7 +117,7 @@ def attempts(*, task: str, as_json: bool) -> None:
 @click.argument("job", shell_complete=complete_job)
 @farm_options
 def errors(*, job: str, as_json: bool) -> None:
-    """List the errors of JOB, most frequent first."""
+    """List the errors of JOB, causes first."""
     job_data = call_farm(find_job, job)
     answer = call_farm(FarmClient.job_errors, job_data["id"])
     if as_json:
@@ -128,9 +128,9 @@ def errors(*, job: str, as_json: bool) -> None:
     for error in answer["errors"]:
         workers = ", ".join(f"{one['name']} ({one['count']})" for one in error["workers"])
         times = "Once" if error["count"] == 1 else f"{error['count']} times"
-        print_line(f"{times}: {error['message'] or 'no message'}")
-        print_line(f"  On {workers}; last {ago(error['last'])}")
-        print_line(f"  {error.get('failure') or error['example']['message']}")
+        text = error.get("failure") or error.get("text") or error["example"]["message"]
+        print_line(text or "No message.")
+        print_line(f"  {times} on {workers}; last {ago(error['last'])}")
         if repair := error.get("repair"):
             print_line(f"  {repair['label']}: flamenco-p2p repair {short_id(job_data['id'])}")
         elif "remedy" in error:

@@ -12,6 +12,7 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.jobs import job_summary
 from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
+from flamenco_p2p.rules.jobs.repairs import first_sentence
 
 _IN_BLENDER: Final = "Render Properties > Performance > Final Render"
 _STATUSES_OF: Final = {
@@ -48,16 +49,22 @@ def failure_lines(job: AnyJson, errors: Iterable[AnyJson]) -> Iterator[str]:
     failed = [one for one in errors if one.get("failure")]
     if was_stopped and repair is None:
         yield summary["reason"]
+        failed = [one for one in failed if _cause(one) not in summary["reason"]]
     elif "failure" in summary and not failed:
         yield summary["failure"]
     for error in failed:
-        remedy = error.get("remedy", "") if repair is None else ""
-        yield f"{error['failure']} {remedy}".rstrip()
+        yield error["failure"]
+        if repair is None and "remedy" in error:
+            yield f"  {error['remedy']}"
     if repair is not None:
         yield f"{repair['label']}: flamenco-p2p repair {short_id(job['id'])}"
     elif summary.get("can_retry"):
         what = "it" if was_stopped else "only what failed"
         yield f"To try {what} again: flamenco-p2p requeue {short_id(job['id'])}"
+
+
+def _cause(error: AnyJson) -> str:
+    return first_sentence(error.get("text", error["failure"]))
 
 
 def speed_up_lines(job: AnyJson) -> Iterator[str]:

@@ -18,13 +18,13 @@ from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.activity import failure_message
+from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.library.events import NO_NODE_NOTICE, Event, event_queue
+from flamenco_p2p.rules.errors.groups import cause_in
 
-LOG_LINES_SHOWN: Final = 12
 MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are followed
 
 _REDRAW_INTERVAL_S: Final = 0.25
@@ -32,7 +32,8 @@ _MIDWAY_POLL_S: Final = 0.05
 _POLL_INTERVAL_S: Final = 2.0
 _MAX_POLLING_SHARE: Final = 0.05  # of the time, so that a large job is polled less often
 _WAIT_NOTICE_AFTER_S: Final = 5.0  # most jobs start sooner, and need no explanation
-_MAX_FAILURES_SHOWN: Final = 3  # at a time: most failures of a job have the same cause
+_LOG_LINES: Final = 12
+_MAX_FAILURES_READ: Final = 30  # most failures of a job have the same cause
 
 
 async def follow(target: TargetNode, job: JobProgress, display: Display) -> None:
@@ -58,7 +59,8 @@ class _Watcher:
         self._display = display
         self._started_s = self._next_poll_s = clock.steady_s()
         self._has_offered = False
-        self._reported_failures: dict[str, str] = {}  # task: its reported status
+        self._seen_failures: set[tuple[str, str]] = set()  # tasks with their status
+        self._causes: set[str] = set()
 
     async def poll(self) -> bool:
         """Load the job and its tasks from the farm; return whether the job has ended."""
@@ -132,27 +134,25 @@ class _Watcher:
         self._display.show(self.job, clock.steady_s() - self._started_s)
 
     async def _report_failures(self, farm: FarmClient) -> None:
-        failed = {task.id: task for task in self.job.failed_tasks()}
-        for task in failed.values():
-            new = self._reported_failures.get(task.id) != task.status
-            if new and (
-                task.id in self._reported_failures
-                or len(self._reported_failures) < _MAX_FAILURES_SHOWN
-            ):
-                self._display.task_failed(await _failure_details(farm, task))
-                self._reported_failures[task.id] = task.status
-        self._reported_failures = {
-            id_: status for id_, status in self._reported_failures.items() if id_ in failed
-        }
+        """Report each cause once. Which frames it has cost is known at the job's end."""
+        for task in self.job.failed_tasks():
+            if len(self._seen_failures) >= _MAX_FAILURES_READ:
+                return
+            if (task.id, task.status) not in self._seen_failures:
+                details = await farm.task(task.id)
+                if details["status"] in FAILED_STATUSES:  # else it is being tried again already
+                    self._seen_failures.add((task.id, task.status))
+                    await self._report_failure(farm, task, details)
 
-
-async def _failure_details(farm: FarmClient, task: Task) -> TaskFailure:
-    details = await farm.task(task.id)
-    lines = (await farm.task_log_tail(task.id)).splitlines()
-    return TaskFailure(
-        task=task.name,
-        worker=details["worker"]["name"],
-        why=failure_message(details["activity"]),
-        final=task.status == "failed",
-        log=lines[-LOG_LINES_SHOWN:],
-    )
+    async def _report_failure(self, farm: FarmClient, task: Task, details: dict[str, Any]) -> None:
+        activity = details["activity"]
+        if IN_AN_EARLIER_FRAME in activity or cause_in(activity) in self._causes:
+            return
+        lines = (await farm.task_log_tail(task.id)).splitlines()
+        self._causes.add(cause_in(activity))
+        self._display.task_failed(
+            TaskFailure(
+                task=task.name, worker=details["worker"]["name"], why=error_text(activity),
+                final=details["status"] == "failed", log=lines[-_LOG_LINES:],
+            )
+        )  # fmt: skip

@@ -54,7 +54,7 @@ class Repairs(ManagerPart):
             concerned = [failed[no] for no in tasks_to_describe(group) if no in failed]
             names, frames = [one.name for one in concerned], [one.frames for one in concerned]
             # Tasks that are tried again by themselves need no repair.
-            is_final = bool(concerned) or was_stopped(job)
+            is_final = (bool(concerned) or was_stopped(job)) and not group.is_consequence
             repair = repair_of_failure(group.example.message, job) if is_final else None
             if job.status is JobStatus.COMPLETED or _has_only(group, completed):
                 group = structs.replace(group, remedy="")

@@ -186,4 +186,4 @@ class JobReports(ManagerPart):
     async def error_groups(self, job_id: JobId) -> tuple[Job, list[ErrorGroup]]:
         """Return a job, and its errors in groups."""
         job = await self._job(job_id)
-        return job, group_errors(await self._history.failures(job_id))
+        return job, group_errors(await self._history.failures(job_id), self._worker_name)

@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from flamenco_p2p.farm.activity import failure_message
 from flamenco_p2p.farm.job_reports import ErrorGroup
-from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 
 _MAX_TASKS: Final = 100  # of an error
@@ -27,11 +25,10 @@ def describe_failure(error: ErrorGroup, names: Sequence[str], frames: Collection
     """
     if not names:
         return ""
-    why = end_sentence(failure_message(error.example.message))
     numbers = {number for text in frames if text for number in parse_frames(text)}
     noun = {0: "", 1: "Frame "}.get(len(numbers), "Frames ")
     parts, most = (
         (format_frames(numbers).split(","), _MAX_RANGES) if numbers else (names, _MAX_NAMES)
     )
     rest = " and more" if error.tasks > _MAX_TASKS or len(parts) > most else ""
-    return f"{noun}{', '.join(parts[:most])}{rest}: {why}"
+    return f"{noun}{', '.join(parts[:most])}{rest}: {error.text}"

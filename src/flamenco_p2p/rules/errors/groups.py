@@ -7,16 +7,20 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Set
 from typing import Final
 
-from flamenco_p2p.farm.ids import UUID
+from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text, split_frame
+from flamenco_p2p.farm.ids import UUID, WorkerId
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure
 from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors.remedies import needs_new_file, remedy_for
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 
 MAX_MESSAGE_LENGTH: Final = 300
+_CONSEQUENCE: Final = "Not rendered, because an earlier frame that is needed has failed."
+_CAME_EARLIER: Final = "This happened in an earlier frame that is needed."
 
 _PLACEHOLDERS: Final = (
     (lazy_pattern(UUID, re.IGNORECASE), "<id>"),
@@ -32,28 +36,48 @@ _PLACEHOLDERS: Final = (
 
 def normalize_message(message: str) -> str:
     """Return a message in one line, with placeholders for ids, paths and numbers."""
-    text = " ".join(message.split())[:MAX_MESSAGE_LENGTH]
+    text = " ".join(split_frame(message.strip())[0].split())[:MAX_MESSAGE_LENGTH]
     for pattern, placeholder in _PLACEHOLDERS:
         text = pattern.sub(placeholder, text)
     return text
 
 
-def group_errors(failures: Iterable[Failure]) -> list[ErrorGroup]:
-    """Return groups of failures with the same cause, the most frequent first."""
+def group_errors(
+    failures: Iterable[Failure], name_of: Callable[[WorkerId], str] = lambda _: ""
+) -> list[ErrorGroup]:
+    """Return groups of equal failures: causes before consequences, the most frequent first."""
     by_message: dict[str, list[Failure]] = {}
     for failure in failures:
         by_message.setdefault(normalize_message(failure.message), []).append(failure)
-    groups = [_error_group(words, members) for words, members in by_message.items()]
-    return sorted(groups, key=lambda group: (-group.count, -group.last_ms, group.words))
+    messages = (members[0].message for members in by_message.values())
+    causes = {cause_in(one) for one in messages if IN_AN_EARLIER_FRAME not in one}
+    groups = [_error_group(*one, causes, name_of) for one in by_message.items()]
+    return sorted(groups, key=lambda one: (one.is_consequence, -one.count, -one.last_ms, one.words))
 
 
-def _error_group(words: str, failures: list[Failure]) -> ErrorGroup:
+def cause_in(message: str) -> str:
+    """Return a text that a failure has in common with equal ones, and with their consequences."""
+    return normalize_message(error_text(message))
+
+
+def _error_group(
+    words: str, failures: list[Failure], causes: Set[str], name_of: Callable[[WorkerId], str]
+) -> ErrorGroup:
     per_worker = Counter(failure.worker for failure in failures)
     tasks = {failure.task.no for failure in failures}
     latest = max(failures, key=lambda failure: (failure.ended_ms, failure.attempt))
+    text, is_consequence = end_sentence(error_text(latest.message)), False
+    if IN_AN_EARLIER_FRAME in latest.message:
+        is_consequence = cause_in(latest.message) in causes
+        text = _CONSEQUENCE if is_consequence else f"{text} {_CAME_EARLIER}"
+    elif (frame := split_frame(min(failures, key=lambda one: one.task.no).message)[1]) is not None:
+        text += f" It {'happened' if len(tasks) == 1 else 'began'} at frame {frame}."
+    machines = sorted(filter(None, map(name_of, per_worker)))
     return ErrorGroup(
         words=words,
-        remedy=remedy_for(words),
+        text=text,
+        is_consequence=is_consequence,
+        remedy="" if is_consequence else remedy_for(words, machines),
         needs_new_file=needs_new_file(words),
         count=len(failures),
         tasks=len(tasks),

@@ -6,10 +6,12 @@ Messages come in without paths, since a file may have any name.
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.job_reports import RepairKind
 from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.farm.text import join_names
 
 _MEMORY_MESSAGES: Final = r"out of memory|memoryerror|bad_alloc"
 _OUT_OF_MEMORY: Final = lazy_pattern(_MEMORY_MESSAGES, re.IGNORECASE)
@@ -18,6 +20,7 @@ _WHOLE_SCENE: Final = lazy_pattern(
     r"has no camera|has no scene|does not know the render format", re.IGNORECASE
 )
 
+_THAT_MACHINE: Final = "that machine"  # in remedies, it gives way to names
 _WORTH_MENTIONING: Final = 10_000_000  # bytes; less was measured before the program had begun
 
 
@@ -28,6 +31,14 @@ class _FileChange(NamedTuple):
 
     def __str__(self) -> str:
         return f"In Blender, {self.what}, save the file, and submit the job again."
+
+
+class _ByMachines(NamedTuple):
+    """A remedy that depends on how many machines have had the error."""
+
+    unknown: str
+    one: str
+    several: str
 
 
 _REMEDIES: Final = tuple(
@@ -80,7 +91,7 @@ _REMEDIES: Final = tuple(
         ),
         (
             r"permission denied|access is denied|read-only file system|operation not permitted",
-            "Allow that machine's user to read the job's files and to write to the output folder.",
+            "On that machine, let the user read the job's files and write to the output folder.",
         ),
         (
             r"could not write|said it saved",
@@ -100,7 +111,7 @@ _REMEDIES: Final = tuple(
         ),
         (
             r"\b(?:cuda|optix|oneapi|hip|gpus?|graphics card)\b",
-            "Restart the machine and update its graphics driver, or render on the CPU.",
+            "Restart that machine and update the graphics driver, or render on the CPU.",
         ),
         (
             r"longer than the limit",
@@ -112,7 +123,13 @@ _REMEDIES: Final = tuple(
         ),
         (
             r"blender crashed",
-            "If this happens on one machine only, update its Blender and its graphics driver.",
+            _ByMachines(
+                "Render a failed frame in Blender itself, to see whether the scene is the cause.",
+                "Only that machine has had this. If the frame renders in Blender elsewhere, update "
+                "Blender and the graphics driver there; if not, the scene is the cause.",
+                "As that machine had this, the scene is the likely cause. In Blender, look "
+                "at what changes in that frame, and at the file's scripts.",
+            ),
         ),
     )
 )
@@ -139,9 +156,12 @@ def repair_kinds(message: str) -> tuple[RepairKind, ...]:
     return tuple(kind for pattern, kind in _REPAIRS if pattern.search(message))
 
 
-def remedy_for(message: str) -> str:
-    """Return what most likely helps against an error message, or ""."""
-    return str(_remedy(message))
+def remedy_for(message: str, machines: Sequence[str] = ()) -> str:
+    """Return what most likely helps against an error message, or "". `machines`: have had it."""
+    if isinstance(remedy := _remedy(message), _ByMachines):
+        remedy = remedy[min(len(machines), 2)]
+    names = " and ".join(machines) if len(machines) <= 2 else join_names(machines, 3)
+    return str(remedy).replace(_THAT_MACHINE, names or _THAT_MACHINE)
 
 
 def _remedy(message: str) -> object:

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from msgspec import UNSET, structs
 
-from flamenco_p2p.farm.activity import failure_message
+from flamenco_p2p.farm.activity import error_text
 from flamenco_p2p.farm.blender_features import DENOISER
 from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE, Repair, RepairKind
 from flamenco_p2p.farm.jobs import Job, Overrides
@@ -50,7 +50,6 @@ _SENTENCES: Final = {
     "do it.",
 }
 _ABSENT: Final = (WorkerStatus.OFFLINE, WorkerStatus.ERROR)
-_EXIT_CODE: Final = lazy_pattern(r" \(command exited abnormally with code -?[0-9]+\)")
 _END_OF_SENTENCE: Final = lazy_pattern(r"(?<=[.!?])\s+(?=[A-Z“])")
 
 
@@ -63,8 +62,7 @@ class Obstacle(NamedTuple):
 
 def first_sentence(message: str) -> str:
     """Return the first sentence of why a task has failed, without its program's exit code."""
-    text = _EXIT_CODE.sub("", failure_message(message))
-    return _END_OF_SENTENCE.split(text, maxsplit=1)[0]
+    return _END_OF_SENTENCE.split(error_text(message), maxsplit=1)[0]
 
 
 @lru_cache(1024)

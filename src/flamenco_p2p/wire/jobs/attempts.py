@@ -73,10 +73,13 @@ class JobError(Struct, frozen=True, kw_only=True):
     absent once the tasks are completed. `needs_new_file`: trying again does not help, as the job's
     file must be changed. `failure`: what failed and is not tried again by itself, such as
     "Frames 7-9, 12: The disk is full."; absent if there is nothing. `repair`: what removes the
-    cause, if the farm can do it.
+    cause, if the farm can do it. `text`: the error for people. `is_consequence`: its frames need
+    one that has another of the job's errors.
     """
 
     message: str
+    text: str = ""
+    is_consequence: bool = False
     remedy: str | UnsetType = UNSET
     needs_new_file: bool = False
     failure: str | UnsetType = UNSET
@@ -91,7 +94,7 @@ class JobError(Struct, frozen=True, kw_only=True):
 
 
 class JobErrors(Struct, frozen=True, kw_only=True):
-    """The errors of a job, most frequent first."""
+    """The errors of a job: causes before their consequences, most frequent first."""
 
     job_id: str
     errors: list[JobError]
@@ -133,6 +136,8 @@ def _error(error: ErrorGroup, failure: str, repair: Repair | None, worker: FindW
     example = error.example
     return JobError(
         message=error.words,
+        text=error.text,
+        is_consequence=error.is_consequence,
         remedy=error.remedy or UNSET,
         needs_new_file=error.needs_new_file,
         failure=failure or UNSET,

@@ -78,7 +78,7 @@ class BlenderOutput:
         `secondary`: features without which Blender only leaves out a part of the picture.
         """
         self._secondary = secondary
-        self._timed = self._written = 0
+        self.finished = self._written = 0
         self.saved: list[str] = []
         self.removed: set[str] = set()
         """Files that scripts have renamed or deleted."""
@@ -107,10 +107,10 @@ class BlenderOutput:
             return ParsedLine(saved=saved[1])
         if skipped := _SKIPPED.search(line):
             self._written += 1
-            self._timed += 1
+            self.finished += 1
             return ParsedLine(kept=skipped[1], step=True)
         if took := _FRAME_TIME.search(line):
-            self._timed += 1
+            self.finished += 1
             saving_s = _seconds(took[2] or "0")
             rendering_s = max(0.001, _seconds(took[1]) - saving_s)  # Blender counts hundredths
             return ParsedLine(step=True, rendering_s=rendering_s, saving_s=saving_s)
@@ -142,7 +142,7 @@ class BlenderOutput:
 
         Not every Blender reports both the time and the file of each frame.
         """
-        return max(self._timed, self._written)
+        return max(self.finished, self._written)
 
     def failure_reason(self) -> str | None:
         """Return why the run has failed, whatever its exit status; None if it has not."""

@@ -16,6 +16,7 @@ from typing import Any, Final
 import msgspec
 
 from flamenco_p2p.clock import steady_s
+from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, with_frame
 from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.blender_issues import (
@@ -50,9 +51,6 @@ _FILE_OPENS_AGAIN: Final = "The file is opened again"  # begins a line of script
 _NEEDS_FRAMES_BEFORE: Final = "This frame depends on the ones before."  # the same
 _EVALUATES: Final = "Evaluating "  # begins a line of scripts/frame_server
 _FRAME_BEGINS: Final = "The frame itself begins."  # the same
-_IN_AN_EARLIER_FRAME: Final = (
-    "An earlier frame, on which this one depends, went wrong; see the first one that has failed. "
-)
 _PREVIEW: Final = "Preview: "  # begins a line of scripts/frame_previews
 _RANGE: Final = "Picture of a range: "  # scripts/range_rendering; its file and range follow as JSON
 _PROGRESS: Final = "Progress: "  # begins a line of scripts/frame_server
@@ -87,6 +85,7 @@ class BlenderRun:
         self._context = context
         self._variables = variables
         self._frames = frames
+        self._numbers: Sequence[int] = ()  # of the frames, if they are known
         self._patterns = patterns
         self._file_names = file_names
         need = context.device_need
@@ -123,6 +122,7 @@ class BlenderRun:
         Raises `CommandFailed`, and `OpenBlenderFailed`.
         """
         context, resident = self._context, self._context.resident_blender
+        self._numbers = request["frames"]
         identity: tuple[int, ...] = ()
         if request["files_may_change"]:
             identity = await asyncio.to_thread(file_identity, request["file"])
@@ -327,10 +327,13 @@ class BlenderRun:
         """Raise `CommandFailed` if Blender crashed, reported an error or did not save frames."""
         output = self._output
         if status != 0:
-            where = _IN_AN_EARLIER_FRAME if self._is_evaluating else ""
-            raise CommandFailed(where + _failure_text(status, output))
-        if why := output.failure_reason():
-            raise CommandFailed(output.with_suspected_card(why))
+            why, done = _failure_text(status, output), output.finished
+            if self._is_evaluating:
+                raise CommandFailed(IN_AN_EARLIER_FRAME + why)
+            is_midway = 0 < done < len(self._numbers)
+            raise CommandFailed(with_frame(why, self._numbers[done]) if is_midway else why)
+        if known := output.failure_reason():
+            raise CommandFailed(output.with_suspected_card(known))
         if output.frames < self._frames:
             reason = output.with_suspected_card(output.explanation())
             count = (

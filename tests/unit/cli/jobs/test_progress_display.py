@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 
 import pytest
 from rich.console import Console
@@ -18,9 +19,11 @@ from flamenco_p2p.cli.jobs.progress_display import (
     headline,
 )
 from flamenco_p2p.cli.output import ago, duration
+from flamenco_p2p.worker.commands.program_runner import exit_status_text
 from tests.unit.cli.jobs.test_progress import task, watched
 
-FAILURE = TaskFailure("render-2", "anna", "There is no camera.", final=False, log=["a line"])
+LOG = ["pid=7 > a line", "active → soft-failed"]
+FAILURE = TaskFailure("render-2", "anna", "There is no camera.", final=False, log=LOG)
 
 
 def active_job() -> JobProgress:
@@ -76,9 +79,12 @@ def test_a_notice_is_shown_until_it_is_cleared() -> None:
     assert "waiting" not in screen.getvalue()
 
 
-def test_a_failure_is_shown_with_the_end_of_its_log() -> None:
+def test_a_failure_is_shown_with_output_only_if_no_reason_is_known() -> None:
     with terminal_display(width=100) as (display, screen):
         display.task_failed(FAILURE)
+        assert "a line" not in screen.getvalue()
+        display.task_failed(replace(FAILURE, why=exit_status_text(3)))
+    assert "soft-failed" not in screen.getvalue()
     assert "render-2 failed on anna: There is no camera. It will be tried again." in (
         screen.getvalue()
     )

@@ -36,7 +36,8 @@ def test_what_failed_is_followed_by_the_command_to_try_only_that_again() -> None
         {"example": {"message": "It was only once."}},
     ]
     assert list(failure_lines(failed, errors)) == [
-        "Frames 7, 9: The disk is full. Free disk space.",
+        "Frames 7, 9: The disk is full.",
+        "  Free disk space.",
         "To try only what failed again: flamenco-p2p requeue 019c23db-8b14",
     ]
 

@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Failure
 from flamenco_p2p.rules.errors.groups import MAX_MESSAGE_LENGTH, group_errors, normalize_message
@@ -73,3 +74,27 @@ def test_the_most_frequent_group_comes_first() -> None:
     found = group_errors([failure(1, "rare"), failure(2, "usual"), failure(3, "usual")])
     assert [group.words for group in found] == ["usual", "rare"]
     assert group_errors([]) == []
+
+
+CRASH = "Blender crashed (signal 6: aborted). (command exited abnormally with code -1)"
+LATER = [failure(no, f"Failed: {IN_AN_EARLIER_FRAME}{CRASH}") for no in (6, 8)]
+
+
+def test_a_cause_comes_before_its_consequences_and_alone_has_advice() -> None:
+    cause, later = group_errors([*LATER, failure(5, f"Failed: {CRASH}")])
+    assert (cause.task_numbers, cause.text) == ("5", "Blender crashed (signal 6: aborted).")
+    assert (later.is_consequence, later.remedy, bool(cause.remedy)) == (True, "", True)
+
+
+def test_an_error_in_an_earlier_frame_that_is_not_of_the_job_is_a_cause() -> None:
+    group, _ = group_errors([*LATER, failure(9, "The disk is full.")])
+    assert not group.is_consequence
+    assert group.text.startswith("Blender crashed (signal 6: aborted). This happened in an earlier")
+
+
+def test_the_advice_for_a_crash_fits_the_machines_that_had_it() -> None:
+    names, failures = {ANNA: "anna", BERTA: "berta"}, [failure(5, CRASH), failure(5, CRASH, BERTA)]
+    assert group_errors(failures[:1], names.get)[0].remedy.startswith("Only anna has had this.")
+    on_both = group_errors(failures, names.get)[0].remedy
+    assert "anna and berta had this, the scene" in on_both
+    assert "driver" not in on_both

@@ -22,7 +22,7 @@ NEWER = "Blender cannot read /s/a.blend: it is damaged, or was saved by a newer 
         ("Blender ran out of memory: its graphics card is too small for the scene.", "more memory"),
         ("CUDA error 700: illegal address", "graphics driver"),
         ("HIP error: invalid device function", "graphics driver"),
-        ("[Errno 13] Permission denied: '/out/0007.png'", "Allow that machine's user"),
+        ("[Errno 13] Permission denied: '/out/0007.png'", "let the user read"),
         ("It stalled: no progress for 20 minutes, after 1 of 4 steps", "its log"),
         ("It ran for 2 hours, longer than the limit of 1 hour", "fewer samples"),
         ("the ship sank", ""),

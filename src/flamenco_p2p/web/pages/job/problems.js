@@ -82,7 +82,7 @@ function problem(job, one) {
   const running = cells.filter((cell) => cell[STATUS] === 'active' && workerIdEnds.includes(cell[WORKER]));
   const last = parseInt(one.example.task_id.slice(-6), 16);
   return html`<li>
-    <p class="message">${one.example.message}</p>
+    <p class="message">${one.failure ?? one.text ?? one.example.message}</p>
     <p class="small" ?hidden=${!one.remedy}>${one.remedy ?? ''}</p>
     <p class="dim small">Failed ${counted(one.count, 'time')} at ${describeTasks(cells)}.
       ${names.length === 1 ? `Only on ${names[0]}` : `On ${joinNames(names)}`}, last <time-ago at=${one.last}></time-ago>.</p>
