@@ -11,7 +11,7 @@ from tests.integration.running import run_module
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")
 
-SEEDS = {"3.4": (1, 3), "5": (2, 40, 47)}
+SEEDS = {"3.4": (1, 3), "5": (2, 40, 47, 74)}
 
 
 @pytest.mark.parametrize("blender", [pytest.param("3.4", marks=pytest.mark.blender), "5"])

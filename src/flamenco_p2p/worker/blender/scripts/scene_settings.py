@@ -121,7 +121,8 @@ def show_own_output_path() -> None:
         if not real:
             return
         path = real.pop()
-        is_followed = any(hasattr(one, "comes_after") for one in bpy.app.handlers.render_init)
+        after = bpy.app.handlers.frame_change_post  # these also run for earlier frames
+        is_followed = any(hasattr(one, "comes_after") for one in after)
         if scene.render.filepath == own or scene != bpy.context.scene or not is_followed:
             scene.render.filepath = path
         else:  # a script has set it; see `render_outputs`
