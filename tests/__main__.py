@@ -54,6 +54,7 @@ PACKAGES = {
     "mosquitto": "mosquitto",
     "nginx": "nginx",
     "chromium-headless-shell": "chromium-headless-shell",
+    "firefox-esr": "firefox-esr",
     "munged": "munge",
     "sbatch": "slurm-client",
     "slurmctld": "slurmctld",
