@@ -279,7 +279,8 @@ class DataFolder:
     def release(self) -> None:
         """Release the folder for other processes."""
         for name in (ADDRESS_FILE, OPTIONS_FILE):
-            (self.path / name).unlink(missing_ok=True)
+            with suppress(OSError):  # `stop` may be reading it, which Windows minds
+                disk.delete_file(self.path / name)
         unlock(self._lock)
 
 

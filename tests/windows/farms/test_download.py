@@ -82,7 +82,12 @@ def wait_for_pages(windows, count: int) -> list[str]:
     def opened() -> list[str]:
         return [*filter(None, map(Path.read_text, windows.file("C:/pages").iterdir()))]
 
-    eventually(lambda: len(opened()) >= count, LIMIT_S)
+    try:
+        eventually(lambda: len(opened()) >= count, LIMIT_S)
+    except AssertionError as error:  # a click prints nothing; a dialog's text is an argument
+        running = (" ".join(one.info["cmdline"]).strip() for one in processes(windows, ".exe"))
+        error.add_note("\n".join((*running, on_windows(windows).log()[-3000:])))
+        raise
     return opened()
 
 

@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from blender_addon.core.setting_values import worked_out
+from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.disk import flush, replace
 from flamenco_p2p.files.blobs.checkouts import Checkouts
 from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
@@ -145,6 +146,15 @@ def test_deleting_waits_for_a_scanner(disk: Disk, monkeypatch: pytest.MonkeyPatc
     with closing(Viewer(disk.blobs.path(blob))) as scanner:
         monkeypatch.setattr(time, "sleep", lambda pause_s: pause_s and scanner.close())
         assert disk.blobs.delete(blob, float("inf"))
+
+
+def test_a_node_ends_while_a_command_reads_its_address(tmp_path: Path, monkeypatch) -> None:
+    folder = DataFolder(tmp_path)
+    folder.write_address("http://127.0.0.1:1")
+    with (tmp_path / "address").open() as command:
+        monkeypatch.setattr(time, "sleep", lambda pause_s: pause_s and command.close())
+        folder.release()
+    assert not (tmp_path / "address").exists()
 
 
 def test_a_cleanup_leaves_an_open_file_for_later(disk: Disk) -> None:
