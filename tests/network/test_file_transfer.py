@@ -95,7 +95,8 @@ def test_a_project_renders_identically_on_machines_without_its_files(
     here = rendered_here(blender, artist.disk)
     output = artist.disk / "my frames"
     said = artist.submit_frame("//../../../my frames")
-    assert "so the job's files are copied" in said
+    assert "is submitted" in said
+    assert "no folder that all machines share" not in said
     (frame,) = output.rglob(f"{FRAME:06}.png")
     saved = frame.parent / "passes" / PASS
     assert set(output.rglob("*.png")) == {frame, saved}

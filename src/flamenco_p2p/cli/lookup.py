@@ -16,9 +16,10 @@ from flamenco_p2p.library.lookup import (
     find_job_or_deleted,
     find_tag,
     match_one,
+    title,
 )
 
-__all__ = ["NoMatch", "connected_node", "find_job", "find_job_or_deleted", "find_tag"]
+__all__ = ["NoMatch", "connected_node", "find_job", "find_job_or_deleted", "find_tag", "title"]
 
 _JOB_PART_LENGTH: Final = 30  # characters that a task's id has in common with its job's
 _ID_LENGTH: Final = 36
@@ -100,4 +101,4 @@ async def find_node(farm: FarmClient, text: str) -> AnyJson:
 
 def label(job: AnyJson) -> str:
     """Return the name and short id of a job or worker."""
-    return f"{job['name']} ({short_id(job['id'])})"
+    return f"{title(job)} ({short_id(job['id'])})"

@@ -78,7 +78,8 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     nobody has dismissed this, and no later job of the same file is done. `speed_up`: what
     Persistent Data gains, if a frame had the same pixels with it. `waits_for`: other jobs or a
     time, in a sentence; `is_held_up`: these will not end by themselves. `holds_up`: the jobs that
-    wait for this one in vain, in a sentence.
+    wait for this one in vain, in a sentence. `version`: its number among the jobs of its name and
+    project, if there are several.
     """
 
     state: JobState
@@ -96,6 +97,7 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     waits_for: str = ""
     is_held_up: bool = False
     holds_up: str = ""
+    version: int = 0
 
 
 class Code(StrEnum):

@@ -63,17 +63,24 @@ async def find_tag(farm: FarmClient, text: str) -> AnyJson:
     return match_one(text, "tag", await farm.tags())
 
 
+def title(named: AnyJson) -> str:
+    """Return a name, and the version if it is one of several jobs: "shot010 v2"."""
+    version = named.get("summary", {}).get("version")
+    return f"{named['name']} v{version}" if version else str(named["name"])
+
+
 def match_one(text: str, noun: str, candidates: Sequence[AnyJson]) -> AnyJson:
     """Return the candidate with this name, id or beginning of an id. Raises `Refused`."""
     spellings = {text, normalize_name(text)}
     matches = [one for one in candidates if spellings & {one["id"], one["name"]}]
+    matches = matches or [one for one in candidates if title(one) in spellings]
     if text and not matches:
         matches = [one for one in candidates if one["id"].startswith(text.lower())]
     if len(matches) == 1:
         return matches[0]
     if not matches:
         raise NoMatch(noun, text)
-    shown = ", ".join(f"{one['id']} ({one['name']})" for one in matches[:_CANDIDATES_SHOWN])
+    shown = ", ".join(f"{one['id']} ({title(one)})" for one in matches[:_CANDIDATES_SHOWN])
     more = ", …" if len(matches) > _CANDIDATES_SHOWN else ""
     raise Refused(f"“{text}” matches {len(matches)} {noun}s: {shown}{more}.", remedy="Give the id.")
 

@@ -24,7 +24,7 @@ class ChangeSet:
     """Changes since the last update to a subscriber, who may also follow the tasks of one `job`.
 
     `assignments`: workers whose task or its progress changed. `worked_on`: jobs that workers
-    began or left. `tasks`, `logged`: task numbers of
+    began or left. `renumbered`: jobs with another version now. `tasks`, `logged`: task numbers of
     `job`; `tasks_reset`: many of its tasks changed, without events of their own. `thumbnails`: its
     new ones; `newest_thumbnails`: the newest one of each job.
     """
@@ -35,6 +35,7 @@ class ChangeSet:
         self.workers: set[WorkerId] = set()
         self.assignments: set[WorkerId] = set()
         self.worked_on: set[JobId] = set()
+        self.renumbered: set[JobId] = set()
         self.removed: set[JobId | WorkerId] = set()
         self.rendered: set[JobId] = set()
         self.tasks: set[int] = set()

@@ -30,6 +30,7 @@ from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.jobs import FrameProgress, Job
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Tag, Worker
+from flamenco_p2p.manager.jobs.versions import JobVersions
 from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
 from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
@@ -39,6 +40,7 @@ from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.store.reads.failures import FailureReads
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.lists import Lists
 from flamenco_p2p.store.reads.queue import QueueReads
 
 WORK_AVAILABLE = "work"
@@ -92,6 +94,7 @@ class LiveState:
         self.availability: dict[WorkerId, Availability] = {}
         self.jobs: dict[JobId, Job] = {}
         self.waiting_jobs = WaitingJobs()
+        self.versions = JobVersions()
         self.gains: dict[str, float] = {}  # of Persistent Data, by `scene_key`; the oldest first
         self._states = Counter[JobState]()  # of the jobs, as if nobody worked on them
         self._failed: dict[JobId, int] = {}  # jobs that need attention, and since when
@@ -112,6 +115,7 @@ class LiveState:
         self.jobs = {job.id: job for job in await self._reads.unfinished_jobs() if job.complete}
         self._failed = await FailureReads(self._reads).needing_attention()
         self.waiting_jobs.load(self.jobs.values(), await QueueReads(self._reads).ended_unfinished())
+        self.versions = JobVersions(await Lists(self._reads).job_names())
         self._states.clear()
         for job in self.jobs.values():
             self._count_state(job, 1)
@@ -192,6 +196,8 @@ class LiveState:
             summary = job_summary(current, machines, self._obstacle(current, machines))
             if (faster := speed_up(current, self.gains)) is not None:
                 summary = structs.replace(summary, speed_up=faster)
+            if version := self.versions.number(job.id):
+                summary = structs.replace(summary, version=version)
             yield current, self.waiting_jobs.explain(current, summary)
 
     def _obstacle(self, job: Job, machines: int) -> Obstacle | None:
@@ -355,12 +361,16 @@ class LiveState:
 
     def _remove_job(self, job: JobId) -> None:
         self.waiting_jobs.remove(job)
+        self.versions.remove(job)
         self._failed.pop(job, None)
         if (removed := self.jobs.pop(job, None)) is not None:
             self._count_state(removed, -1)
         self._steps.pop(job, None)
 
     def _update_job(self, job: Job) -> None:
+        if job.complete:
+            project = job.spec.metadata.get("project", "")
+            self.versions.add(job.id, job.spec.name, project, job.created_ms)
         if (before := self.jobs.get(job.id)) is not None:
             self._count_state(before, -1)
         if job.status is JobStatus.FAILED and not job.dismissed and not job.is_deleted:

@@ -59,7 +59,8 @@ class StateSync(ManagerPart):
         if job is not None:
             cells = await self._task_summaries.page(job, since=index, limit=MAX_TASK_SUMMARIES + 1)
             followed = self._followed_job(job, cells)
-        jobs = await self._lists.jobs(list({*changed, *running}))
+        renumbered = self._live_state.versions.renumbered(0, clock.now_ms())
+        jobs = await self._lists.jobs(list({*changed, *running, *renumbered}))
         gone += [job.id for job in jobs if job.deleted_ms is not None]
         return structs.replace(
             self._workers_and_tags(),
@@ -84,10 +85,13 @@ class StateSync(ManagerPart):
                 self._followed_job(changes.job, cells), anew=reload, logged=sorted(changes.logged),
                 stills=[Still(one.frame, one.key.no, one.at_ms) for one in changes.thumbnails],
             )  # fmt: skip
+        jobs = [*self._changed_jobs(changes)]
+        if others := changes.renumbered - {job.id for job in jobs}:
+            jobs += [job for job in await self._lists.jobs([*others]) if job.deleted_ms is None]
         return News(
             now=rfc3339(clock.now_ms()),
             headline=self.overview()[0],
-            jobs=self._jobs(self._changed_jobs(changes)),
+            jobs=self._jobs(jobs),
             workers=self._workers(changes.workers),
             work=self._work(changes.assignments),
             gone=[format_id(id_) for id_ in changes.removed],

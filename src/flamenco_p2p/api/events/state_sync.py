@@ -98,6 +98,7 @@ class _StateStream:
         while True:
             before_ms, self._looked_ms = self._looked_ms, clock.now_ms()
             changes.worked_on |= live_state.left_by_workers(before_ms, self._looked_ms)
+            changes.renumbered |= live_state.versions.renumbered(before_ms, self._looked_ms)
             index = self._farm.cluster.replica.applied_index  # the stream has all events up to here
             for event in self._stream.drain():
                 changes.add(event)

@@ -9,6 +9,7 @@ from pathlib import Path
 import click
 
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.jobs.summary import state_text
 from flamenco_p2p.cli.lookup import AnyJson, find_job_or_deleted, label
 from flamenco_p2p.cli.output import (
     ProgressNotes,
@@ -51,7 +52,7 @@ def files(*, job: str | None, as_json: bool) -> None:
     if as_json:
         print_json({**job_files, "results": outputs})
         return
-    print_line(f"{label(job_data)}, {job_data['status']}.")
+    print_line(f"{label(job_data)}, {state_text(job_data)}.")
     for line in _location_lines(job_files):
         print_line(line)
     if job_files["way"] == "peer":

@@ -16,7 +16,7 @@ from flamenco_p2p.cli.jobs.summary import (
     speed_up_lines,
     state_text,
 )
-from flamenco_p2p.cli.lookup import AnyJson, find_job, find_tag, label
+from flamenco_p2p.cli.lookup import AnyJson, find_job, find_tag, label, title
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, print_note, short_id
 from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import coloured, print_table
@@ -78,7 +78,7 @@ def jobs(
     rows = [
         (
             short_id(job["id"]),
-            job["name"],
+            title(job),
             coloured(state_text(job)),
             progress_text(job),
             str(job["priority"]),

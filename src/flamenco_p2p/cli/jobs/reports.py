@@ -8,6 +8,7 @@ from typing import Final
 import click
 
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.jobs.summary import state_text
 from flamenco_p2p.cli.lookup import AnyJson, NoMatch, find_job, find_task, label
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, short_id
 from flamenco_p2p.cli.shell_completion import complete_job
@@ -33,7 +34,8 @@ def why(*, what: str, as_json: bool) -> None:
             job = await find_job(farm, what)
         except NoMatch:
             task, job = await find_task(farm, what)
-            return f"{task['name']} of {label(job)}", await farm.why_task(task["id"]), ""
+            answer = await farm.why_task(task["id"])
+            return f"{task['name']} of {label(job)} is {answer['status']}.", answer, ""
         is_done = job["status"] == "completed"
         trouble = delivery_trouble(await farm.job_files(job["id"])) if is_done else ""
         answer = await farm.why_job(job["id"])
@@ -43,13 +45,13 @@ def why(*, what: str, as_json: bool) -> None:
                 said = " ".join(w["sentence"] for one in answer["reasons"] for w in one["workers"])
                 notes = (note for one in machines for note in one["notes"] if note not in said)
                 trouble = "\n".join(notes)
-        return label(job), answer, trouble
+        return f"{label(job)} is {state_text(job)}.", answer, trouble
 
-    name, answer, trouble = call_farm(request)
+    first_line, answer, trouble = call_farm(request)
     if as_json:
         print_json(answer)
         return
-    print_line(f"{name} is {answer['status']}.")
+    print_line(first_line)
     for reason in answer["reasons"]:
         print_line(f"{reason['sentence']} {reason.get('remedy', '')}".rstrip())
         for worker in reason["workers"]:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import click
 
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.jobs.summary import state_text
 from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
-from flamenco_p2p.cli.lookup import find_job, task_id
+from flamenco_p2p.cli.lookup import find_job, task_id, title
 from flamenco_p2p.cli.output import ago, print_json, print_line, print_note
 from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
@@ -44,7 +45,7 @@ def tasks(*, job: str, statuses: tuple[str, ...], after: int, as_json: bool) -> 
         print_json({"tasks": job_tasks})
         return
     why = call_farm(why_waiting, job_data["id"]) if job_data["status"] == "queued" else ""
-    print_line(f"{job_data['name']}, {job_data['status']}. {why or job_data['activity']}".rstrip())
+    print_line(f"{title(job_data)}, {state_text(job_data)}. {why or job_data['activity']}".rstrip())
     rows = [
         (
             str(task["index_in_job"]),

@@ -7,7 +7,7 @@ import msgspec
 from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.jobs.summary import speed_up_lines
 from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
-from flamenco_p2p.cli.lookup import AnyJson
+from flamenco_p2p.cli.lookup import AnyJson, title
 from flamenco_p2p.cli.output import duration, print_note, short_id
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.answers import Job
@@ -15,6 +15,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.library.submission import ignored_fields_note, newer_fields
 from flamenco_p2p.library.submitted_job import SubmittedJob
+from flamenco_p2p.rules.files.transfer_mode import USUAL_REASON
 
 
 def confirm_submission(
@@ -27,7 +28,8 @@ def confirm_submission(
     if quiet:
         return
     job = submitted.job
-    print_note(f"{job.name} is submitted: job {job.id}. {submitted.transfer_reason}".rstrip())
+    way = "" if submitted.transfer_reason == USUAL_REASON else submitted.transfer_reason
+    print_note(f"{title(msgspec.to_builtins(job))} is submitted: job {job.id}. {way}".rstrip())
     if submitted.needs_fetch and not wait:
         print_note(f"Download its frames with `flamenco-p2p fetch {short_id(job.id)} FOLDER`.")
     elif submitted.folder:

@@ -21,6 +21,10 @@ TransferMode = Literal["shared", "peer"]
 CHECKOUT_REFERENCE: Final = "{checkout}"
 OUTPUTS_REFERENCE: Final = "{outputs}"
 
+USUAL_REASON: Final = (
+    "The file is in no folder that all machines share, so the job's files are copied."
+)
+
 OUTPUT_ROOT_SETTING: Final = "render_output_root"
 OUTPUT_PATH_SETTING: Final = "render_output_path"
 
@@ -51,10 +55,7 @@ def choose_transfer_mode(
                 "shared", "All machines can access the file's folder, as you said."
             )
     if shared_folder is None:
-        return TransferChoice(
-            "peer",
-            "The file is in no folder that all machines share, so the job's files are copied.",
-        )
+        return TransferChoice("peer", USUAL_REASON)
     return TransferChoice("shared", f"All machines can access the folder {shared_folder}.")
 
 

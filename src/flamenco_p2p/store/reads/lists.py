@@ -113,6 +113,11 @@ class Lists(Reads):
         return [row.record() for row in rows if row is not None and row.complete]
 
     @query
+    def job_names(self, db: sqlite3.Connection) -> list[tuple[JobId, str, str, int]]:
+        """Return id, name, project and time of submission of all jobs, deleted ones included."""
+        return db.execute(LISTS["job_names"]).fetchall()
+
+    @query
     def job_counts(self, db: sqlite3.Connection) -> dict[JobStatus, int]:
         """Return the number of jobs by status."""
         rows = db.execute(LISTS["count_jobs"]).fetchall()

@@ -4,6 +4,9 @@ SELECT job_id, priority, created_ms, name, metadata, submitter FROM jobs
    AND (:statuses IS NULL OR status IN (SELECT value FROM json_each(:statuses)))
    AND (:type IS NULL OR type = :type)
    AND (:tag IS NULL OR worker_tag = :tag)
+-- name: job_names
+SELECT job_id, name, coalesce(json_extract(CAST(metadata AS TEXT), '$.project'), ''), created_ms
+  FROM jobs WHERE complete = 1 ORDER BY created_ms
 -- name: count_jobs
 SELECT status, count(*) FROM jobs WHERE complete = 1 AND binned = 0 GROUP BY status
 -- name: updated_jobs
