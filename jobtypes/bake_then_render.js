@@ -67,6 +67,7 @@ look_beside_original()
 const BAKE = `import ast, bpy, contextlib, os, re, sys
 source, copy = bpy.data.filepath, sys.argv[-1]
 scene = bpy.context.scene
+scene["baked_with"] = repr(list(bpy.app.driver_namespace.get("farm overrides", ())))
 os.makedirs(os.path.dirname(copy), exist_ok=True)
 bpy.context.preferences.filepaths.save_version = 0
 bpy.ops.wm.save_as_mainfile(filepath=copy, relative_remap=True, compress=False)
@@ -133,16 +134,20 @@ scene.frame_set(scene.frame_start)
 bpy.ops.wm.save_mainfile(compress=False)
 `;
 
-// Without this check, frames could lack their textures unnoticed.
-const CHECK = `import bpy, os
+// Without this check, frames could lack their textures unnoticed, or keep an override. Older workers do not list theirs.
+const CHECK = `import ast, bpy, os
 assert os.path.isfile(bpy.path.abspath(bpy.context.scene["baked_from"])), "The baked file cannot find the job's files. Requeue the task bake."
+for name in ast.literal_eval(bpy.context.scene.get("baked_with", "[]")):
+    if name not in bpy.app.driver_namespace.get("farm overrides", [name]):
+        print("Error: The override %s was removed, but the baked file has its value." % name, flush=True)
+        os._exit(1)
 ${LOOK_BESIDE_ORIGINAL}`;
 
 function compileJob(job) {
   const settings = job.settings;
   if (!settings.render_output_path) throw "no render_output_path setting!";
   const timestamp = formatTimestampLocal(job.created);
-  const folder = path.dirname(settings.render_output_path.replaceAll("{timestamp}", timestamp));
+  const folder = path.dirname(simple.outputPath(job));
   const original = settings.blendfile;
   const baked = path.join(folder, `bake_${timestamp}`, path.basename(original));
 

@@ -73,11 +73,16 @@ const MOST_SLICED = 16; // before the last ones, whole images keep all machines 
 const SAVING = "import bpy; r = bpy.context.scene.render; r.use_file_extension = True; " +
   "r.use_overwrite = r.use_placeholder = False";
 
+/** Return the output path with the job's time. A folder with the job's name stays as it is. */
+function outputPath({ name, created, settings }) {
+  const parts = settings.render_output_path.split(/([\\/])/), own = parts.indexOf(name);
+  return parts.map((part, at) => (at === own ? part : part.replaceAll("{timestamp}", formatTimestampLocal(created)))).join("");
+}
+
 function compileJob(job) {
   const settings = job.settings;
   if (!settings.render_output_path) throw "no render_output_path setting!";
-  settings.render_output_path = settings.render_output_path.replaceAll(
-    "{timestamp}", formatTimestampLocal(job.created));
+  settings.render_output_path = outputPath(job);
 
   if (/^\s*-\d+\s*$/.test(settings.frames)) {
     throw `The farm renders no negative frames, such as ${settings.frames}. Go to frame 0 or a later one`;

@@ -129,11 +129,16 @@ function savingOfFrames(settings, pattern) {
   ].join("; ");
 }
 
+/** Return the output path with the job's time. A folder with the job's name stays as it is. */
+function outputPath({ name, created, settings }) {
+  const parts = settings.render_output_path.split(/([\\/])/), own = parts.indexOf(name);
+  return parts.map((part, at) => (at === own ? part : part.replaceAll("{timestamp}", formatTimestampLocal(created)))).join("");
+}
+
 function compileJob(job) {
   const settings = job.settings;
   if (!settings.render_output_path) throw "no render_output_path setting!";
-  settings.render_output_path = settings.render_output_path.replaceAll(
-    "{timestamp}", formatTimestampLocal(job.created));
+  settings.render_output_path = outputPath(job);
 
   const folder = path.dirname(settings.render_output_path);
   const pattern = path.join(folder, path.basename(settings.render_output_path));
@@ -277,4 +282,4 @@ function rangeInFileName(frames) {
   return first === last ? first : `${first}-${last}`;
 }
 
-if (typeof module === "object") module.exports = { JOB_TYPE, compileJob, sceneArguments }; // for other job types
+if (typeof module === "object") module.exports = { JOB_TYPE, compileJob, outputPath, sceneArguments }; // for other job types

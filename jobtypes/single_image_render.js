@@ -83,11 +83,16 @@ const JOB_TYPE = {
 const MARGIN = 16; // pixels rendered around each tile, and removed when merging
 const MOST_TILES = 10000;
 
+/** Return the output path with the job's time. A folder with the job's name stays as it is. */
+function outputPath({ name, created, settings }) {
+  const parts = settings.render_output_path.split(/([\\/])/), own = parts.indexOf(name);
+  return parts.map((part, at) => (at === own ? part : part.replaceAll("{timestamp}", formatTimestampLocal(created)))).join("");
+}
+
 function compileJob(job) {
   const settings = job.settings;
   check(settings);
-  settings.render_output_path = settings.render_output_path.replaceAll(
-    "{timestamp}", formatTimestampLocal(job.created));
+  settings.render_output_path = outputPath(job);
   const folder = path.dirname(settings.render_output_path);
   if (settings.in_one_piece) {
     job.addTask(wholeTask(settings, folder));

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from PIL import Image
 
 from tests.integration.api.requests import eventually
 from tests.integration.studio import NO_VIDEO, copy_known_blenders, patiently
@@ -294,3 +295,89 @@ def test_a_node_keeps_the_folder_that_a_script_makes_of_the_output_path(farm: Fa
     file = scene(farm.folder / "film", "//out/", more=NODES + with_script(FOLLOWING))
     farm.run("submit", str(file), "--output", "scene", "--wait", "--frames", "8-9", *NO_VIDEO)
     assert list((file.parent / "out/layers").rglob("*0009*"))
+
+
+STUDIO = """
+import sys
+sys.path.append(os.path.dirname(bpy.data.filepath))
+import helper
+with open(bpy.path.abspath("//opened.txt"), "a") as log:
+    log.write("again")
+def name(scene, *_):
+    scene.render.stamp_note_text = helper.WORD + scene.render.filepath
+    scene.render.filepath = "//own/"
+def save(scene, *_):
+    bpy.data.images["Render Result"].save_render({far!r})
+    os.system("exit 0")
+handlers.render_pre.append(name)
+handlers.render_write.append(save)
+"""
+
+
+def test_scripts_find_modules_yield_to_overrides_and_are_reported(farm: Farm) -> None:
+    more = with_script(STUDIO.format(far=str(farm.folder / "far.png")))
+    more += "scene.render.use_stamp = scene.render.use_stamp_note = True"
+    file = scene(farm.folder / "film", "//out/", more=more)
+    (file.parent / "words").mkdir()
+    (file.parent / "words/short.py").write_text("WORD = 'to '")
+    (file.parent / "helper.py").write_text("from words.short import (\n WORD)")
+    (file.parent / "opened.txt").write_text("once")
+    options = "--frames", "8", "--override", "render.filepath=//v2/a_", *NO_VIDEO
+    done = farm.run("submit", str(file), "--output", "scene", "--wait", *options)
+    assert frames(file.parent) == {"v2/a_0008.png"}
+    with Image.open(file.parent / "v2/a_0008.png") as frame:
+        assert (frame.info["File"], frame.info["Note"]) == (str(file), "to //v2/a_")
+    for words in (
+        f"rendered them: {farm.folder}", "another program: exit", "opens the .blend: opened.txt",
+        "sets the output path: //own/", "into the stamp's note",
+    ):  # fmt: skip
+        assert words in done.stderr
+
+
+@pytest.mark.parametrize(("way", "words"), [("peer", "result is in"), ("shared", "folder:")])
+def test_the_folder_that_a_script_has_chosen_is_named(farm: Farm, way: str, words: str) -> None:
+    code = "def name(s, *_): s.render.filepath = s.render.filepath.replace('$cam', 'left')\n"
+    more = with_script(code + "handlers.render_init.append(name)")
+    file = scene(farm.folder / "film", "//$cam/", more=more)
+    options = "--frames", "8", "--way", way, *NO_VIDEO
+    done = farm.run("submit", str(file), "--output", "scene", "--wait", *options)
+    assert f"{words} {file.parent / 'left'}" in done.stdout + done.stderr
+
+
+def test_variables_in_the_name_of_a_job_stay_text(farm: Farm) -> None:
+    file, name = scene(farm.folder / "film", "//"), "a {timestamp} {blender}"
+    options = "--frames", "8", "--way", "shared", *NO_VIDEO
+    farm.run("submit", str(file), "--name", name, "--wait", *options)
+    assert list((file.parent / "render" / name).glob("2*/000008.png"))
+
+
+def test_an_override_that_is_removed_after_a_bake_does_not_stay_in_silence(farm: Farm) -> None:
+    file = scene(farm.folder / "film", "//")
+    options = "--frames", "8", "--override", "size=50%", *NO_VIDEO
+    farm.run("submit", str(file), "--type", "bake-then-render", "--wait", *options)
+    farm.run("override", "last", "--none")
+    farm.run("frames", "last", "8")
+    patiently(lambda: "size was removed" in farm.run("log", "last/render-8").stdout)
+
+
+COUNTING = """
+import bpy
+seen = []
+@bpy.app.handlers.persistent
+def count(scene, *_):
+    seen.append(scene.frame_current)
+    scene.render.stamp_note_text += str(len(seen))
+bpy.app.handlers.render_pre.append(count)
+"""
+
+
+def test_a_module_sees_each_earlier_frame_once(farm: Farm) -> None:
+    more = with_script("import sys; sys.path.append(bpy.path.abspath('//')); import counting")
+    file = scene(farm.folder / "film", "//", more=more + "scene.render.use_stamp_note = True")
+    (file.parent / "counting.py").write_text(COUNTING)
+    farm.run("submit", str(file), "--output", "scene", "--wait", "--frames", "10", *NO_VIDEO)
+    farm.run("frames", "last", "9")
+    patiently((file.parent / "0009.png").exists)
+    for name, note in (("0010.png", "123"), ("0009.png", "12")):
+        with Image.open(file.parent / name) as frame:
+            assert frame.info["Note"] == note

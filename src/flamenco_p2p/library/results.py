@@ -8,9 +8,10 @@ downloaded earlier are replaced.
 from __future__ import annotations
 
 import asyncio
+import os
 import tempfile
 from collections.abc import Callable, Mapping
-from contextlib import closing, suppress
+from contextlib import aclosing, closing, suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -31,6 +32,7 @@ from flamenco_p2p.files.output_folder import (
 )
 from flamenco_p2p.library.events import FINAL_STATUSES, NO_NODE_NOTICE
 from flamenco_p2p.library.target import Connectable
+from flamenco_p2p.rules.files.platform_file_names import delivered_path
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.system_errors import file_error_text
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, HeldThing, Holdings
@@ -74,11 +76,28 @@ async def wait_for_results(
             total, delivered = files["outputs"]["files"], files["outputs"]["delivered"]
             if delivered >= total:
                 if "trouble" in files:
-                    say(files["trouble"])
+                    await asyncio.to_thread(say, files["trouble"])
                 return
             progress = f"Copying the results: {delivered} of {total} files are delivered."
             notice(files.get("trouble", progress))
         await asyncio.sleep(_POLL_INTERVAL_S)
+
+
+async def result_folder(farm: FarmClient, job: str, output: str, expected: str) -> str:
+    """Return the folder that has a job's results: scripts may choose another than `expected`.
+
+    `output`: the folder to which they are delivered. Raises `FarmError`.
+    """
+    folders = set()
+    async with aclosing(farm.job_outputs(job)) as results:
+        async for result in results:
+            path = Path(output, delivered_path(result["path"], os_name()))
+            if path.suffix == ".mp4":  # the preview video is always where it is expected
+                continue
+            if path.is_relative_to(expected):
+                return expected
+            folders.add(path.parent)
+    return os.path.commonpath([*folders]) if folders else expected
 
 
 class FetchCount(NamedTuple):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -10,6 +11,7 @@ from blender_addon.core.scene_output import (
     VIDEO_FRAMES,
     NodeOutput,
     SceneOutput,
+    output_of,
     read_scene_output,
     with_node_outputs,
 )
@@ -83,3 +85,28 @@ def test_nodes_to_which_nothing_can_be_delivered_get_no_place(tmp_path: Path, pa
     frames = SceneOutput(f"{tmp_path}/a/render", f"{tmp_path}/a/render/####", ".png")
     found = with_node_outputs(frames, [node(path.format(tmp=tmp_path))])
     assert (found.folder, [*found.node_folders.values()], found.passes) == (frames.folder, [""], ())
+
+
+@pytest.mark.parametrize(
+    ("code", "is_run", "folder"),
+    [
+        ("bone.scale.x = length // 2", True, "out"),
+        ("open(bpy.path.abspath(name), 'w')", True, ""),
+        ("scene.render.filepath = name", True, ""),
+        ("scene.render.filepath = name", False, "out"),
+    ],
+)
+def test_only_a_script_that_may_save_widens_the_folder(tmp_path, code, is_run, folder) -> None:
+    text = SimpleNamespace(use_module=is_run, as_string=lambda: code)
+    bpy = SimpleNamespace(
+        app=SimpleNamespace(version=(4, 2)),
+        data=SimpleNamespace(filepath=str(tmp_path / "a.blend"), texts=[text]),
+        path=SimpleNamespace(abspath=str),
+    )
+    render = SimpleNamespace(
+        frame_path=lambda frame: f"{tmp_path}/out/{frame:04}.png", file_extension=".png",
+        use_file_extension=True, use_overwrite=True, is_movie_format=False, use_multiview=False,
+        use_sequencer=False,
+    )  # fmt: skip
+    scene = SimpleNamespace(render=render, use_nodes=False)
+    assert output_of(bpy, scene, with_nodes=True).folder == str(tmp_path / folder)

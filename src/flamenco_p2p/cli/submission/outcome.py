@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 
 import click
 import msgspec
@@ -20,7 +21,7 @@ from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.answers import Job
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.library.results import wait_for_results
+from flamenco_p2p.library.results import result_folder, wait_for_results
 from flamenco_p2p.library.submitted_job import SubmittedJob
 
 
@@ -35,7 +36,9 @@ def wait_until_finished(target: TargetNode, submitted: SubmittedJob, *, quiet: b
         print_note(f"The job continues. Cancel it with `flamenco-p2p cancel {short_id(job.id)}`.")
         click.get_current_context().exit(EXIT_INTERRUPTED)
     if not quiet:
-        print_line(_outcome_text(final, submitted, clock.steady_s() - started_s))
+        took_s = clock.steady_s() - started_s
+        folder = asyncio.run(_folder(target, submitted))
+        print_line(_outcome_text(final, job, folder, took_s))
         for sentence in asyncio.run(_remarks(target, final)):
             print_note(sentence)
     return final.status
@@ -62,10 +65,19 @@ async def _remarks(target: TargetNode, final: JobProgress) -> list[str]:
         return []
 
 
-def _outcome_text(final: JobProgress, submitted: SubmittedJob, took_s: float) -> str:
-    job = submitted.job
+async def _folder(target: TargetNode, submitted: SubmittedJob) -> str | None:
+    if submitted.folder and submitted.output:
+        with suppress(FarmError):
+            async with connected_node(target) as farm:
+                return await result_folder(
+                    farm, submitted.job.id, submitted.output, submitted.folder
+                )
+    return submitted.folder
+
+
+def _outcome_text(final: JobProgress, job: Job, folder: str | None, took_s: float) -> str:
     if final.status == "completed":
-        result = f" The result is in {submitted.folder}" if submitted.folder else ""
+        result = f" The result is in {folder}" if folder else ""
         return f"{job.name} is completed after {duration(took_s)}.{result}"
     if final.status == "failed":
         outcome = f"{job.name} has failed after {duration(took_s)}: {final.progress_text()}."

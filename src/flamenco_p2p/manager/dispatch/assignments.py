@@ -30,7 +30,7 @@ from flamenco_p2p.manager.workers.trials import Trials
 from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_video
 from flamenco_p2p.rules.jobs.reservations import is_outdated, reserved_attempt
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
-from flamenco_p2p.rules.jobs.worker_commands import commands_for_worker
+from flamenco_p2p.rules.jobs.worker_commands import commands_for_worker, has_braces_in_path
 from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.store.reads.farm import RejectionReason
 
@@ -367,4 +367,6 @@ class Dispatch(ManagerPart):
             add_frames = partial(add_rendered_frames, assignment.name, commands)
             commands = await self._reads.from_dependency_commands(assignment.task, add_frames)
         variables = self._settings.variables
-        return commands_for_worker(commands, assignment.overrides, variables, platform)
+        job = await self._reads.job(assignment.task.job) if has_braces_in_path(commands) else None
+        name = "" if job is None else job.spec.name
+        return commands_for_worker(commands, assignment.overrides, variables, platform, name)

@@ -48,6 +48,7 @@ _REMEDIES: Final = tuple(
             r"the override .+ does not hold",
             "Change or remove the override, in the job's details or with `flamenco-p2p override`.",
         ),
+        (r"the override .+ was removed", "Set it again, or submit the job again without it."),
         (r"has no camera", _FileChange("choose the scene's camera")),
         (r"has no scene", _FileChange("choose one of the file's scenes")),
         (

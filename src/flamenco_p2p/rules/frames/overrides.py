@@ -109,11 +109,12 @@ def check_changed_overrides(
     before: Overrides, after: Overrides, settings: Mapping[str, Any]
 ) -> None:
     """Raise `Refused` for a change that the tasks of a job with these settings would ignore."""
-    for name, value in after.items():
-        if before.get(name) != value and settings.get(_SETTINGS.get(_in_scene(name), "")):
+    for name in before | after:
+        is_changed = before.get(name) != after.get(name)
+        if is_changed and settings.get(_SETTINGS.get(_in_scene(name), "")):
             raise Refused(
                 f"The override {name} cannot change after a job is submitted.",
-                remedy="Submit the job again with this override.",
+                remedy=f"Submit the job again {'with' if name in after else 'without'} it.",
             )
 
 
@@ -254,7 +255,8 @@ def _samples(value: OverrideValue) -> Sequence[str]:
             for engine, name in (("cycles", "samples"), ("eevee", "taa_render_samples"))
         )
     if not _is_whole(value) or not 1 <= int(str(value)) < 2**24:
-        raise _invalid("samples", value, "Use a whole number or a percentage, such as 64 or 50%.")
+        remedy = "Use a whole number such as 64, or a percentage from 1% to 100%."
+        raise _invalid("samples", value, remedy)
     return (
         f"if hasattr(scene, 'cycles'): scene.cycles.samples = {value}",
         f"if hasattr(scene, 'eevee'): scene.eevee.taa_render_samples = {value}",
@@ -327,10 +329,10 @@ def _is_whole(value: OverrideValue) -> bool:
 
 
 def _unknown(name: str) -> Refused:
-    return Refused(
-        f"There is no override “{name}”.",
-        remedy=f"Use {', '.join(_BY_NAME)}, or a property's path such as cycles.max_bounces.",
-    )
+    remedy = f"Use {', '.join(_BY_NAME)}, or a property's path such as cycles.max_bounces."
+    if _SETTINGS.get(own := _in_scene(name)) == "frames":
+        remedy = f"Choose the job's frames, as with --frames 1-3, or write scene.{own}."
+    return Refused(f"There is no override “{name}”.", remedy=remedy)
 
 
 def _invalid(name: str, value: OverrideValue, remedy: str) -> Refused:

@@ -10,6 +10,8 @@ folders; `tasks/batch`, `tasks/image_range` and `tasks/comparison` say what to r
 
 from __future__ import annotations
 
+import re
+
 import msgspec
 
 from flamenco_p2p.farm.jobs import Overrides
@@ -17,8 +19,17 @@ from flamenco_p2p.rules.frames.overrides import apply_overrides
 from flamenco_p2p.rules.settings.variables import VariableTable
 
 
+def has_braces_in_path(commands: bytes) -> bool:
+    """Return whether the job's name may matter to `commands_for_worker`; it rarely does."""
+    return re.search(rb'[/\\]"?[^"/\\]*\{\w', commands) is not None
+
+
 def commands_for_worker(
-    commands: bytes, overrides: Overrides, variables: VariableTable, platform: str
+    commands: bytes,
+    overrides: Overrides,
+    variables: VariableTable,
+    platform: str,
+    job_name: str = "",
 ) -> bytes:
     """Return a task's commands with the job's overrides, and the variables of a platform."""
     if not overrides and b"{" not in commands.replace(b'{"', b""):
@@ -26,5 +37,7 @@ def commands_for_worker(
     changed = apply_overrides(msgspec.json.decode(commands), overrides)
     for command in changed:
         if isinstance(parameters := command["parameters"], dict):
-            command["parameters"] = variables.expand_parameters(parameters, platform=platform)
+            command["parameters"] = variables.expand_parameters(
+                parameters, platform=platform, job_name=job_name
+            )
     return msgspec.json.encode(changed)

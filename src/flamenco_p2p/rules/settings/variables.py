@@ -141,15 +141,21 @@ class VariableTable:
         return platform_path(platform, _expand_folders(named, folders))
 
     def expand_parameters(
-        self, parameters: Mapping[str, object], *, platform: str
+        self, parameters: Mapping[str, object], *, platform: str, job_name: str = ""
     ) -> dict[str, object]:
         """Return a command's parameters with variables replaced in strings and in lists of strings.
 
-        Keys, and values that are nested deeper, do not change.
+        Keys, values that are nested deeper, and a folder with the job's name do not change.
         """
 
         def expanded(value: object) -> object:
-            return self.expand(value, platform=platform) if isinstance(value, str) else value
+            if not isinstance(value, str):
+                return value
+            if "{" not in job_name:
+                return self.expand(value, platform=platform)
+            folder = rf"(?<=[/\\]){re.escape(job_name)}(?![^/\\])"
+            masked = re.sub(folder, lambda found: found[0].replace("{", "\0"), value)
+            return self.expand(masked, platform=platform).replace("\0", "{")
 
         return {
             key: [expanded(item) for item in value] if isinstance(value, list) else expanded(value)

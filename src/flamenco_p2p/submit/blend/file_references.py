@@ -23,6 +23,7 @@ from flamenco_p2p.submit.blend.findings import (
     text_in,
     text_of,
 )
+from flamenco_p2p.submit.blend.linked_files import imported_files
 from flamenco_p2p.submit.blend.render_visibility import unrendered_pieces
 from flamenco_p2p.submit.blend.simulations import SIMULATION_READERS
 
@@ -148,11 +149,13 @@ def _views(blend: Blend) -> Iterator[BlendFileBlock]:
 
 
 def _script(blend: Blend, text: BlendFileBlock) -> Iterator[Finding]:
-    """Read a text, which may be a script that opens files beside the .blend."""
-    for line in list_items(blend, text, b"lines"):
-        if (content := blend.block_at(line[b"line"])) is None:
-            continue
-        for match in _LITERAL.finditer(content.as_bytes_string()):
+    """Read a text, which may be a script that opens or imports files beside the .blend."""
+    blocks = (blend.block_at(line[b"line"]) for line in list_items(blend, text, b"lines"))
+    lines = [one.as_bytes_string() for one in blocks if one is not None]
+    for path in dict.fromkeys(imported_files(b"\n".join(lines))):
+        yield FileReference(path, sure=False)
+    for line in lines:
+        for match in _LITERAL.finditer(line):
             path = match[2].decode(errors="surrogateescape")
             if path.startswith("//") and path.strip("/"):
                 yield FileReference(path, ReferenceKind.BUILT, sure=False)

@@ -1,4 +1,4 @@
-"""Find the files that other files name: layers and textures of USD, materials of OBJ, OSL includes.
+"""Find the files that other files name: those of USD and OBJ, OSL includes, Python modules.
 
 Only files that are text can be given other paths in their copies. Those of binary USD files are in
 its table of words, which is compressed.
@@ -51,6 +51,10 @@ _TEXTURE: Final = lazy_pattern(
     rb"(?P<path>[^\r\n]*[^\s])",
     re.M,
 )
+_IMPORT: Final = lazy_pattern(
+    r"(?:^|[;:])[ \t]*(?:from +(\.*)([\w.]*) +)?import +(\([^)]*|[^\n;]+)", re.M
+)
+_QUOTED_FILE: Final = lazy_pattern(rb"""["'](?://)?(\w[^"'\\\n:]*\.[A-Za-z]\w{0,7})["']""")
 _CRATE: Final = b"PXR-USDC"
 _WITH_ENDING: Final = lazy_pattern(r"[^\n]*\.[A-Za-z][A-Za-z0-9]{1,5}")
 
@@ -67,6 +71,29 @@ def _text(pattern: re.Pattern[bytes], *, sure: bool) -> Callable[[IO[bytes]], It
                 yield Link(found, start, end - start, sure)
 
     return read
+
+
+def imported_files(code: bytes) -> Iterator[str]:
+    """Yield the paths that the modules would have which Python code imports, from its folder."""
+    text = re.sub(r"#.*|\\\r?\n", "", code.decode("utf-8-sig", "replace"))
+    for dots, package, names in _IMPORT.findall(text):
+        for name in re.findall(r"([\w.]+|\*)(?:\s+as\s+\w+)?", names):
+            path = "../" * (len(dots) - 1)
+            for part in re.findall(r"\w+", f"{package}.{name}"):
+                yield from (f"{path}{part}.py", f"{path}{part}/__init__.py")
+                path += f"{part}/"
+
+
+def _python(file: IO[bytes]) -> Iterator[Link]:
+    """Yield the modules of a module, and the files that it names."""
+    code, folders = file.read(), Path(file.name).parent.parts[::-1]
+    for path in imported_files(code):
+        yield Link(path)
+        if (package := path.partition("/")[0]) in folders:  # its own
+            yield Link("../" * (folders.index(package) + 1) + path)
+        elif Path(file.name).with_name("__init__.py").exists():
+            yield Link(f"../{path}")
+    yield from (Link(name.decode(errors="surrogateescape")) for name in _QUOTED_FILE.findall(code))
 
 
 def _usd(file: IO[bytes]) -> Iterator[Link]:
@@ -146,6 +173,7 @@ def _unpacked_block(data: bytes) -> bytes:
 _READERS: Final[Mapping[str, Callable[[IO[bytes]], Iterator[Link]]]] = {
     **dict.fromkeys((".usd", ".usda", ".usdc"), _usd),
     **dict.fromkeys((".osl", ".h"), _text(_INCLUDE, sure=False)),
+    ".py": _python,
     ".obj": _text(_MATERIALS, sure=False),
     ".mtl": _text(_TEXTURE, sure=False),
 }

@@ -135,7 +135,9 @@ _DAMAGED_OR_NEWER: Final = (
 
 
 _PATTERNS: Final = (
-    _IssuePattern(r"^Error: (The override .+ does not hold: .+)", "{0}", Effect.ENDS_RUN),
+    _IssuePattern(
+        r"^Error: (The override .+ (?:does not hold:|was removed,) .+)", "{0}", Effect.ENDS_RUN
+    ),
     _IssuePattern(
         r"(?i:can't|cannot) find scene:? ['\"](.*?)['\"] in",
         'The file has no scene "{0}". Choose one of its scenes and submit the job again.',
@@ -221,6 +223,29 @@ _PATTERNS: Final = (
     _IssuePattern(
         r"^One file for all frames: (.+)",
         "A script seems to write one file for several frames: {0}. It may have only some of them.",
+        Effect.WARNING,
+    ),
+    _IssuePattern(
+        r"^Written at each opening: (.+)",
+        "A script writes a file whenever a machine opens the .blend: {0}. It may differ from "
+        "Blender's.",
+        Effect.WARNING,
+    ),
+    _IssuePattern(
+        r"^A script has started: (.+)",
+        "A script starts another program: {0}. Files that it writes outside the job's folders, or "
+        "after the frame, stay on the machine that has rendered.",
+        Effect.WARNING,
+    ),
+    _IssuePattern(
+        r"^The note has a path",
+        "A script seems to put a path into the stamp's note, which may read differently than in "
+        "Blender.",
+        Effect.WARNING,
+    ),
+    _IssuePattern(
+        r"^Frames in another folder: (.+)",
+        "A script sets the output path, so frames are in another folder: {0}",
         Effect.WARNING,
     ),
     _IssuePattern(

@@ -175,14 +175,12 @@ def _file_arguments(
     renders: bool,
 ) -> list[str]:
     """Return the arguments that open a file and prepare it."""
-    if not blendfile or not (shown_file or renders):
-        return [blendfile] if blendfile else []
     checkout = "" if context.folders is None else context.folders.checkout
-    file = [
-        *script_call_arguments(_SCENE_SCRIPT, "prepare_blender"),
-        blendfile,
-        *script_call_arguments(_SCENE_SCRIPT, "prepare_scenes", shown_file, checkout),
-    ]
+    if not blendfile or not (shown_file or renders or checkout):
+        return [blendfile] if blendfile else []
+    file = [*script_call_arguments(_SCENE_SCRIPT, "prepare_blender", checkout), blendfile]
+    if shown_file or renders:
+        file += script_call_arguments(_SCENE_SCRIPT, "prepare_scenes", shown_file, checkout)
     if renders:
         file += script_call_arguments(devices.SCRIPT, "use_best_device", *device_choice)
     return file

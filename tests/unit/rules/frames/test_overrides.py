@@ -79,6 +79,8 @@ def test_an_override_that_the_jobs_settings_would_replace_is_refused() -> None:
     check_changed_overrides({"render.fps": 30}, {"render.fps": 30, "samples": 1}, settings)
     with pytest.raises(Refused, match="after a job is submitted"):
         check_changed_overrides({}, {'bpy.data.scenes["a"].render.fps': 25}, settings)
+    with pytest.raises(Refused, match="after a job is submitted"):
+        check_changed_overrides({"render.fps": 30}, {}, settings)
     check_against_settings({"render.filepath": "//a"}, settings, scene_output=True)
     for name in ("render.filepath", "camera"):
         with pytest.raises(Refused, match="no effect"):
@@ -149,3 +151,10 @@ def test_overrides_are_set_in_the_chosen_scene() -> None:
     (changed,) = apply_overrides(commands, {"samples": 1})
     found = changed["parameters"]["args"]
     assert (found[:2], found[2]) == (args[:2], "--python-exit-code")
+
+
+@pytest.mark.parametrize(("text", "hint"), [("samples=200%", "100%"), ("frame_end=3", "--frames")])
+def test_a_refusal_says_what_would_work(text: str, hint: str) -> None:
+    with pytest.raises(Refused) as refused:
+        parse_overrides([text])
+    assert hint in refused.value.remedy

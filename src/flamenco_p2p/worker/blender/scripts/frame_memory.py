@@ -60,10 +60,15 @@ _METHODS = frozenset(
 def handlers_remember() -> bool:
     """Return whether handlers may change a frame if other ones were rendered before it."""
     for function in _handlers(_OTHER_HANDLERS):  # what it sets may be seen in the next frame
-        is_of_addon = Path(getattr(function, "__code__", _NO_CODE).co_filename).is_file()
-        if not is_of_addon and not getattr(function, "forgets_frames", False):
+        if not is_of_addon(function) and not getattr(function, "forgets_frames", False):
             return True
     return not all(map(_forgets_frames, _handlers(_BEFORE_EACH_FRAME)))
+
+
+def is_of_addon(function: Any) -> bool:
+    """Return whether a function is neither of a text nor of a module; see `script_files`."""
+    is_on_disk = Path(getattr(function, "__code__", _NO_CODE).co_filename).is_file()
+    return is_on_disk and "__of_project__" not in getattr(function, "__globals__", ())
 
 
 def drivers_remember(expressions: Iterable[str]) -> bool:

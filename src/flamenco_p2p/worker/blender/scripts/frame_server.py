@@ -339,6 +339,9 @@ def _open_again(arguments: list[str]) -> None:
     sys.stdout.write("The file is opened again, as a frame may depend on the ones before.\n")
     sys.stdout.flush()
     _remove_handlers_of_scripts()
+    for name, module in list(sys.modules.items()):
+        if "__of_project__" in getattr(module, "__dict__", ()):  # see `script_files`
+            del sys.modules[name]
     _execute(arguments)
     _report_open_file()
 
@@ -351,8 +354,7 @@ def _remove_handlers_of_scripts() -> None:
 
 
 def _is_from_a_file(function: Any) -> bool:
-    code = getattr(function, "__code__", None)
-    return code is None or Path(code.co_filename).is_file()
+    return not hasattr(function, "__code__") or _script("frame_memory").is_of_addon(function)
 
 
 def _files_on_disk() -> dict[str, tuple[int, int] | None]:

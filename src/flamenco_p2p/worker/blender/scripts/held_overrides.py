@@ -33,6 +33,7 @@ _QUALITY = re.compile(
 _SET_ONCE = re.compile(
     r"dimensions|\w+_whitepoint|matrix_\w+|frame_(current|float|subframe)|cache_directory"
 )
+_UNNAMED = "of the job"  # older managers name no override
 _COMPONENTS = {name: at for names in ("xyzw", "rgb") for at, name in enumerate(names)}
 
 
@@ -151,7 +152,7 @@ class Overrides:
         submitted = bpy.path.abspath(self._scene.get("baked_from", bpy.data.filepath))
         self._folder = Path(submitted).parent
         self._statements: list[tuple[str, Any, bool]] = []
-        self._override = "of the job"  # older managers name none
+        self._override = _UNNAMED
         for node in ast.parse(script).body:
             if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
                 self._override = str(node.value.value)
@@ -163,6 +164,7 @@ class Overrides:
         self._by_the_farm: dict[Any, Any] = {}
         self._last: dict[Any, Any] = {}
         self._running: set[str] = set()  # events; a handler may cause another one
+        self._output_paths: dict[str, _Property] = {}  # by override
         self._is_first = True
         self._collect()
         self._is_first = False
@@ -174,6 +176,8 @@ class Overrides:
     def __setitem__(self, path: tuple[Any, ...], value: Any) -> None:
         """Take an assignment of the script."""
         target = _find_property(*path)
+        if _is_output_path(target):
+            self._output_paths[self._override] = target
         if _is_input_path(target, value):
             value = os.path.normpath(self._folder / value.removeprefix("//").replace("\\", "/"))
             value += os.sep if target.name == "directory" else ""
@@ -234,6 +238,10 @@ class Overrides:
 
     def watch(self) -> None:
         """Surround the file's handlers with ours, until another file is opened."""
+        # For job types, and for `render_outputs`, which moves output paths and so has to hold them.
+        bpy.app.driver_namespace["farm overrides"] = {
+            name: self._output_paths.get(name) for name, *_ in self._statements if name != _UNNAMED
+        }
         for event in _EVENTS:
             handlers = getattr(bpy.app.handlers, event)
             # Those of the farm come last, and shall see the overrides.

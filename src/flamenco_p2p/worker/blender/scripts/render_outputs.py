@@ -6,7 +6,7 @@ Blender alone is printed, for `blender_issues`. jobtypes/README.md describes the
 """
 
 # Paths are texts, as they may begin with // or end with a slash.
-# ruff: noqa: PTH100, PTH120
+# ruff: noqa: PTH100, PTH119, PTH120
 
 from __future__ import annotations
 
@@ -45,12 +45,13 @@ def _script(name: str) -> Any:
 
 @cache
 def _script_files() -> Any:
-    return _script("script_files").ScriptFiles()
+    return _script("scene_settings").script_files()
 
 
 _nodes = _script("file_output_nodes")
 _escape: Callable[[str], str] = _script("scene_settings").escape_braces
 _chosen_paths: dict[str, str] = {}  # by scene: the last output path that a script has set
+_named_paths: dict[str, str] = {}  # by scene: the output path in the file
 _saved_paths: set[str] = set()  # of File Output nodes, before any handler has run
 _first_frames: dict[Path, int] = {}  # in which scripts wrote these files
 
@@ -68,6 +69,7 @@ def forget_file() -> None:
     """Begin anew, as a file was opened."""
     _remove_handlers()
     _chosen_paths.clear()
+    _named_paths.update((one.name, one.render.filepath) for one in bpy.data.scenes)
     _first_frames.clear()
     _saved_paths.clear()
     _saved_paths.update(_nodes.paths_of_nodes(bpy.context.scene))
@@ -108,6 +110,14 @@ class _Places:
             _escape(self.outputs) if _below(_slashes(place), self.frames) is None else self.frames
         )
         return "//" + _slashes(place)[len(start) :].lstrip("/")
+
+    def shown(self, text: str) -> str:
+        """Return a text with the artist's folders instead of the task's, as far as known."""
+        opened = os.path.dirname(bpy.data.filepath) if self.checkout else ""
+        for here, rule in ((self.outputs, "root"), (opened, "project")):
+            for spelling in {here, os.path.normpath(here)} if here else ():
+                text = text.replace(spelling, self.rules.get(rule, "/"))
+        return text
 
     def for_file(self, path: Path) -> Path:
         """Return the place for a file in the checkout."""
@@ -157,6 +167,7 @@ class _Renders:
         self._depth = 0  # also 0 while earlier frames are evaluated
         self._own_path = ""
         self._paths_before: list[str] = []
+        self._overridden: list[tuple[Any, str]] = []  # output paths, with their values
         self._frame = 0
 
     def add_handlers(self) -> None:
@@ -168,9 +179,8 @@ class _Renders:
         self._surround_scripts()
 
     def _surround_scripts(self) -> None:
-        if self._files is not None or not any(
-            _is_of_artist(one) for event in _EVENTS for one in _handlers(event)
-        ):
+        has_handlers = any(_is_of_artist(one) for event in _EVENTS for one in _handlers(event))
+        if self._files is not None or not (has_handlers or _script_files().of_opening):
             return
         self._files = _script_files()
         self._files.checkout = self._places.checkout
@@ -202,6 +212,9 @@ class _Renders:
         self._before(scene)
 
     def _before(self, scene: Any) -> None:
+        if not self._paths_before:
+            held = bpy.app.driver_namespace.get("farm overrides", {}).values()
+            self._overridden = [(one, one.read()) for one in held if one]
         self._paths_before.append(scene.render.filepath)
         if self._files is not None:
             self._files.is_on = True
@@ -210,6 +223,12 @@ class _Renders:
         before = self._paths_before.pop() if self._paths_before else scene.render.filepath
         if self._files is not None:
             self._files.is_on = bool(self._paths_before)
+        for target, value in self._overridden:
+            if (path := target.read()) != value:
+                _say(f"Output path not used: {self._places.shown(path)}")
+                target.write(value)
+        if self._depth and scene.render.use_stamp_note:
+            self._check_note(scene, before)
         if scene.render.filepath != before and (not self._depth or scene == self._scene):
             scene.render.filepath = self._follow_path(scene, before, event)
         if self._depth and event == "render_pre" and self._places.rules.get("fixed") != "image":
@@ -217,9 +236,32 @@ class _Renders:
             self._nodes.keep_for_next_frame(self._scene, self._places.for_artist)
         if self._depth:
             self._nodes.redirect(self._scene, self._places.frames, self._places.for_blender)
+        self._overridden = [(one, one.read()) for one, _ in self._overridden]  # for outer handlers
         if self._depth == 1 and event == "render_write":
             self._frame = scene.frame_current
             self._collect()
+            self._name_shared_folder(scene)
+
+    def _name_shared_folder(self, scene: Any) -> None:
+        """Name the folder that a script has chosen; only delivered results are listed."""
+        is_known = self._places.outputs or "template" in self._places.rules
+        if not is_known and scene.render.filepath != self._own_path:
+            folder = os.path.dirname(scene.render.frame_path(frame=self._frame))
+            if Path(folder) != Path(os.path.dirname(bpy.path.abspath(self._own_path))):
+                _say(f"Frames in another folder: {folder}")
+
+    def _check_note(self, scene: Any, path: str) -> None:
+        """Put the artist's paths into a note that a script has made of this machine's."""
+        note = shown = scene.render.stamp_note_text
+        if path == self._own_path and self._files is not None and "#" in os.path.basename(path):
+            named = _named_paths.get(scene.name, path)
+            shown = note.replace(path, named)
+            name = os.path.basename(path)
+            if name in shown and name not in named:  # or the artist has typed such signs
+                _say("The note has a path")
+        if (shown := self._places.shown(shown)) != note:
+            scene.render.stamp_note_text = shown
+            _say("The note has a path")
 
     def _follow_path(self, scene: Any, before: str, event: str) -> str:
         """Return the output path to go on with, after a script has set one."""
@@ -257,10 +299,12 @@ class _Renders:
     def _collect(self, *, is_end: bool = False) -> None:
         """Copy the new files of scripts to the output folder, or name them."""
         places, files = self._places, self._files
-        for path in files.removed:
-            if not path.exists():
-                _say(f"A script has removed: {path}")
+        for path in (one for one in files.removed if not one.exists()):
+            _say(f"A script has removed: {path}")
         files.removed.clear()
+        if files.programs and places.outputs:
+            _say(f"A script has started: {', '.join(sorted(files.programs))}")
+        files.programs.clear()
         for path in files.take():
             if places.checkout and path.is_relative_to(places.checkout):
                 target = places.for_file(path)
@@ -279,7 +323,9 @@ class _Renders:
             # A Blender that renders one frame never sees a file again, so its name must tell.
             has_number = re.search(rf"(?<!\d)0*{self._frame}(?!\d)", "/".join(path.parts[-2:]))
             is_of_all = is_again or not (has_number or _chosen_paths) or is_end
-            if (is_of_all or path in files.extended) and places.rules.get("fixed") != "image":
+            if path in files.of_opening:
+                _say(f"Written at each opening: {path.name}")
+            elif (is_of_all or path in files.extended) and places.rules.get("fixed") != "image":
                 _say(f"One file for all frames: {path.name}")
 
 

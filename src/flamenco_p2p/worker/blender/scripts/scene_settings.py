@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 import sys
+import types
 from contextlib import suppress
+from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +28,14 @@ _MEDIA_TYPES = {"FFMPEG": "VIDEO", "OPEN_EXR_MULTILAYER": "MULTI_LAYER_IMAGE"}  
 _FIRST_WITH_TEMPLATES = (4, 5, 0)
 
 
-def prepare_blender() -> None:
+def script_files() -> Any:
+    """Return what watches the files of scripts."""
+    script = types.ModuleType("script")
+    SourceFileLoader("script", str(Path(__file__).with_name("script_files.py"))).exec_module(script)
+    return script.of_this_blender()
+
+
+def prepare_blender(checkout: str = "") -> None:
     """Prepare Blender for rendering from the command line, before it opens a file.
 
     Later, this would discard the simulations that are stored in the file.
@@ -35,6 +44,7 @@ def prepare_blender() -> None:
     system = bpy.context.preferences.system
     if getattr(system, "use_gpu_subdivision", False):
         system.use_gpu_subdivision = False
+    script_files().before_opening(checkout)
 
 
 def prepare_scenes(shown_file: str, checkout: str) -> None:
@@ -44,6 +54,8 @@ def prepare_scenes(shown_file: str, checkout: str) -> None:
     real path on this machine means nothing to people. `checkout`: the folder with the job's copied
     files; "": they are shared.
     """
+    script_files().after_opening(bpy.data.filepath)
+    bpy.app.driver_namespace["farm overrides"] = {}  # see `held_overrides`
     if checkout and hasattr(bpy.context.preferences.filepaths, "texture_cache_directory"):
         _use_own_texture_cache(checkout)
     if shown_file == f"File {bpy.data.filepath}":  # as in a shared folder
@@ -82,26 +94,26 @@ def _use_own_texture_cache(checkout: str) -> None:
 def _stamp_file_name(render: Any, text: str) -> None:
     """Show `text` instead of the file's path, as a note, which appears in the same corner."""
     others = ("date", "render_time", "memory", "hostname")  # between the file and the note
-    if (render.use_stamp_note and render.stamp_note_text) or any(
-        getattr(render, f"use_stamp_{name}") for name in others
-    ):
-        _report_layout(render.id_data.name)
-    lines = [text if render.use_stamp_labels else text.removeprefix("File ")]
-    if render.use_stamp_note and render.stamp_note_text:
-        lines.append(render.stamp_note_text)
-    render.use_stamp_filename = False
-    render.use_stamp_note = True
-    render.stamp_note_text = "\n".join(lines)
+    line = text if render.use_stamp_labels else text.removeprefix("File ")
+    note = render.stamp_note_text if render.use_stamp_note else ""
+    render.use_stamp_filename, render.use_stamp_note = False, True
+    render.stamp_note_text = f"{line}\n{note}" if note else line
+    name, line = render.id_data.name, render.stamp_note_text[: len(line)]
 
-
-def _report_layout(name: str) -> None:
-    def report(scene: Any, *_: Any) -> None:
-        if scene.name == name and scene.render.use_stamp:
-            sys.stdout.write("The file name is stamped as a note\n")
+    def keep_line(scene: Any, *_: Any) -> None:
+        now = scene.render
+        if scene.name != name or not now.use_stamp:
+            return
+        if line not in now.stamp_note_text:  # a script has set the note
+            now.stamp_note_text = f"{line}\n{now.stamp_note_text}".rstrip("\n")
+        if now.stamp_note_text != line or any(getattr(now, f"use_stamp_{one}") for one in others):
+            sys.stdout.write("\nThe file name is stamped as a note\n")
             sys.stdout.flush()
 
-    report.forgets_frames = True  # type: ignore[attr-defined]
-    bpy.app.handlers.render_pre.append(report)
+    keep_line.forgets_frames = True  # type: ignore[attr-defined]
+    bpy.app.handlers.render_pre.append(keep_line)
+    if bpy.app.handlers.frame_change_pre or bpy.app.handlers.frame_change_post:
+        bpy.app.handlers.frame_change_post.append(keep_line)
 
 
 def show_own_output_path() -> None:

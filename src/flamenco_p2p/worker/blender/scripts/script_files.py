@@ -1,7 +1,7 @@
-"""Runs inside Blender: find the files that scripts write while frames are rendered.
+"""Runs inside Blender: find the files that scripts write while a file is opened and rendered.
 
-Python tells of those that it opens, wherever they are. Those of Blender's own functions and of
-other programs are found by looking at the job's copied files.
+Python tells of those that it opens, and images and operators of those that they save, wherever they
+are. Others, such as those of other programs, are found by looking at the job's copied files.
 """
 
 from __future__ import annotations
@@ -12,18 +12,31 @@ import shutil
 import stat
 import sys
 import time
+import types
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 _CACHES = re.compile(r"__pycache__|blendcache_.*|fluid-\w{8}|BL_proxy")
 _SETTLED_S = 0.05
+_SHARED = "flamenco_p2p_script_files"
+_STARTS = ("subprocess.Popen", "os.system")
+
+
+def of_this_blender() -> Any:
+    """Return the one `ScriptFiles`, although each of Blender's arguments loads this script anew."""
+    shared = vars(sys.modules.setdefault(_SHARED, types.ModuleType(_SHARED)))
+    if "files" not in shared:
+        shared["files"] = ScriptFiles()
+        shared["files"].watch_blender(sys.modules["bpy"])
+    return shared["files"]
 
 
 class ScriptFiles:
     """Watches while `is_on`. Python keeps each instance for good.
 
     `extended`: files that were opened to add to them. `removed`: deleted or renamed ones.
+    `of_opening`: written while the .blend was opened. `programs`: the names of started ones.
     """
 
     def __init__(self) -> None:
@@ -33,7 +46,58 @@ class ScriptFiles:
         self.checkout = ""
         self._opened: set[Path] = set()
         self._known: dict[Path, tuple[int, int]] = {}
+        self.of_opening: set[Path] = set()
+        self.programs: set[str] = set()
+        self._other_modules: set[str] = set()
         sys.addaudithook(self._hear)
+
+    def before_opening(self, checkout: str) -> None:
+        """Watch the scripts that run while a .blend is opened."""
+        self._opened.clear()
+        self._other_modules = {*sys.modules}
+        self.checkout, self.is_on = checkout, True
+        sys.dont_write_bytecode = True  # after any new file, the node lays the copy out anew
+
+    def after_opening(self, blendfile: str) -> None:
+        """Mark the modules that came from the project, as they are like scripts in the file."""
+        self.is_on, self.of_opening = False, {*self._opened}
+        sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
+        project = self.checkout or Path(blendfile).parent
+        for name in sys.modules.keys() - self._other_modules:
+            variables = getattr(sys.modules[name], "__dict__", {})
+            path = _absolute(variables.get("__file__") or os.sep)
+            is_installed = "site-packages" in path.parts or path.is_relative_to(sys.base_prefix)
+            if path.suffix == ".py" and path.is_relative_to(project) and not is_installed:
+                variables["__of_project__"] = True
+
+    def watch_blender(self, bpy: Any) -> None:
+        """Also hear of the files that images and operators save; Blender prints nothing."""
+
+        def attribute(image: Any, name: str) -> Any:  # Blender's methods cannot be replaced
+            found = bpy.types.bpy_struct.__getattribute__(image, name)
+            if not self.is_on or name not in ("save", "save_render"):
+                return found
+
+            def save(*values: Any, **named: Any) -> Any:
+                path = values[0] if values else named.get("filepath") or image.filepath_raw
+                with suppress(OSError, TypeError, ValueError):
+                    self._add(_absolute(bpy.path.abspath(path)))
+                return found(*values, **named)
+
+            return save
+
+        def operate(*values: Any) -> Any:
+            named = (one.get("filepath") for one in values if self.is_on and isinstance(one, dict))
+            paths = (_absolute(bpy.path.abspath(one)) for one in named if isinstance(one, str))
+            before = {path: _state(path) for path in paths}
+            result = call(*values)
+            self._opened.update(path for path in before if _state(path) != before[path])
+            return result
+
+        bpy.types.Image.__getattribute__ = attribute
+        call: Any = vars(bpy.ops).get("_op_call")
+        if call is not None:
+            bpy.ops._op_call = operate
 
     def begin(self) -> None:
         """Forget all that was written so far."""
@@ -52,7 +116,8 @@ class ScriptFiles:
         if found:
             time.sleep(_SETTLED_S)
             found = {path for path in found if _state(path) == self._known[path]}
-        return sorted(path for path in found | opened if path.is_file())
+        # Scripts may keep the files of the opening open, and write to them in any frame.
+        return sorted(path for path in found | opened | self.of_opening if path.is_file())
 
     @property
     def _claims(self) -> Path:
@@ -67,6 +132,10 @@ class ScriptFiles:
         return {path: _state(path) for path in paths}
 
     def _hear(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if self.is_on and event in _STARTS:
+            with suppress(IndexError, TypeError):
+                command = os.fsdecode(arguments[0] or arguments[1])
+                self.programs.add(Path(re.findall(r'"[^"]+|\S+', command)[0].lstrip('"')).name)
         if not self.is_on or event not in ("open", "os.rename", "os.remove"):
             return
         with suppress(OSError, TypeError, ValueError):  # such as a descriptor for a path
@@ -83,7 +152,7 @@ class ScriptFiles:
                     self.extended.add(path)
 
     def _add(self, path: Path) -> None:
-        if "__pycache__" in path.parts or path in self._opened:
+        if ".pyc" in path.suffixes or "__pycache__" in path.parts or path in self._opened:
             return
         self._opened.add(path)
         if self.checkout and path.is_relative_to(self.checkout):
