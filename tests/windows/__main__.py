@@ -44,6 +44,7 @@ def main(arguments: Sequence[str]) -> int:
         print(NO_WINE)  # noqa: T201 -- this is a command
         return int(os.environ.get("CI") == "true")
     os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))  # as in `tests.__main__`
+    wine.use_fixed_addresses()
     wine.prepare()
     if arguments[:1] == ["--unit"]:
         return run_unit_tests(arguments[1:] or selection.ALL, sys.stdout.buffer)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import hashlib
 import os
 import re
@@ -29,8 +30,17 @@ _VARIABLES = {
     # Microsoft's own C runtime, which lies beside Python, as Wine's forgives more.
     "WINEDLLOVERRIDES": "mscoree,mshtml,winemenubuilder.exe,winedbg.exe=d;ucrtbase=n,b",
 }  # fmt: skip
+_ADDR_NO_RANDOMIZE = 0x40000
 _NOISE = re.compile(rb"wine: Read access denied for device .*\n")
 _INHERITED = ("PATH", "CI", "TMPDIR", "XDG_RUNTIME_DIR")
+
+
+def use_fixed_addresses() -> None:
+    """Start programs without random addresses from now on, where that is allowed.
+
+    Debian's Wine ends without a word if its heap happens to cover a page that Windows reserves.
+    """
+    ctypes.CDLL(None).personality(_ADDR_NO_RANDOMIZE)
 
 
 def prepare() -> None:
