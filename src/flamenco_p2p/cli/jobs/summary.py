@@ -64,7 +64,7 @@ def failure_lines(job: AnyJson, errors: Iterable[AnyJson]) -> Iterator[str]:
 
 
 def _cause(error: AnyJson) -> str:
-    return first_sentence(error.get("text", error["failure"]))
+    return first_sentence(error.get("text") or error["failure"])
 
 
 def speed_up_lines(job: AnyJson) -> Iterator[str]:
