@@ -41,7 +41,7 @@ def test_ctrl_k_finds_and_does_everything(page: Page, node: NodeInAThread) -> No
     find(page, "frame 3")
     expect(page).to_have_url(re.compile("frame=3$"))
     find(page, "pause gard")
-    expect(page.get_by_text("Job will pause when running")).to_be_visible()
+    expect(page.get_by_text("” will pause when running")).to_be_visible()
     find(page, "bert")
     expect(page.get_by_role("heading", name="bert")).to_be_visible()
     find(page, "unused files for")

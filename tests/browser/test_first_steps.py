@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
+from flamenco_p2p import networks
 from flamenco_p2p.api.cluster import machines
 from flamenco_p2p.api.pages import farm_page
 from tests.browser.accessibility import serious_violations
@@ -61,6 +62,18 @@ def test_the_first_steps_stay_until_the_first_job_is_done(
     )
     work(node, farm.worker("anna", "blender", "misc", "ffmpeg"), lambda _: False)
     expect(steps).to_have_count(0)
+
+
+def test_a_single_machine_offers_its_address_on_the_network(
+    page: Page, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(networks, "url_for_others", lambda *_: "http://192.0.2.7:8080")
+    page.goto(node.url)
+    link = page.get_by_role("link", name="http://192.0.2.7:8080/get")
+    expect(link).to_be_visible()
+    page.get_by_role("link", name="Machines").click()
+    page.get_by_role("button", name="Add a machine").click()
+    expect(link).to_be_visible()
 
 
 def test_own_jobs_are_found_without_typing_a_name(

@@ -120,6 +120,16 @@ def test_the_files_tab_shows_running_uploads(page: Page, farm: Farm) -> None:
     expect(page.locator("file-transfers")).to_contain_text("to other machines")
 
 
+def test_earlier_versions_are_folded(page: Page, farm: Farm) -> None:
+    versions = [farm.submit("fern", "1") for _ in range(2)]
+    eventually(lambda: all(farm.job(job)["status"] == "completed" for job in versions))
+    page.goto(farm.url)
+    names = page.locator(".tile strong", has_text="fern")
+    expect(names).to_have_text(["fern v2"])
+    page.get_by_role("link", name="Show earlier versions").click()
+    expect(names).to_have_count(2)
+
+
 def test_a_frame_is_compared_with_the_previous_job(page: Page, farm: Farm) -> None:
     # New jobs: the killed manager may not have copied the last pictures of the others.
     takes = [farm.submit(f"take {number}", "1-2") for number in (1, 2, 3)]

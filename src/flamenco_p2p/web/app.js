@@ -17,7 +17,7 @@ import './pages/settings/settings.js';
 import { hasQuit, quitButton, quitView } from './pages/quit.js';
 import { farm } from './lib/farm/farm.js';
 import { html } from './lib/html.js';
-import { summaryOf } from './lib/jobs/summary.js';
+import { summaryOf, titleOf } from './lib/jobs/summary.js';
 import { me } from './lib/browser/me.js';
 import { Component } from './lib/component.js';
 import { navigate, route } from './lib/browser/route.js';
@@ -49,7 +49,7 @@ class FarmApp extends Component {
       return quitView();
     }
     const here = VIEWS.find(({ view }) => view === route.view) ?? VIEWS[0];
-    document.title = [titleOf(), farm.name || 'Render farm'].filter(Boolean).join(' · ');
+    document.title = [tabTitle(), farm.name || 'Render farm'].filter(Boolean).join(' · ');
     return html`<a class="skip" href="#main">Skip to content</a>
       <header class="bar">
         <a class="farm" href="/" title="Overview of the farm">${logo}<span class="ellipsis">${farm.name}</span></a>
@@ -86,11 +86,11 @@ const HELP = {
 const helpFor = ({ view, id }) => `/docs/${view === 'jobs' && id ? 'page#a-job' : (HELP[`${view}/${id}`] ?? HELP[view] ?? 'page')}`;
 
 /** Return the tab's title: the open job with its progress, or the view. */
-function titleOf() {
+function tabTitle() {
   const job = route.view === 'jobs' ? farm.jobs.get(route.id) : undefined;
   if (!job) return VIEWS.find(({ view }) => view && view === route.view)?.name;
   const { state, done, total } = summaryOf(job);
-  return state === 'rendering' ? `${Math.floor((100 * done) / Math.max(1, total))} % ${job.name}` : `${capitalize(state)}: ${job.name}`;
+  return state === 'rendering' ? `${Math.floor((100 * done) / Math.max(1, total))} % ${titleOf(job)}` : `${capitalize(state)}: ${titleOf(job)}`;
 }
 
 const logo = html`<svg viewBox="0 0 32 32" width="22" height="22" aria-hidden="true"><g fill="none" stroke="var(--works)" stroke-width="3.500" stroke-linecap="square"><path d="M4 11V4H11M21 4H28V11M28 21V28H21M11 28H4V21"/></g><path fill="currentColor" d="M11.500 11.500h9v9h-9z"/></svg>`;

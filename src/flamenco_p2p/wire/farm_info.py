@@ -161,9 +161,13 @@ class Network(Struct, frozen=True, kw_only=True):
 
 
 class Networks(Struct, frozen=True, kw_only=True):
-    """The networks on which the answering node searches for other nodes."""
+    """The networks on which the answering node searches for other nodes.
+
+    `url`: its best address for other machines; without a network, one of the machine itself.
+    """
 
     networks: tuple[Network, ...]
+    url: str = ""
 
 
 class Reach(Struct, frozen=True, kw_only=True):

@@ -109,10 +109,12 @@ async def add_trusted_networks(request: web.Request) -> None:
     await job_control.trust_networks(trusted.fingerprints, request_id(request))
 
 
-async def fetch_networks(_: web.Request) -> Networks:
+async def fetch_networks(request: web.Request) -> Networks:
     """GET /api/p2p/v1/node/networks"""
     nearby = await asyncio.to_thread(networks.find_nearby_networks)
+    farm = request.app[FARM]
     return Networks(
+        url=await asyncio.to_thread(networks.url_for_others, farm.host, farm.url()),
         networks=tuple(
             Network(
                 interface=interface.name, address=interface.address,

@@ -61,6 +61,9 @@ const pathOf = (job) => `/api/p2p/v1/jobs/${job.id}/why`;
 /** Whether a job only waits for its turn. @param {Job} job */
 export const isNextInLine = (job) => ['busy', 'soon', 'farm-paused'].includes(reasonsOf(job)[0]?.code);
 
+/** Return why a job waits, without links and buttons. @param {Job} job */
+export const waitingSentence = (job) => reasonsOf(job)[0]?.sentence ?? '';
+
 /** Return why a job's tasks wait, "" if there is no obstacle. `hasButtons`: the job's own buttons are beside it. @param {Job} job */
 export function waitingReason(job, hasButtons = false) {
   const [reason] = reasonsOf(job);

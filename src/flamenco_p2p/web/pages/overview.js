@@ -14,14 +14,14 @@ import { progress } from '../elements/progress.js';
 import { dismissFailure } from '../lib/jobs/jobs.js';
 import { chip, statusText } from '../elements/status.js';
 import { thumbnail } from '../elements/frames/thumbnail.js';
-import { isNextInLine, waitingReason } from '../elements/waiting-reason.js';
+import { isNextInLine, waitingReason, waitingSentence } from '../elements/waiting-reason.js';
 import { farm, now } from '../lib/farm/farm.js';
 import { isFarmPaused, pauseFarm } from '../lib/farm/pause.js';
 import { each, html } from '../lib/html.js';
-import { awaitsApproval, kindOf, needsAttention, progressText, shortProgressText, summaryOf } from '../lib/jobs/summary.js';
+import { awaitsApproval, kindOf, needsAttention, progressText, shortProgressText, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
 import { USE_AGAIN, managerMark, activityText, listMachines, stateOf, statusOf } from '../lib/machines/machines.js';
 import { Component } from '../lib/component.js';
-import { route } from '../lib/browser/route.js';
+import { route, withQuery } from '../lib/browser/route.js';
 import { taskLabel } from '../lib/jobs/tasks.js';
 import { taskLogUrl, runningTasks, tryOtherMachine } from '../lib/jobs/running-tasks.js';
 import { failureText } from '../lib/jobs/failures.js';
@@ -35,10 +35,23 @@ const DAY_MS = 24 * 3600_000;
 const MAX_TILES = 24;
 const MAX_ENDED = 12;
 const FEW_TILES = 4; // with so few, the first one is larger
+const MAX_NEXT = 4; // tiles of jobs that wait for their turn
 const MAX_WAITING = 6;
 const MAX_ASKED = 12;
 const MAX_STUCK = 6;
 const MAX_EXPLAINED = 6; // failed jobs that name their frames; the farm is asked for them
+
+/** @param {Job} a @param {Job} b */
+const byPriority = (a, b) => b.priority - a.priority || Date.parse(a.created) - Date.parse(b.created);
+
+/** Return those of the ended jobs that have a later version with a picture; an image does not stand for an animation. @param {Job[]} ended @param {Job[]} others */
+function earlierVersions(ended, others) {
+  const series = (/** @type {Job} */ job) => JSON.stringify([job.name, job.metadata.project, job.type]);
+  const number = (/** @type {Job} */ job) => summaryOf(job).version ?? 0;
+  const pictured = [...ended, ...others].filter(({ id }) => farm.thumbnails.has(id)).sort((a, b) => number(a) - number(b));
+  const latest = new Map(pictured.map((job) => [series(job), number(job)]));
+  return new Set(ended.filter((job) => number(job) !== latest.get(series(job))));
+}
 
 class FarmOverview extends Component {
   get topics() {
@@ -49,16 +62,21 @@ class FarmOverview extends Component {
     if (!farm.position) return html`<p class="headline dim">Loading…</p>`;
     if (route.view === 'start' || (!farm.jobs.size && !farm.archivedCount)) return html`<first-steps></first-steps>`;
     const jobs = [...farm.jobs.values()].sort((a, b) => Date.parse(b.updated) - Date.parse(a.updated));
-    const working = jobs.filter((job) => kindOf(job) === 'works').sort((a, b) => b.priority - a.priority || Date.parse(a.created) - Date.parse(b.created));
+    const working = jobs.filter((job) => kindOf(job) === 'works').sort(byPriority);
     const toApprove = jobs.filter(awaitsApproval);
     const toRepair = jobs.filter((job) => kindOf(job) === 'waits' && needsAttention(job));
     const waiting = jobs.filter((job) => ['waits', 'paused'].includes(kindOf(job)) && !toApprove.includes(job) && !toRepair.includes(job));
     const recent = jobs.filter((job) => ['done', 'fails'].includes(kindOf(job)) && farm.thumbnails.has(job.id));
-    const tiles = [...working, ...toApprove, ...recent].slice(0, Math.min(MAX_TILES, Math.max(working.length, MAX_ENDED)));
     // Tasks of a running job may wait, too, although workers are idle.
     const idle = [...farm.workers.values()].some((worker) => statusOf(worker) === 'awake');
     const blocked = idle ? working.filter(({ tally }) => tally.ready) : [];
     const inLine = waiting.slice(0, MAX_ASKED).filter(isNextInLine); // asking for all of a thousand jobs would take long
+    const next = [...inLine].sort(byPriority).slice(0, MAX_NEXT);
+    const unfinished = [...working, ...toApprove, ...next];
+    const earlier = earlierVersions(recent, [...working, ...toApprove]);
+    const isUnfolded = route.query.get('versions') === 'all';
+    const tiles = [...unfinished, ...recent.filter((job) => isUnfolded || !earlier.has(job))].slice(0, Math.min(MAX_TILES, Math.max(unfinished.length, isUnfolded ? MAX_TILES : MAX_ENDED)));
+    const withoutTile = waiting.filter((job) => !tiles.includes(job)).length;
     const reasons = [...waiting.slice(0, MAX_ASKED).filter((job) => !inLine.includes(job)), ...blocked].slice(0, MAX_WAITING).map((job) => ({ job, text: waitingReason(job) })).filter(({ job, text }) => text || kindOf(job) !== 'works');
     const failedJobs = jobs.filter((job) => kindOf(job) === 'fails' && needsAttention(job) && now() - Date.parse(job.updated) < DAY_MS);
     const attention = [
@@ -73,14 +91,15 @@ class FarmOverview extends Component {
         <button ?hidden=${farm.readOnly} title=${isFarmPaused() ? 'Render again' : 'Finish running frames, and start no others'} @click=${() => pauseFarm(!isFarmPaused())}>${isFarmPaused() ? 'Resume farm' : 'Pause farm'}</button></header>
       <div class="overview">
         <section class="wall" ?data-few=${tiles.length <= FEW_TILES} aria-label="Newest frames">${each(tiles, (job) => job.id, tile)}
-          <a class="more small" ?hidden=${working.length <= MAX_TILES} href="/jobs?show=works">${counted(working.length - MAX_TILES, 'more', 'more')}</a></section>
+          <a class="more small" ?hidden=${working.length <= MAX_TILES} href="/jobs?show=works">${counted(working.length - MAX_TILES, 'more', 'more')}</a>
+          <a class="versions small" ?hidden=${!earlier.size} href=${withQuery({ versions: isUnfolded ? '' : 'all' })}>${isUnfolded ? 'Hide' : 'Show'} earlier versions</a></section>
         <div class="side">
           ${remainingSteps()}
           ${attention.length ? html`<section class="attention"><h2>Needs attention</h2><ul>${each(attention, ({ key }) => key, ({ text }) => text)}</ul></section>` : ''}
           <farm-update></farm-update>
-          ${waiting.length ? html`<section><h2>Waiting</h2><ul class="waiting">${each(reasons, ({ job }) => job.id, ({ job, text }) => html`<li>
-              <a href=${`/jobs/${job.id}`}>${job.name}</a><p class="small dim">${text}</p></li>`)}</ul>
-            <a class="small" ?hidden=${waiting.length <= reasons.length} href="/jobs?show=waits">${counted(waiting.length - reasons.length, reasons.length ? 'more' : 'job', reasons.length ? 'more' : 'jobs')}${
+          ${withoutTile ? html`<section><h2>Waiting</h2><ul class="waiting">${each(reasons, ({ job }) => job.id, ({ job, text }) => html`<li>
+              <a href=${`/jobs/${job.id}`}>${titleOf(job)}</a><p class="small dim">${text}</p></li>`)}</ul>
+            <a class="small" ?hidden=${withoutTile <= reasons.length} href="/jobs?show=waits">${counted(withoutTile - reasons.length, 'more', 'more')}${
               inLine.length ? ' in the queue' : ''}</a></section>` : ''}
           <section><h2><a href="/machines">Machines</a></h2><ul class="machine-list">${each(listMachines(), ({ id }) => id, machineRow)}</ul></section>
         </div>
@@ -100,7 +119,7 @@ function headline(recent) {
   const [, rendering = '', rest = farm.headline] = /^(Rendering)(.*)$/.exec(farm.headline) ?? [];
   const last = recent.find((job) => kindOf(job) === 'done');
   return html`<h1><span class="works">${rendering}</span>${rest}</h1>${rendering ? html`<p>${queueEstimate()}</p>`
-    : last ? html`<p>The last finished job was <a href=${`/jobs/${last.id}`}>${last.name}</a>, ${formatTime(Date.parse(last.updated))}.</p>` : ''}`;
+    : last ? html`<p>The last finished job was <a href=${`/jobs/${last.id}`}>${titleOf(last)}</a>, ${formatTime(Date.parse(last.updated))}.</p>` : ''}`;
 }
 
 /** Return when all jobs will be finished; "" unless that is known of each of them. */
@@ -119,9 +138,9 @@ function tile(job) {
   const eta = isRendered ? estimateOf(job) : undefined;
   const until = eta?.is_failing ? html`<span class="fails">frames keep failing</span>` : finishTime(eta);
   return html`<a class="tile" href=${`/jobs/${job.id}`} data-state=${state}>
-    ${thumbnail(picture, picture ? `Frame ${picture.frame}` : '')}
+    ${kindOf(job) === 'waits' ? html`<span class="still next">${waitingSentence(job)}</span>` : thumbnail(picture, picture ? `Frame ${picture.frame}` : '')}
     <span class="caption">
-      <strong class="ellipsis">${job.name}</strong>
+      <strong><span class="ellipsis">${job.name}</span> ${versionOf(job)}</strong>
       <span class="small">${isRendered ? '' : chip(state, state === 'failed' && failures ? '' : undefined)}
         <span class="dim">${shortProgressText(job)}</span></span>
       <span class="small until">${until || (isRendered ? '' : html`<time-ago at=${job.updated}></time-ago>`)}</span>
@@ -135,16 +154,16 @@ function failedItem(job, namesFrames) {
   const cause = namesFrames ? failureText(job) : summaryOf(job).failure;
   const hasFailed = kindOf(job) === 'fails';
   return html`<li>${chip(hasFailed ? 'failed' : 'soft-failed', '')}<div>
-    <p class="title"><a class="ellipsis" href=${`/jobs/${job.id}${hasFailed ? '?tab=problems' : ''}`}>${job.name}</a> <time-ago class="small dim" at=${job.updated}></time-ago>
+    <p class="title"><a class="ellipsis" href=${`/jobs/${job.id}${hasFailed ? '?tab=problems' : ''}`}>${titleOf(job)}</a> <time-ago class="small dim" at=${job.updated}></time-ago>
       <button class="quiet" ?hidden=${!hasFailed} title="It needs no attention any more; the job stays failed" @click=${() => dismissFailure(job)}>Dismiss</button></p>
     <p class="small dim">${progressText(job)}.</p><p class="cause small" title=${cause}>${cause}</p>${fixButton(job)}</div></li>`;
 }
 
 /** @param {Job} job */
-const heldUpItem = (job) => html`<li>${chip('soft-failed', '')}<div><a href=${`/jobs/${job.id}`}>${job.name}</a><p class="small dim">${waitingReason(job)}</p></div></li>`;
+const heldUpItem = (job) => html`<li>${chip('soft-failed', '')}<div><a href=${`/jobs/${job.id}`}>${titleOf(job)}</a><p class="small dim">${waitingReason(job)}</p></div></li>`;
 
 /** @param {Job} job */
-const approvalItem = (job) => html`<li>${chip('paused', '')}<div><a href=${`/jobs/${job.id}`}>${job.name}</a>
+const approvalItem = (job) => html`<li>${chip('paused', '')}<div><a href=${`/jobs/${job.id}`}>${titleOf(job)}</a>
   <p class="small dim">Its test frames wait for your approval.</p></div></li>`;
 
 /** @param {import('../lib/jobs/running-tasks.js').Running} task */

@@ -3,6 +3,7 @@
 
 import '../elements/start-at-login.js';
 import '../elements/farm-update.js';
+import { addMachineHint } from '../elements/add-machine.js';
 import { farmNotes } from '../elements/farm-notes.js';
 import { chip } from '../elements/status.js';
 import { request } from '../lib/farm/api.js';
@@ -102,17 +103,6 @@ class FirstSteps extends Component {
 
 /** @param {boolean} isDone */
 const stepMark = (isDone) => (isDone ? html`${chip('completed', '')}<span class="visually-hidden">Done: </span> ` : '');
-
-const isLocal = (/** @type {string} */ url) => /\/\/(127\.|\[::1\]|localhost)/.test(url);
-
-/** Return how to add another machine to the farm, or why none can join. */
-function addMachineHint() {
-  const urls = (farm.cluster?.nodes ?? []).filter((node) => node.online && node.url).map((node) => node.url);
-  const url = isOnNodesMachine ? urls.find((one) => !isLocal(one)) : location.origin;
-  return url
-    ? html`<p class="dim">To add another machine, open <a href="/get">${url.replace(/\/$/, '')}/get</a> there and install this program. The machine then appears here.</p>`
-    : html`<p class="dim">${(farm.cluster?.unreachable || 'To add another machine, connect this one to a network.').split('`').map((part, at) => (at % 2 ? html`<code>${part}</code>` : part))}</p>`;
-}
 
 /** @param {Worker} worker @param {any} hardware */
 function testResult(worker, hardware) {

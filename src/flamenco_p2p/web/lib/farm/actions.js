@@ -35,7 +35,7 @@ export function dismissToast(toast) {
 /**
  * Run an action on each item and show a message; `undo` reverts it for the items on which it succeeded.
  * @template T
- * @param {T[]} items @param {(item: T) => Promise<unknown>} act @param {(count: number) => string} describe
+ * @param {T[]} items @param {(item: T) => Promise<unknown>} act @param {(count: number, succeeded: T[]) => string} describe
  * @param {(item: T) => Promise<unknown>} [undo]
  */
 export async function runAction(items, act, describe, undo) {
@@ -56,7 +56,7 @@ export async function runAction(items, act, describe, undo) {
   };
   await Promise.all(Array.from({ length: MAX_PARALLEL }, runRemaining));
   if (succeeded.length) {
-    showToast(describe(succeeded.length), { undo: undo && (() => void runAction(succeeded, undo, () => 'Undone.')) });
+    showToast(describe(succeeded.length, succeeded), { undo: undo && (() => void runAction(succeeded, undo, () => 'Undone.')) });
   }
   for (const message of errors) showToast(message, { isError: true });
   return succeeded;

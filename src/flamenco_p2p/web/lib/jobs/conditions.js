@@ -4,7 +4,7 @@
 import { runAction } from '../farm/actions.js';
 import { request } from '../farm/api.js';
 import { farm } from '../farm/farm.js';
-import { ENDED_KINDS } from './summary.js';
+import { ENDED_KINDS, titleOf } from './summary.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
 /** @typedef {{job_id: string, by_frame: boolean}} Link */
@@ -24,16 +24,16 @@ const undo = (job) => send(job, { ...NONE, ...job.conditions });
 export const linksOf = (job) => job.conditions?.after ?? [];
 
 /** @param {Job} job @param {Conditions} change @param {string} [said] */
-export const setConditions = (job, change, said = 'The conditions are changed.') => runAction([job], () => send(job, change), () => said, undo);
+export const setConditions = (job, change, said = `The conditions of “${titleOf(job)}” are changed.`) => runAction([job], () => send(job, change), () => said, undo);
 
 /** Let jobs wait for another one, too. @param {Job[]} all @param {string} id of that one */
 export const startAfter = (all, id) =>
   runAction(all, (job) => send(job, { after: [...linksOf(job), { job_id: id, by_frame: false }] }),
-    (count) => `${count === 1 ? `“${all[0].name}” waits` : `${count} jobs wait`} for “${farm.jobs.get(id)?.name}”.`, undo);
+    (count) => `${count === 1 ? `“${titleOf(all[0])}” waits` : `${count} jobs wait`} for “${farm.jobs.get(id)?.name}”.`, undo);
 
 /** @param {Job} job */
 export const continueAnyway = (job) =>
-  runAction([job], () => request('POST', `/api/p2p/v1/jobs/${job.id}/continue`), () => `“${job.name}” no longer waits for that.`, undo);
+  runAction([job], () => request('POST', `/api/p2p/v1/jobs/${job.id}/continue`), () => `“${titleOf(job)}” no longer waits for that.`, undo);
 
 /** Return the newest jobs that these could wait for. @param {Job[]} all */
 export const awaitableJobs = (all) =>

@@ -13,7 +13,7 @@ import { farm } from '../farm/farm.js';
 import { jobFilter } from './job-search.js';
 import { html } from '../html.js';
 import { mayHaveFolder, openFolder } from './jobs.js';
-import { progressText, summaryOf } from './summary.js';
+import { progressText, summaryOf, titleOf } from './summary.js';
 import { me, saveMe } from '../browser/me.js';
 import { navigate } from '../browser/route.js';
 import { publish, subscribe } from '../farm/topics.js';
@@ -102,8 +102,8 @@ async function isQuietTime() {
 /** @param {string} status @param {Job[]} jobs */
 function messageFor(status, jobs) {
   const { one, many } = ENDS[status];
-  if (jobs.length === 1 && status === 'failed') return `${jobs[0].name} ${one}: ${summaryOf(jobs[0]).failure || summaryOf(jobs[0]).reason || `${progressText(jobs[0])}.`}`;
-  return jobs.length === 1 ? `${jobs[0].name} ${one}.` : `${counted(jobs.length, 'job')} ${many}: ${joinNames(jobs.map(({ name }) => name))}.`;
+  if (jobs.length === 1 && status === 'failed') return `${titleOf(jobs[0])} ${one}: ${summaryOf(jobs[0]).failure || summaryOf(jobs[0]).reason || `${progressText(jobs[0])}.`}`;
+  return jobs.length === 1 ? `${titleOf(jobs[0])} ${one}.` : `${counted(jobs.length, 'job')} ${many}: ${joinNames(jobs.map(titleOf))}.`;
 }
 
 /** @param {string} status @param {Job[]} jobs */

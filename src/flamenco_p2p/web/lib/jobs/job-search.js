@@ -5,7 +5,7 @@
  */
 
 import { farm, now } from '../farm/farm.js';
-import { summaryOf } from './summary.js';
+import { summaryOf, titleOf } from './summary.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
 /** @typedef {{name: string, value: string}} Term */
@@ -67,7 +67,7 @@ function fieldText(job, name) {
 
 /** @param {Job} job */
 const searchableText = (job) =>
-  [job.name, job.submitter, job.comment, ...Object.values(job.metadata)].filter(Boolean).join('\n');
+  [titleOf(job), job.submitter, job.comment, ...Object.values(job.metadata)].filter(Boolean).join('\n');
 
 /** Return the submitter's name without the machine. @param {Job} job */
 export const submitterOf = (job) => job.submitter?.split('@')[0] ?? '';

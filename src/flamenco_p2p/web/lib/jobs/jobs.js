@@ -9,7 +9,7 @@ import { isOnNodesMachine } from '../browser/route.js';
 import { lossToConfirm, runningWork } from '../machines/machines.js';
 import { refetchJob } from './archived-jobs.js';
 import { confirmWaiting } from './conditions.js';
-import { ENDED_KINDS, summaryOf } from './summary.js';
+import { ENDED_KINDS, summaryOf, titleOf } from './summary.js';
 import { counted } from '../format.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
@@ -57,11 +57,12 @@ async function deletePermanently(job) {
   const { undelivered = [] } = await get(`/api/v3/jobs/${job.id}/what-would-delete-do`);
   await requestDeletion(job);
   const others = undelivered.length - RESULTS_SHOWN;
-  if (undelivered.length) showToast(`“${job.name}” stays until its results have arrived: ${undelivered.slice(0, RESULTS_SHOWN).join(', ')}${others > 0 ? ` and ${others} more` : ''}.`);
+  if (undelivered.length) showToast(`“${titleOf(job)}” stays until its results have arrived: ${undelivered.slice(0, RESULTS_SHOWN).join(', ')}${others > 0 ? ` and ${others} more` : ''}.`);
 }
 
-/** @param {number} count */
-const subject = (count) => (count === 1 ? 'Job' : counted(count, 'job'));
+/** Return the message for `runAction`: a job's name or the number of jobs, and what happened. @param {string} one @param {string} [many] */
+const said = (one, many = one) => (/** @type {number} */ count, /** @type {Job[]} */ [job]) =>
+  count === 1 ? `“${titleOf(job)}” ${one}` : `${counted(count, 'job')} ${many}`;
 
 /** @typedef {import('../../elements/action-button.js').Action<Job>} Action */
 
@@ -86,41 +87,41 @@ const ACTION = {
   pause: {
     name: 'Pause', title: 'Finish running frames first',
     fits: ({ status }) => status === 'active' || status === 'queued',
-    act: (all) => runAction(all, pause, (count) => `${subject(count)} will pause when running frames are done.`, resume),
+    act: (all) => runAction(all, pause, said('will pause when running frames are done.'), resume),
   },
   resume: {
     name: 'Resume',
     fits: ({ status }) => status === 'paused' || status === 'pause-requested',
-    act: (all) => runAction(all, resume, (count) => `${subject(count)} has resumed.`.replace(/(\d jobs) has/, '$1 have'), pause),
+    act: (all) => runAction(all, resume, said('has resumed.', 'have resumed.'), pause),
   },
   cancel: {
     name: 'Cancel', title: 'Stop at once; rendered frames are kept',
     fits: ({ status }) => !(status in ENDED_KINDS) && status !== 'cancel-requested',
     confirm: confirmLoss('Cancel'),
-    act: (all) => runAction(all, cancel, (count) => `${subject(count)} canceled. Rendered frames are kept.`, uncancel),
+    act: (all) => runAction(all, cancel, said('canceled. Rendered frames are kept.'), uncancel),
   },
   requeue: {
     name: 'Requeue',
     fits: ({ status }) => ['failed', 'canceled', 'cancel-requested'].includes(status),
-    act: (all) => runAction(all, requeue, (count) => `${subject(count)} requeued. Rendered frames are kept.`),
+    act: (all) => runAction(all, requeue, said('requeued. Rendered frames are kept.')),
   },
   retry: {
     name: 'Try again', title: 'Only what failed; what is done is kept',
     label: (job) => `Try again${failedFrames(job)}`,
     fits: (job) => Boolean(summaryOf(job).can_retry),
-    act: (all) => runAction(all, requeue, (count) => `${subject(count)} requeued. Only what failed is tried again.`),
+    act: (all) => runAction(all, requeue, said('requeued. Only what failed is tried again.')),
   },
   again: {
     name: 'Re-render all',
     fits: ({ status }) => status === 'completed',
     confirm: (all) => `Re-render all frames of ${all.length === 1 ? 'the job' : counted(all.length, 'job')}?`,
-    act: (all) => runAction(all, requeue, (count) => `${subject(count)} requeued with all frames.`),
+    act: (all) => runAction(all, requeue, said('requeued with all frames.')),
   },
   delete: {
     name: 'Delete',
     fits: (job) => !job.delete_requested_at,
     confirm: (all) => confirmWaiting(all) || confirmLoss('Delete')(all),
-    act: (all) => runAction(all, softDelete, (count) => `${subject(count)} deleted. Rendered frames are kept.`, restore),
+    act: (all) => runAction(all, softDelete, said('deleted. Rendered frames are kept.'), restore),
   },
 };
 
@@ -132,7 +133,7 @@ export const RETRY = ACTION.retry;
 
 /** Remove the cause of a failure, and render what is missing. @param {Job} job @param {import('./summary.js').Repair} repair */
 export const repairJob = (job, { kind, label }) =>
-  runAction([job], () => request('POST', `/api/p2p/v1/jobs/${job.id}/repair`, { kind }), () => `${label}: only what is missing in “${job.name}”.`);
+  runAction([job], () => request('POST', `/api/p2p/v1/jobs/${job.id}/repair`, { kind }), () => `${label}: only what is missing in “${titleOf(job)}”.`);
 
 /** Open the folder of a job's frames in the file manager of this machine. @param {Job} job */
 export const openFolder = (job) => runAction([job], () => request('POST', `/api/p2p/v1/jobs/${job.id}/folder`), () => 'Folder opened.');
@@ -142,7 +143,7 @@ export const mayHaveFolder = (job) => isOnNodesMachine && job.tally.done > 0;
 
 /** Let a failure need no attention any more. @param {Job} job */
 export const dismissFailure = (job) =>
-  runAction([job], () => request('POST', `/api/p2p/v1/jobs/${job.id}/dismiss`), () => `The failure of “${job.name}” is dismissed.`);
+  runAction([job], () => request('POST', `/api/p2p/v1/jobs/${job.id}/dismiss`), () => `The failure of “${titleOf(job)}” is dismissed.`);
 
 /** The action that removes the cause of a failure. @type {Action} */
 export const REPAIR = {
@@ -157,12 +158,12 @@ export const JOB_BUTTONS = [[{ ...ACTION.requeue, fits: (/** @type {Job} */ job)
 
 /** The actions for deleted jobs. @type {Action[]} */
 export const DELETED_JOB_ACTIONS = [
-  { name: 'Restore', fits: (job) => !job.delete_requested_at, act: (all) => runAction(all, restore, (count) => `${subject(count)} restored.`, softDelete) },
+  { name: 'Restore', fits: (job) => !job.delete_requested_at, act: (all) => runAction(all, restore, said('restored.'), softDelete) },
   {
     name: 'Delete permanently',
     fits: (job) => !job.delete_requested_at,
     confirm: (all) => `Delete ${all.length === 1 ? 'it' : counted(all.length, 'job')} permanently?`,
-    act: (all) => runAction(all, deletePermanently, (count) => `${subject(count)} deleted permanently.`),
+    act: (all) => runAction(all, deletePermanently, said('deleted permanently.')),
   },
 ];
 
@@ -177,20 +178,20 @@ export function setPriority(all, priority) {
   return runAction(
     all,
     (job) => set(job, priority),
-    (count) => `${subject(count)} now has priority ${priority}.`.replace(/(\d jobs) now has/, '$1 now have'),
+    said(`now has priority ${priority}.`, `now have priority ${priority}.`),
     (job) => set(job, Math.min(100, Math.max(0, before.get(job.id) ?? 50))),
   );
 }
 
 /** Let machines without a suitable graphics card render jobs with their processor. @param {Job[]} all */
 export const allowCpu = (all) =>
-  runAction(all, (job) => request('POST', `/api/p2p/v1/jobs/${job.id}/allow-cpu`), (count) => `${subject(count)} may be rendered on CPUs.`);
+  runAction(all, (job) => request('POST', `/api/p2p/v1/jobs/${job.id}/allow-cpu`), said('may be rendered on CPUs.'));
 
 /** Render what is left of a job with other values than its file has. @param {Job} job @param {Record<string, unknown>} overrides */
 export function setOverrides(job, overrides) {
   const before = job.overrides ?? {};
   const set = (/** @type {Record<string, unknown>} */ to) => request('PUT', `/api/p2p/v1/jobs/${job.id}/overrides`, { overrides: to });
-  return runAction([job], () => set(overrides), () => 'The other frames are rendered with these overrides.', () => set(before));
+  return runAction([job], () => set(overrides), () => `The other frames of “${titleOf(job)}” are rendered with these overrides.`, () => set(before));
 }
 
 /** Restrict jobs to workers with a tag, or allow all workers. @param {Job[]} all @param {string} tag its id, or "" */
@@ -202,7 +203,7 @@ export function setTag(all, tag) {
   return runAction(
     all,
     (job) => set(job, tag),
-    (count) => `${subject(count)} ${name ? `restricted to machines with the tag “${name}”` : 'allowed on all machines'}.`,
+    said(name ? `restricted to machines with the tag “${name}”.` : 'allowed on all machines.'),
     (job) => set(job, before.get(job.id) ?? ''),
   );
 }

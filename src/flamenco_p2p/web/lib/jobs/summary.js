@@ -8,7 +8,7 @@ import { counted, formatNumber } from '../format.js';
  * `machines`: how many work on it. `failures`: how many parts failed, in words. `reason`: why it was stopped, with a remedy.
  * `can_retry`: what failed may be tried again. `failure`: in a sentence, why the job failed, or what it waits for until somebody acts. `repair`: what removes the cause.
  * `needs_attention`: nobody has dismissed that yet, and no later job of the same file is done.
- * @typedef {{state: string, done: number, total: number, noun: string, machines: number, failures?: string, reason?: string, can_retry?: boolean, failure?: string, repair?: Repair, needs_attention?: boolean, speed_up?: SpeedUp, waits_for?: string, is_held_up?: boolean}} Summary
+ * @typedef {{state: string, done: number, total: number, noun: string, machines: number, failures?: string, reason?: string, can_retry?: boolean, failure?: string, repair?: Repair, needs_attention?: boolean, speed_up?: SpeedUp, waits_for?: string, is_held_up?: boolean, version?: number}} Summary
  * @typedef {{factor: number, sentence: string, is_used: boolean}} SpeedUp What Persistent Data gains.
  * @typedef {{kind: string, label: string}} Repair
  */
@@ -16,6 +16,12 @@ import { counted, formatNumber } from '../format.js';
 /** Return a job's summary; nodes of version 0.1.0 send none. @param {Job} job @returns {Summary} */
 export const summaryOf = (job) =>
   job.summary ?? { state: OLD_STATES[job.status] ?? job.status, done: job.steps_completed, total: job.steps_total, noun: 'frame', machines: 0 };
+
+/** Return "v2" for the second job of its name and project; "" for the only one. @param {Job} job */
+export const versionOf = (job) => (job.summary?.version ? `v${job.summary.version}` : '');
+
+/** Return "shot010 v2". @param {Job} job */
+export const titleOf = (job) => `${job.name} ${versionOf(job)}`.trimEnd();
 
 /** @type {Record<string, string>} */
 const OLD_STATES = { active: 'rendering', queued: 'waiting', completed: 'done' };

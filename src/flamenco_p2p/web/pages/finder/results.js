@@ -8,7 +8,7 @@ import { navigate, route } from '../../lib/browser/route.js';
 import { nextTheme } from '../../lib/browser/theme.js';
 import { framesLabel, readFrames } from '../../lib/jobs/frame-selection.js';
 import { JOB_ACTIONS, REPAIR, RETRY, mayHaveFolder, openFolder } from '../../lib/jobs/jobs.js';
-import { progressText, summaryOf } from '../../lib/jobs/summary.js';
+import { progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { rangesText } from '../../lib/jobs/tasks.js';
 import { mentions } from '../../lib/stems.js';
 import { MACHINE_ACTIONS, activityText, listMachines, stateOf } from '../../lib/machines/machines.js';
@@ -66,7 +66,7 @@ function scoreOf({ name, kind, about = '', context = '' }, words) {
 const newestJobs = () => [...farm.jobs.values()].sort((a, b) => Date.parse(b.created) - Date.parse(a.created));
 
 /** @param {Job} job @returns {Result} */
-const jobResult = (job) => ({ key: `job ${job.id}`, kind: 'Job', name: job.name, detail: `${summaryOf(job).state}, ${progressText(job)}`, run: () => navigate(`/jobs/${job.id}`) });
+const jobResult = (job) => ({ key: `job ${job.id}`, kind: 'Job', name: titleOf(job), detail: `${summaryOf(job).state}, ${progressText(job)}`, run: () => navigate(`/jobs/${job.id}`) });
 
 /** @param {import('../../lib/machines/machines.js').Machine} machine @returns {Result} */
 const machineResult = (machine) => ({
@@ -81,8 +81,8 @@ function frameResults(job, text) {
   if (!frames.length) return [];
   const label = framesLabel(frames);
   return [
-    { key: 'frame', kind: 'Frame', name: `Show frame ${frames[0]}`, detail: job.name, run: () => navigate(`/jobs/${job.id}?frame=${frames[0]}`) },
-    { key: 'render frames', kind: 'Frame', name: `Re-render ${label}`, detail: job.name, run: () => renderFrames(job, rangesText(frames)) },
+    { key: 'frame', kind: 'Frame', name: `Show frame ${frames[0]}`, detail: titleOf(job), run: () => navigate(`/jobs/${job.id}?frame=${frames[0]}`) },
+    { key: 'render frames', kind: 'Frame', name: `Re-render ${label}`, detail: titleOf(job), run: () => renderFrames(job, rangesText(frames)) },
   ];
 }
 

@@ -36,7 +36,7 @@ import { failureText } from '../../lib/jobs/failures.js';
 import { deliveryProblem } from '../../lib/jobs/job-files.js';
 import { newRemarks } from '../../lib/jobs/remarks.js';
 import { DELETED_JOB_ACTIONS, JOB_BUTTONS, REPAIR, RETRY } from '../../lib/jobs/jobs.js';
-import { ENDED_KINDS, awaitsApproval, progressText, summaryOf } from '../../lib/jobs/summary.js';
+import { ENDED_KINDS, awaitsApproval, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { findArchivedJob } from '../../lib/jobs/archived-jobs.js';
 import { Component } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
@@ -65,6 +65,9 @@ function rerender(frames) {
   return job && renderFrames(job, frames);
 }
 
+/** Return the buttons whose places stay empty once a job has ended. @param {Job} job */
+const needlessButtons = (job) => (job.status in ENDED_KINDS ? ['Pause', 'Cancel', ...(job.status === 'failed' && REPAIR.fits(job) ? [RETRY.name] : [])] : []);
+
 class JobView extends Component {
   get topics() {
     return ['route', 'shown-frame', `jobs/${route.id}`, 'tags', 'me'];
@@ -90,11 +93,11 @@ class JobView extends Component {
     const needsApproval = awaitsApproval(job) && !tab.tab && shownFrame().followsNewest; // <job-test> shows Resume and Cancel itself
     return html`<header>
         <a class="back" href=${`/jobs${queryForOtherJob()}`} aria-label="Back to all jobs">←</a>
-        <h1>${job.name}</h1>
+        <h1>${titleOf(job)}</h1>
         <div class="actions">
           <button aria-pressed=${String(isFollowed(job))} title="Notify me when the job finishes or fails" ?hidden=${job.status in ENDED_KINDS}
             @click=${() => toggleFollow(job)}>Notify me</button>
-          ${buttonsFor(JOB_BUTTONS, job, job.id, needsApproval ? ['Resume', 'Cancel'] : job.status === 'failed' && REPAIR.fits(job) ? [RETRY.name] : [])}
+          ${buttonsFor(JOB_BUTTONS, job, job.id, needsApproval ? ['Resume', 'Cancel'] : needlessButtons(job))}
         </div>
         <job-summary class="lead"></job-summary>
         <p class="place"><job-folder></job-folder>${priorityOutlook(job)}${each([job], ({ id }) => id, jobControls)}</p>
@@ -178,7 +181,7 @@ function jobSummary(job) {
 function missingJob() {
   const job = findArchivedJob(route.id);
   if (!job) return job === null ? notFound : '';
-  return html`<div class="nothing"><h2>${job.name}</h2><p>This job was deleted. You can still restore it. <a href="/jobs">All jobs</a></p>
+  return html`<div class="nothing"><h2>${titleOf(job)}</h2><p>This job was deleted. You can still restore it. <a href="/jobs">All jobs</a></p>
     <div class="actions">${actionButtons(DELETED_JOB_ACTIONS, [job])}</div></div>`;
 }
 

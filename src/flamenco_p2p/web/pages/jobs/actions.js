@@ -6,6 +6,7 @@ import { farm } from '../../lib/farm/farm.js';
 import { each, html } from '../../lib/html.js';
 import { awaitableJobs, startAfter } from '../../lib/jobs/conditions.js';
 import { DELETED_JOB_ACTIONS, JOB_ACTIONS, setPriority, setTag } from '../../lib/jobs/jobs.js';
+import { titleOf } from '../../lib/jobs/summary.js';
 import { counted } from '../../lib/format.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -39,5 +40,5 @@ export function afterMenu(jobs) {
   return others.length ? html`<select class="after" aria-label="Start after" title="Wait until another job is completed" @change=${(/** @type {any} */ event) => {
     void startAfter(jobs, event.target.value);
     event.target.value = '';
-  }}><option value="">Start after…</option>${each(others, ({ id }) => id, ({ id, name }) => html`<option value=${id}>${name}</option>`)}</select>` : '';
+  }}><option value="">Start after…</option>${each(others, ({ id }) => id, (job) => html`<option value=${job.id}>${titleOf(job)}</option>`)}</select>` : '';
 }

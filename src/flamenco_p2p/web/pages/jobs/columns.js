@@ -10,7 +10,7 @@ import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../lib/html.js';
 import { estimateOf, finishRange, finishTime } from '../../lib/jobs/estimates.js';
 import { projectOf, submitterOf } from '../../lib/jobs/job-search.js';
-import { KINDS, kindOf, progressText, summaryOf } from '../../lib/jobs/summary.js';
+import { KINDS, kindOf, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { compareNames, formatNumber, titleCase } from '../../lib/format.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -37,7 +37,7 @@ export function failureLine(job) {
 /** @type {Column[]} */
 export const COLUMNS = [
   { id: 'name', name: 'Name', order: 'By name', wide: 232, key: ({ name }) => name,
-    cell: (job) => html`${thumbnail(farm.thumbnails.get(job.id))}<strong class="ellipsis" title=${job.name}>${job.name}</strong>` },
+    cell: (job) => html`${thumbnail(farm.thumbnails.get(job.id))}<strong class="ellipsis" title=${titleOf(job)}>${titleOf(job)}</strong>` },
   { id: 'status', name: 'Status', order: 'By status', wide: 100, key: (job) => -KINDS.findIndex(({ kind }) => kind === kindOf(job)), cell: (job) => chip(summaryOf(job).state) },
   { id: 'percent', name: 'Progress', order: 'By progress', wide: 116, key: percent,
     cell: (job) => html`${progress(job)}<span class="percent">${Math.floor(percent(job))} %</span>` },

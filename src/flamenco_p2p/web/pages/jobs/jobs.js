@@ -16,7 +16,7 @@ import { farm } from '../../lib/farm/farm.js';
 import { jobFilter, projectOf, submitterOf } from '../../lib/jobs/job-search.js';
 import { html } from '../../lib/html.js';
 import { DELETED_JOBS } from '../../lib/jobs/jobs.js';
-import { ENDED_KINDS, kindOf, progressText, summaryOf } from '../../lib/jobs/summary.js';
+import { ENDED_KINDS, kindOf, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { loadArchivedJobs, isSearchingArchive } from '../../lib/jobs/archived-jobs.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route, withQuery } from '../../lib/browser/route.js';
@@ -121,7 +121,7 @@ const listRow = (sort) => (/** @type {Job} */ job) => {
     draggable=${canWait(job)} @dragstart=${startDragging(job)} @dragover=${allowDrop(job)} @drop=${drop(job)}>
     ${thumbnail(farm.thumbnails.get(job.id))}
     <div class="what">
-      <strong class="ellipsis" title=${job.name}>${job.name}</strong>
+      <strong class="ellipsis" title=${titleOf(job)}>${titleOf(job)}</strong>
       <span class="who ellipsis dim small">${label}</span>
       <span class="state small">${chip(state)}</span>
       <span class="far small dim ellipsis">${progressText(job)}</span>

@@ -8,7 +8,7 @@ import { each, html } from '../../lib/html.js';
 import { Component } from '../../lib/component.js';
 import { isFollowed, toggleFollow } from '../../lib/jobs/job-notifications.js';
 import { DELETED_JOB_ACTIONS, JOB_ACTIONS, mayHaveFolder, openFolder } from '../../lib/jobs/jobs.js';
-import { ENDED_KINDS } from '../../lib/jobs/summary.js';
+import { ENDED_KINDS, titleOf } from '../../lib/jobs/summary.js';
 import { copyText } from '../../lib/browser/clipboard.js';
 import { counted } from '../../lib/format.js';
 import { afterMenu, bulkMenus } from './actions.js';
@@ -35,7 +35,7 @@ class JobMenu extends Component {
     if (!job) return '';
     const one = this.#jobs.length === 1;
     const actions = this.#areDeleted ? DELETED_JOB_ACTIONS : JOB_ACTIONS;
-    return html`<div popover class="menu" role="menu" aria-label=${one ? job.name : counted(this.#jobs.length, 'job')}
+    return html`<div popover class="menu" role="menu" aria-label=${one ? titleOf(job) : counted(this.#jobs.length, 'job')}
       @click=${() => this.#closeUnlessAsking()} @change=${() => this.#popover?.hidePopover()} @toggle=${(/** @type {any} */ { target, newState }) => target === this.#popover && newState === 'closed' && ((this.#jobs = []), this.redraw())}>
       ${one && !this.#areDeleted ? html`<a class="button" href=${`/jobs/${job.id}`}>Open</a><a class="button" href=${`/jobs/${job.id}`} target="_blank">Open in a new tab</a>
         <button ?hidden=${job.status in ENDED_KINDS} @click=${() => toggleFollow(job)}>${isFollowed(job) ? 'Do not notify me' : 'Notify me'}</button>` : ''}

@@ -11,6 +11,7 @@ import { onDemand } from './on-demand.js';
 import { pendingActions } from './machines-pending.js';
 import { chip } from '../../elements/status.js';
 import { actionButtons } from '../../elements/action-button.js';
+import { addMachineButton } from '../../elements/add-machine.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../lib/html.js';
 import { MACHINE_ACTIONS, managerMark, activityText, isPending, machineDetails, hardwareText, listMachines, taskDuration, stateOf, statusOf } from '../../lib/machines/machines.js';
@@ -42,7 +43,7 @@ class MachinesView extends Component {
     const selected = shown.flatMap(({ id, worker }) => (worker && this.#selected.includes(id) ? worker : []));
     this.toggleAttribute('data-open', Boolean(route.id));
     return html`<section class="finder" aria-label="Machines">
-        <header class="headline"><h1>${summary()}</h1></header>
+        <header class="headline"><h1>${summary()}</h1>${addMachineButton()}</header>
         <search>
           <input type="search" placeholder="Find machines" aria-label="Find machines by name, address or tag" title="Separate several with commas" .value=${query}
             @input=${(/** @type {any} */ event) => navigate(withQuery({ q: event.target.value }), { replace: true })}>

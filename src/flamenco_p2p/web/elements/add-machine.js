@@ -1,0 +1,30 @@
+// @ts-check
+/** How to add another machine to the farm, or why none can join. */
+
+import { openMenuBelow } from './menu.js';
+import { isOnNodesMachine } from '../lib/browser/route.js';
+import { cachedGet } from '../lib/farm/cached-get.js';
+import { farm } from '../lib/farm/farm.js';
+import { html } from '../lib/html.js';
+
+const NETWORKS_MS = 30_000; // a cable may be plugged in meanwhile
+
+const isForOthers = (/** @type {string} */ url) => Boolean(url) && !/\/\/(127\.|\[::1\]|localhost)/.test(url);
+
+/** Return the farm's address for other machines; "" if it has none, undefined until that is known. */
+function urlForOthers() {
+  if (!isOnNodesMachine) return location.origin;
+  // In the list of nodes, this one has the address that the browser used.
+  const { data, error } = cachedGet('/api/p2p/v1/node/networks', Math.floor(Date.now() / NETWORKS_MS));
+  const listed = (farm.cluster?.nodes ?? []).filter((node) => node.online).map((node) => node.url);
+  return data || error ? ([data?.url, ...listed].find(isForOthers) ?? '') : undefined;
+}
+
+export function addMachineHint() {
+  const url = urlForOthers();
+  if (url) return html`<p class="dim">To add another machine, open <a href="/get">${url.replace(/\/$/, '')}/get</a> there and install this program. The machine then appears here.</p>`;
+  const why = url === undefined ? 'Loading…' : farm.cluster?.unreachable || 'To add another machine, connect this one to a network.';
+  return html`<p class="dim">${why.split('`').map((part, at) => (at % 2 ? html`<code>${part}</code>` : part))}</p>`;
+}
+
+export const addMachineButton = () => html`<button @click=${openMenuBelow}>Add a machine</button><div popover class="menu hint">${addMachineHint()}</div>`;
