@@ -104,6 +104,12 @@ class Job:
     holds_up: str = ""  # other jobs, in a sentence
     is_failing: bool = False
     warnings: tuple[str, ...] = ()
+    version: int = 0  # among the jobs of its name; 0: it is the only one
+
+    @property
+    def title(self) -> str:
+        """The name with the version: "shot010 v2"."""
+        return f"{self.name} v{self.version}" if self.version else self.name
 
     @property
     def awaits_approval(self) -> bool:
@@ -275,6 +281,7 @@ def read_job(raw: Json) -> Job:
         is_held_up=bool(summary.get("is_held_up")),
         holds_up=str(summary.get("holds_up") or ""),
         speed_up=float((summary.get("speed_up") or {}).get("factor") or 0),
+        version=int(summary.get("version") or 0),
         is_failing=bool(eta.get("is_failing")),
         warnings=tuple(map(str, raw.get("remarks") or ())),
     )

@@ -73,10 +73,10 @@ def progress_text(job: Job) -> str:
 def ended_text(job: Job) -> str:
     """Return how a job ended: "Shot is done", "Shot has failed: The scene has no camera."."""
     if job.is_stuck:
-        return f"{job.name} waits: {job.why}"
+        return f"{job.title} waits: {job.why}"
     if job.status != "failed":
-        return f"{job.name} is done"
-    return f"{job.name} has failed: {job.why or job.reason or progress_text(job)}"
+        return f"{job.title} is done"
+    return f"{job.title} has failed: {job.why or job.reason or progress_text(job)}"
 
 
 def current_job(jobs: Sequence[Job], submitted: str) -> Job | None:
@@ -93,7 +93,14 @@ def current_job(jobs: Sequence[Job], submitted: str) -> Job | None:
 
 def current_job_text(job: Job) -> str:
     """Return "Shot: Rendering, 102 of 120 frames. About 4 min left"."""
-    return ". ".join(filter(None, (f"{job.name}: {job_text(job)}", time_left_text(job))))
+    return ". ".join(filter(None, (f"{job.title}: {job_text(job)}", time_left_text(job))))
+
+
+def status_bar_text(job: Job) -> str:
+    """Return `current_job_text`; for a job that waits, the beginning of its reason instead."""
+    if job.state != "waiting" or not job.why:
+        return current_job_text(job)
+    return ". ".join((f"{job.title}: Waiting", *job.why.split(". ")[:2])).removesuffix(".")
 
 
 def short_job_text(job: Job) -> str:

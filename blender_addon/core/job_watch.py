@@ -58,7 +58,7 @@ class JobWatch:
             # The picture arrives later than its frame.
             and (not newest or known_job.picture is not None)
         ):
-            return known_job
+            return replace(known_job, version=job.version)
         try:
             full = client.job(job.id)
             if full.total <= MAX_TASKS:
@@ -70,6 +70,8 @@ class JobWatch:
                 full = replace(full, why=full.reason or why, repair=repair)
             elif full.is_failing and not full.why:
                 full = replace(full, why=client.first_error(job.id)[0])
+            elif full.state == "waiting" and not full.why:  # it has begun, and lost its machines
+                full = replace(full, why=client.why(job.id))
             full = _with_files(client, replace(full, why=f"{full.why} {full.holds_up}".strip()))
         except RequestRefused:  # the job has just been deleted
             return job

@@ -16,7 +16,7 @@ def _jobs(self, _context):
     jobs = session().watch.view.jobs
     known = [(NO_JOB, "No Job", "Do not wait for another job")]
     known += [
-        (job.id, job.name, f"Wait until this job is completed; it is {job.state}")
+        (job.id, job.title, f"Wait until this job is completed; it is {job.state}")
         for job in jobs
         if job.status != "completed"
     ]

@@ -104,9 +104,9 @@ def draw_results(layout, job):
 
 
 def draw_row(layout, width, job, *, needs_help):
-    """Draw a job in one line; if it needs help, also why, and the button that helps."""
+    """Draw a job in one line; also why it waits or needs help, and the button that helps."""
     row = layout.row()
-    row.label(text=job.name, icon=STATUS_ICONS.get(job.status, "SORTTIME"))
+    row.label(text=job.title, icon=STATUS_ICONS.get(job.status, "SORTTIME"))
     right = row.row(align=True)
     right.alignment = "RIGHT"
     right.label(text=short_job_text(job))
@@ -114,14 +114,15 @@ def draw_row(layout, width, job, *, needs_help):
     if job.folder and job.steps:
         folder = right.operator("flamenco_p2p.open_folder", text="", icon="FILE_FOLDER")
         folder.folder = job.folder
-    if needs_help:
+    if needs_help or job.state == "waiting":
         draw_text(layout.column(align=True), width, job.why, "INFO")
+    if needs_help:
         draw_remedy(layout, job)
 
 
 def _draw_name(layout, job):
     row = layout.row()
-    row.label(text=job.name, icon=STATUS_ICONS.get(job.status, "SORTTIME"))
+    row.label(text=job.title, icon=STATUS_ICONS.get(job.status, "SORTTIME"))
     right = row.row(align=True)
     right.alignment = "RIGHT"
     _draw_actions(right, job)

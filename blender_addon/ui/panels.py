@@ -3,10 +3,10 @@
 import bpy
 
 from ..core.existing_frames import FramesExist
-from ..core.formatting import counted, current_job, current_job_text, submission_text
+from ..core.formatting import counted, current_job, submission_text
 from ..core.frames import count_frames
-from ..core.progress_strip import job_strip, share_strip
-from ..core.remedies import job_to_speed_up, jobs_to_help
+from ..core.progress_strip import share_strip
+from ..core.remedies import earlier_versions, job_to_speed_up, jobs_to_help
 from ..core.submission import FilesMoved
 from . import conditions, farm, icons, job_rows, job_settings, setting_properties, values
 from .checks import Finding, checks, uses_gpu
@@ -14,6 +14,7 @@ from .frame_choices import KEY as FRAMES
 from .moved_files import moved_files
 from .saved_file import saved_file
 from .scene_output import VIDEO_FOLDER, has_scene_output
+from .scene_properties import OUTPUTS
 from .session import session
 from .submitting import TEST_FIRST
 from .timer import panel_drawn
@@ -54,11 +55,11 @@ class FLAMENCO_P2P_PT_farm(OutputProperties, bpy.types.Panel):
                 draw_text(layout.column(align=True), width, current.waiting_text, "SORTTIME")
             else:
                 _draw_button(layout, width, scene)
-                if not self.is_popover:  # which shows the whole job
-                    _draw_progress(layout, width, current_job(view.jobs, current.job_of_file))
             _draw_findings(layout, width, current)
             _draw_speed_up(layout, width, scene, view.jobs)
-            _draw_output(layout, width, scene)
+            if not self.is_popover and (job := _job_below_button()) is not None:
+                job_rows.draw_newest(layout, width, job)
+            _draw_output(layout, width, scene, in_popover=self.is_popover)
         farm.draw(layout, width, view)
 
 
@@ -144,25 +145,30 @@ def _draw_button(layout, width, scene):
         test.operator("flamenco_p2p.submit_job", text="Test").test = True
 
 
-def _draw_progress(layout, width, job):
-    """Draw how far a job is: the list of jobs is often below the edge of the window."""
-    if job is not None:
-        column = layout.column(align=True)
-        job_rows.draw_strip(column, job_strip(job, job_rows.icons_that_fit(width) * icons.PER_ICON))
-        draw_text(column, width, current_job_text(job))
-        draw_text(column, width, job.why, "INFO")
-        job_rows.draw_remedy(column, job)
-        if job.awaits_approval:
-            job_rows.draw_results(column, job)
+def _job_below_button():
+    """Return the newest job while it matters: the list is often below the edge of the window."""
+    return current_job(session().watch.view.jobs[:1], session().job_of_file)
 
 
-def _draw_output(layout, width, scene):
+def _listed_jobs():
+    jobs = session().watch.view.jobs
+    elsewhere = [_job_below_button(), *earlier_versions(jobs)]
+    return [job for job in jobs if job not in elsewhere]
+
+
+def _draw_output(layout, width, scene, *, in_popover):
     """Draw where the frames will be, and the choice between both places."""
     path = values.shown_value(scene, values.OUTPUT)
     column = layout.column(align=True)
     job_type = setting_properties.current_job_type(scene)
     if job_type is not None and has_scene_output(job_type):
-        _side_by_side(column, width).prop(scene.flamenco_p2p, "output", expand=True)
+        row = _side_by_side(column, width)
+        if in_popover:
+            for key, name, _ in OUTPUTS:
+                is_chosen = scene.flamenco_p2p.output == key
+                row.operator("flamenco_p2p.open_panel", text=name, depress=is_chosen).output = key
+        else:
+            row.prop(scene.flamenco_p2p, "output", expand=True)
     if path:
         draw_text(column, width, path, "FILE_FOLDER")
         row = _side_by_side(column, width)
@@ -232,16 +238,36 @@ class FLAMENCO_P2P_PT_jobs(OutputProperties, bpy.types.Panel):
 
     @classmethod
     def poll(cls, _context):
-        """Show the panel only if there are jobs."""
-        return bool(session().watch.view.jobs)
+        """Show the panel only if it has jobs."""
+        return bool(_listed_jobs())
 
     def draw(self, context):
         """Draw the newest job with all details, and the others in a line each."""
         jobs, width = session().watch.view.jobs, panel_width(self, context)
-        job_rows.draw_newest(self.layout, width, jobs[0])
         need_help = jobs_to_help(jobs)
-        for job in jobs[1:]:
-            job_rows.draw_row(self.layout, width, job, needs_help=job in need_help)
+        for job in _listed_jobs():
+            if job in jobs[:1]:
+                job_rows.draw_newest(self.layout, width, job)
+            else:
+                job_rows.draw_row(self.layout, width, job, needs_help=job in need_help)
+
+
+class FLAMENCO_P2P_PT_versions(OutputProperties, bpy.types.Panel):
+    """Ended jobs that you have submitted again"""
+
+    bl_parent_id = "FLAMENCO_P2P_PT_farm"
+    bl_label = "Earlier Versions"
+    bl_options = {"DEFAULT_CLOSED"}
+
+    @classmethod
+    def poll(cls, _context):
+        """Show the panel only if it has jobs."""
+        return bool(earlier_versions(session().watch.view.jobs))
+
+    def draw(self, context):
+        """Draw a line for each job."""
+        for job in earlier_versions(session().watch.view.jobs):
+            job_rows.draw_row(self.layout, panel_width(self, context), job, needs_help=False)
 
 
 CLASSES = (
@@ -249,6 +275,7 @@ CLASSES = (
     FLAMENCO_P2P_PT_popover,
     FLAMENCO_P2P_PT_options,
     FLAMENCO_P2P_PT_jobs,
+    FLAMENCO_P2P_PT_versions,
 )
 
 

@@ -11,6 +11,7 @@ from bpy.props import StringProperty
 from . import timer, values
 from .checks import checks
 from .saved_file import saved_file
+from .scene_properties import OUTPUTS
 from .session import session
 
 PATIENCE_S = 10.0  # a node that has just started compiles its job types first
@@ -25,8 +26,19 @@ class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
     bl_idname = "flamenco_p2p.open_panel"
     bl_label = "Render Farm"
 
+    # A click closes the popover, so its choice of the output opens it again.
+    output: StringProperty(options={"HIDDEN", "SKIP_SAVE"})
+
+    @classmethod
+    def description(cls, _context, properties):
+        """Return the description of the button."""
+        return next((text for key, _, text in OUTPUTS if key == properties.output), cls.__doc__)
+
     def invoke(self, context, _event):
         """Begin to look at the farm and the scene."""
+        if self.output:
+            context.scene.flamenco_p2p.output = self.output
+        values.mark_stale()  # nothing is evaluated while no panel is visible
         self._began_s = time.monotonic()
         self._timer = context.window_manager.event_timer_add(LOOK_S, window=context.window)
         context.window_manager.modal_handler_add(self)

@@ -3,6 +3,8 @@
 They are stored as names and ids, since lists of job types and tags may change.
 """
 
+from contextlib import contextmanager
+
 import bpy
 from bpy.props import BoolProperty, EnumProperty, IntProperty, PointerProperty, StringProperty
 
@@ -73,14 +75,32 @@ OUTPUTS = (
     ("SCENE", "Scene Output", "Save the frames where Render Animation does"),
     ("NEW", "New Folder", "Save each job's frames in a folder of its own"),
 )
+DEFAULT_OUTPUTS = ("/tmp", "C:\\tmp")  # noqa: S108 -- only compared
 
 
-def _output_index(self):
+def _chosen_output(self, unless_chosen=""):
     # Before there was a choice, people chose a folder for new folders.
     settings = getattr(self.id_data, setting_properties.NAME, None)
     by_root = "NEW" if getattr(settings, OUTPUT_ROOT, "") else ""
-    chosen = self.own_output or by_root or getattr(preferences(), "output", "") or "SCENE"
-    return [one[0] for one in OUTPUTS].index(chosen)
+    remembered = getattr(preferences(), "output", "")
+    return self.own_output or by_root or unless_chosen or remembered or "SCENE"
+
+
+def _output_index(self):
+    # In Blender's default folder, all scenes replace each other's frames until a restart clears it.
+    is_default = self.id_data.render.filepath.rstrip("/\\") in DEFAULT_OUTPUTS
+    return [one[0] for one in OUTPUTS].index(_chosen_output(self, "NEW" if is_default else ""))
+
+
+@contextmanager
+def output_for_scripts(scene):
+    """Treat Blender's default output like any other: no panel tells a script of another folder."""
+    chosen = scene.flamenco_p2p
+    before, chosen.own_output = chosen.own_output, _chosen_output(chosen)
+    try:
+        yield
+    finally:
+        chosen.own_output = before
 
 
 def _set_output(self, number):

@@ -24,6 +24,7 @@ from .artist_profile import current_profile
 from .checks import checks
 from .conditions import chosen_conditions
 from .scene_output import scene_output
+from .scene_properties import output_for_scripts
 from .session import session
 from .status_bar import click, show_message
 from .timer import redraw_now
@@ -170,7 +171,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
             if blocking is not None:
                 raise FarmError(blocking.sentence)
             if self.is_second_try:
-                self._start(context)
+                self._start(context, self._request(context.scene))
             elif current.watch.view.node is None:  # it is not watched while no panel shows it
                 current.first_step = "Connecting to the farm"
                 current.run_in_background("connects to the farm", current.watch.refresh, go_on)
@@ -191,7 +192,9 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
             view = current.watch.refresh()
             if view.node is None:
                 raise FarmError(view.problem, view.remedy or "Start it with “flamenco-p2p”.")
-            self._start(context)
+            with output_for_scripts(context.scene):
+                request = self._request(context.scene)
+            self._start(context, request)
         except FarmError as error:
             self.report({"ERROR"}, str(error))
             return {"CANCELLED"}
@@ -213,11 +216,10 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
             self.report({"WARNING"}, current.placeholders)
         return {"FINISHED"}
 
-    def _start(self, context):
-        """Read Blender's data, save, and start the submission. Raises `FarmError`."""
+    def _start(self, context, request):
+        """Save, and start the submission. Raises `FarmError`."""
         current = session()
         client = current.client
-        request = self._request(context.scene)
         save()
         waiting_tests = [
             job

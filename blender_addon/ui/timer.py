@@ -12,7 +12,7 @@ import bpy
 
 from ..core.errors import Stopped, unexpected
 from ..core.existing_frames import FramesExist
-from ..core.formatting import current_job, current_job_text, ended_text, submission_text
+from ..core.formatting import current_job, ended_text, status_bar_text, submission_text
 from ..core.submission import FilesMoved
 from . import icons, setting_properties, values
 from .checks import checks
@@ -192,7 +192,7 @@ def _progress_text(current):
     if current.waiting_text:
         return current.waiting_text
     job = current_job(current.watch.view.jobs, current.job_of_file)
-    return "" if job is None else current_job_text(job)
+    return "" if job is None else status_bar_text(job)
 
 
 def redraw_now():

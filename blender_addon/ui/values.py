@@ -78,8 +78,8 @@ def update_shown(scene, job_type, given):
 
 
 def are_known(scene):
-    """Return whether a scene's settings were evaluated."""
-    return scene.name in _shown
+    """Return whether a scene's settings were evaluated since `mark_stale`."""
+    return scene.name in _shown and not stale
 
 
 def shown_value(scene, key):

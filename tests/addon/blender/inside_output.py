@@ -77,6 +77,28 @@ def test_each_job_gets_a_new_folder_if_the_artist_prefers_that():
     assert output_of(submit()) == str(folder / "render/shot_####")
 
 
+def test_with_blenders_default_output_clicks_get_a_new_folder_and_scripts_do_not():
+    folder, scene = render_to("//"), bpy.context.scene
+    scene.render.filepath = "/tmp/"
+    clicked = module("submitting").request_for(scene)
+    assert clicked.settings["render_output_path"].startswith(str(folder / "render" / "shot"))
+    scene.render.filepath = "//tmp/"  # no job of a test may save to the real one
+    module("scene_properties").DEFAULT_OUTPUTS += ("//tmp",)
+    assert output_of(submit()) == str(folder / "tmp/####")
+    assert scene.flamenco_p2p.output == "NEW"
+    scene.flamenco_p2p.output = "SCENE"
+    assert module("submitting").request_for(scene).output.shown_path == f"{folder}/tmp/####.png"
+
+
+def test_the_popover_waits_for_the_destination_of_a_new_choice():
+    render_to("//shot_")
+    scene, values = bpy.context.scene, module("values")
+    values.update_shown(scene, module("setting_properties").current_job_type(scene), {})
+    assert values.are_known(scene)
+    scene.flamenco_p2p.output = "SCENE"
+    assert not values.are_known(scene)
+
+
 def test_a_folder_for_new_folders_that_was_chosen_before_still_counts():
     folder = render_to("//render/shot_")
     bpy.context.scene.flamenco_p2p_settings.render_output_root = "//elsewhere"

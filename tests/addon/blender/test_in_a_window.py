@@ -58,7 +58,7 @@ def test_one_click_leads_to_frames_and_another_one_repairs_a_failure(tmp_path: P
     assert seen["divided"] == []
     assert not seen["FLAMENCO_P2P_OT_replace_frames"]
     assert any(re.fullmatch(r"shot: \w+, \d of 2 frames", text) for text in seen["status bar"])
-    assert seen["status bar"][-1] == "fresh: Done, 1 frame"
+    assert seen["status bar"][-1] == "fresh v3: Done, 1 frame"
     assert seen["FLAMENCO_P2P_PT_popover"].startswith("INVOKE")  # else Blender waits for a click
     assert "FLAMENCO_P2P_PT_options" not in seen  # it is closed
     with Image.open(scene.parent / "render" / "shot_0001.png") as frame:

@@ -13,7 +13,7 @@ from PIL import Image
 from blender_addon.core.answers import Worker
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import Node
-from blender_addon.core.formatting import workers_text
+from blender_addon.core.formatting import status_bar_text, workers_text
 from blender_addon.core.job_type_cache import load_job_types
 from blender_addon.core.watch import Watch
 from tests.integration.api.requests import Farm, eventually
@@ -44,6 +44,19 @@ def test_only_the_artists_own_jobs_are_shown_the_newest_first(watch: Watch, farm
     assert [job.name for job in jobs] == ["new", "old"]
     assert len(jobs[0].tasks) == 3
     assert "No machine" in jobs[0].why
+
+
+def test_a_job_that_was_overtaken_says_who_is_ahead(watch: Watch, farm: Farm) -> None:
+    farm.submit(name="mine", submitter=ME)
+    worker = farm.worker()
+    worker.completes(worker.gets()["uuid"])
+    for _ in range(2):
+        farm.submit(name="urgent", priority=90)
+    worker.gets()
+    (job,) = watch.refresh().jobs
+    assert (job.status, job.state) == ("active", "waiting")
+    assert "Ahead of it" in job.why
+    assert status_bar_text(job).endswith("“urgent” has the priority 90")
 
 
 def test_a_job_that_needs_a_graphics_card_can_be_opened_to_processors(
