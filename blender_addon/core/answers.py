@@ -19,7 +19,10 @@ Json = Mapping[str, Any]
 
 @dataclass(frozen=True)
 class Worker:
-    """A worker. `here`: on this machine. `busy`: has a task. `card`: its graphics card."""
+    """A worker. `here`: on this machine. `busy`: has a task. `card`: its graphics card.
+
+    `state`, `text`: its presence in the farm's words; older nodes tell none.
+    """
 
     name: str
     status: str
@@ -27,6 +30,15 @@ class Worker:
     busy: bool = False
     software: str = ""
     card: str = ""
+    state: str = ""
+    text: str = ""
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether it would render a job that is submitted here."""
+        if not self.state:
+            return self.status == "awake"
+        return self.state in ("ready", "rendering") or (self.here and self.state == "in use")
 
 
 @dataclass(frozen=True)
@@ -195,12 +207,14 @@ class Submission:
 
 def read_worker(raw: Json, own_name: str, cards: Mapping[str, str]) -> Worker:
     """Return a worker. `own_name`: this machine's node, or ""; `cards`: by node name."""
-    task = raw.get("task") or {}
+    task, presence = raw.get("task") or {}, raw.get("presence") or {}
     return Worker(
         name=str(raw.get("name") or ""),
         status=str(raw.get("status") or "offline"),
         here=bool(own_name) and raw.get("name") == own_name,
-        busy=task.get("status") == "active",
+        busy=presence["state"] == "rendering" if presence else task.get("status") == "active",
+        state=str(presence.get("state") or ""),
+        text=str(presence.get("text") or ""),
         software=str(raw.get("version") or ""),
         card=cards.get(str(raw.get("name")), ""),
     )

@@ -52,9 +52,9 @@ class FarmClient:
     def workers(
         self, own_name: str, limit: int, cards: Mapping[str, str]
     ) -> tuple[answers.Worker, ...]:
-        """Return all workers; whether they are busy is only known if there are at most `limit`."""
-        workers = self._json("GET", f"{_V3}/worker-mgt/workers").get("workers") or []
-        if len(workers) <= limit:
+        """Return all workers; of older nodes, at most `limit` are asked whether they are busy."""
+        workers = self._json("GET", f"{_V3}/worker-mgt/workers?search=").get("workers") or []
+        if len(workers) <= limit and not all("presence" in one for one in workers):
             workers = [self._json("GET", f"{_V3}/worker-mgt/workers/{w['id']}") for w in workers]
         found = [answers.read_worker(worker, own_name, cards) for worker in workers]
         return tuple(sorted(found, key=lambda one: (not one.here, one.name.casefold())))

@@ -13,7 +13,7 @@ _MINUTE, _HOUR = 60, 3600
 
 def workers_text(workers: Sequence[Worker]) -> str:
     """Return who would render: "This machine and BOX-2 (RTX 4090)"."""
-    awake = [one for one in workers if one.status == "awake"]
+    awake = [one for one in workers if one.is_ready]
     names = ["This machine" if one.here else one.name for one in awake]
     if len(awake) <= MAX_WITH_CARDS:
         names = [
@@ -23,6 +23,13 @@ def workers_text(workers: Sequence[Worker]) -> str:
     if len(names) > MAX_NAMES + 1:
         names = [*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} more"]
     return join_names(names) if names else "No machine is ready to render"
+
+
+def absence_lines(workers: Sequence[Worker]) -> list[str]:
+    """Return why machines do not render: only a few, and first those that do not respond."""
+    away = [one for one in workers if one.text and not one.is_ready]
+    away.sort(key=lambda one: (one.state != "not responding", one.text == one.state))
+    return [f"{one.name} is {one.text}." for one in away[:MAX_NAMES]]
 
 
 def join_names(words: Sequence[str]) -> str:

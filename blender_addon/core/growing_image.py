@@ -51,7 +51,7 @@ def follow_image(
     growth, machines = Growth(), 0
     while True:
         try:
-            machines = machines or sum(one.status == "awake" for one in client.workers("", 0, {}))
+            machines = machines or sum(one.is_ready for one in client.workers("", 0, {}))
             job = client.job(job_id)
             why = "" if job.at_work or job.has_ended else client.why(job_id)
             growth = replace(

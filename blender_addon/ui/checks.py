@@ -109,7 +109,7 @@ def uses_gpu(scene):
 
 
 def _has_other_workers():
-    return any(one.status == "awake" and not one.here for one in session().watch.view.workers)
+    return any(one.is_ready and not one.here for one in session().watch.view.workers)
 
 
 def _check_nodes(_scene):

@@ -3,7 +3,7 @@
 import bpy
 from bpy.props import StringProperty
 
-from ..core.formatting import workers_text
+from ..core.formatting import absence_lines, workers_text
 from ..core.start_node import INSTALL_HINT, start_node
 from . import setting_properties
 from .session import preferences, session
@@ -22,6 +22,9 @@ def draw(layout, width, view):
         right = row.row(align=True)
         right.alignment = "RIGHT"
         right.operator("flamenco_p2p.open_page", text="", icon="URL", emboss=False)
+        if any(not job.has_ended for job in view.jobs):
+            for line in absence_lines(view.workers):
+                draw_text(layout.column(align=True), width, line, "BLANK1")
         return
     if view.looking:
         layout.label(text="Connecting to the farm", icon="SORTTIME")

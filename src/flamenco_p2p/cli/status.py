@@ -18,12 +18,16 @@ from flamenco_p2p.cli.jobs.summary import (
     progress_text,
     speed_up_lines,
 )
+from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
 from flamenco_p2p.cli.lookup import AnyJson, label
 from flamenco_p2p.cli.output import age_text, print_json, print_line
+from flamenco_p2p.cli.workers.presence import presence_line, state_of
 from flamenco_p2p.cli.workers.trouble import trouble_line
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.farm.workers import MachineState
 
 _ENDED: Final = {
     JobStatus.COMPLETED: JobState.DONE,
@@ -33,6 +37,7 @@ _ENDED: Final = {
 _STALE_AFTER_S: Final = 3.0
 _MAX_JOBS: Final = 200
 _MAX_SHOWN: Final = 10
+_MAX_EXPLAINED: Final = 3  # the oldest waiting jobs
 _PROVISIONAL: Final = (
     "The farm is provisional: it continues without the nodes that are missing. Changes that only "
     "they know are unavailable until one of them is back. Start them again; rendering continues."
@@ -54,6 +59,11 @@ def status(*, as_json: bool) -> None:
         newest: dict[str, str | int] = {"order": "newest", "limit": _MAX_JOBS}
         failed = await farm.jobs({"status": "failed", **newest})
         waiting = await farm.jobs({"status": "queued,active", **newest})
+        idle = [job for job in waiting if _waits_unexplained(job)][-_MAX_EXPLAINED:]
+        away = sorted(
+            filter(presence_line, workers),
+            key=lambda one: (state_of(one) != MachineState.NOT_RESPONDING, one["name"]),
+        )
         return {
             "version": await farm.version(),
             "status": overview["status"],
@@ -62,6 +72,9 @@ def status(*, as_json: bool) -> None:
             "jobs": await farm.job_counts(),
             "unfinished_jobs": overview.get("jobs", {}),
             "workers": dict(Counter(worker["status"] for worker in workers)),
+            "machines": dict(Counter(map(state_of, workers))),
+            "unavailable_workers": away[:_MAX_SHOWN],
+            "waiting_jobs": [job | {"why": await why_waiting(farm, job["id"])} for job in idle],
             "failed_jobs": [job for job in failed if _needs_attention(job) and _is_recent(job)][
                 :_MAX_SHOWN
             ],
@@ -79,10 +92,14 @@ def status(*, as_json: bool) -> None:
     ended = {word: farm_state["jobs"].get(status, 0) for status, word in _ENDED.items()}
     for noun, counts in (
         ("Jobs", farm_state["unfinished_jobs"] | ended),
-        ("Machines", farm_state["workers"]),
+        ("Machines", farm_state["machines"]),
     ):
         counted = ", ".join(f"{number} {word}" for word, number in counts.items() if number)
         print_line(f"{noun}: {counted or 'none'}.")
+    for worker in farm_state["unavailable_workers"]:
+        print_line(presence_line(worker))
+    for job in (one for one in farm_state["waiting_jobs"] if one["why"]):
+        print_line(f"{label(job)}: {job['why']}")
     for job in (*farm_state["failed_jobs"], *farm_state["stuck_jobs"]):
         reasons = (*failure_lines(job, ()), *waiting_lines(job))
         print_line(" ".join((f"{label(job)}: {progress_text(job)}.", *reasons)))
@@ -101,6 +118,10 @@ def _needs_attention(job: AnyJson) -> bool:
     return "needs_attention" in summary or (not summary and job["status"] == JobStatus.FAILED)
 
 
+def _waits_unexplained(job: AnyJson) -> bool:
+    return job.get("summary", {}).get("state") == JobState.WAITING and not _needs_attention(job)
+
+
 def _is_recent(job: AnyJson) -> bool:
     """Return whether a job has changed within a day: the page shows failed jobs for as long."""
     return clock.local_now() - datetime.fromisoformat(job["updated"]) < timedelta(days=1)
@@ -115,13 +136,11 @@ def status_lines(cluster: AnyJson) -> Iterator[str]:
         yield f"Manager: {manager['name']}, {manager['url'] or 'reached through another machine'}"
     nodes = cluster["nodes"]
     online = sum(node["online"] for node in nodes)
-    voters = [node for node in nodes if node["id"] in cluster["voters"]]
-    voters_online = sum(node["online"] for node in voters)
-    yield f"Nodes: {len(nodes)}, {online} online. Voters: {len(voters)}, {voters_online} online."
+    yield f"Connected: {online} of {count_noun(len(nodes), 'machine')} with flamenco-p2p."
     age_s = cluster["age_s"]
     if manager is not None and age_s is not None and age_s > _STALE_AFTER_S:
         yield f"The manager reported this {age_text(age_s)}."
-    if cluster["provisional"]:
+    if cluster["provisional"] and online < len(nodes):
         yield _PROVISIONAL
     if cluster["sealed"]:
         yield _SEALED

@@ -12,7 +12,14 @@ from flamenco_p2p.cluster.membership.membership import Membership
 from flamenco_p2p.cluster.network.ip_addresses import url_of
 from flamenco_p2p.cluster.network.peers import PeerInfo
 from flamenco_p2p.cluster.replication.replica import Replica
-from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, Manager, NodeRole, NodeView
+from flamenco_p2p.farm.cluster import (
+    ClusterView,
+    Contact,
+    ForeignFarmView,
+    Manager,
+    NodeRole,
+    NodeView,
+)
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.raft.effects import Member, MemberRole
@@ -21,6 +28,7 @@ from flamenco_p2p.rules.cluster.wrong_clocks import wrong_clocks
 
 MAX_LEADER_SILENCE_S = 0.3
 OFFLINE_AFTER_S = 1.5
+SILENT_AFTER_S = 3.0  # heartbeats come every two seconds at least
 LOOK_AGAIN_S = 0.1
 FOREIGN_FARMS_SHOWN_S = 600.0
 STANDBYS = 3
@@ -197,7 +205,7 @@ class ClusterStatus:
             nodes=nodes,
             voters=tuple(node_id_of(voter) for voter in status.voters),
             strangers=tuple(self._strangers()),
-            notes=(*refusals, *self._notes()),
+            notes=(*refusals, *self._notes(nodes)),
             refusals=refusals,
             announced=self.is_announced,
         )
@@ -254,7 +262,18 @@ class ClusterStatus:
                 clock_ahead_s=None if peer is None else peer.clock_ahead_s,
                 temporary=membership.is_temporary(node), relayed=peer is not None and peer.relayed,
                 public_key=b"" if greeting is None else greeting.public_key,
+                contact=self._contact(node, peer),
             )  # fmt: skip
+
+    def _contact(self, node: NodeId, peer: PeerInfo | None) -> Contact:
+        now_s, membership = clock.steady_s(), self._membership
+        if node == self._node or (peer is not None and now_s - peer.heard_s < SILENT_AFTER_S):
+            return Contact.RESPONDS
+        if membership.refuses_connections(node):
+            return Contact.ENDED
+        if now_s - self._began_s < SILENT_AFTER_S or not membership.transport.is_wanted(node):
+            return Contact.UNKNOWN
+        return Contact.SILENT
 
     def _node_state(self, node: NodeId, member: Member | None) -> tuple[int, bool, str]:
         """Return a node's applied index, whether it is online, and if not, why."""
@@ -315,7 +334,7 @@ class ClusterStatus:
                     seen_s=now_s - foreign_node.seen_s,
                 )  # fmt: skip
 
-    def _notes(self) -> Iterator[str]:
+    def _notes(self, nodes: Sequence[NodeView]) -> Iterator[str]:
         status = self.replica.status
         if (why := self.replica.too_old) is not None:
             yield f"{why} Until then this node only passes requests on to the farm's manager."
@@ -336,8 +355,9 @@ class ClusterStatus:
                 f"This part of the farm continues without {', '.join(missing)}. "
                 "Changes that only they have will appear when they are back; nothing is lost."
             )
-        if len(status.voters) == 1 and len(self._membership.farm_info.nodes) > 1:
-            yield "Only one machine has a copy of the farm's data. Turn on another to keep it safe."
+        copies = sum(one.responds and not one.temporary for one in nodes)
+        if len(status.voters) == 1 and copies <= 1 and len(self._membership.farm_info.nodes) > 1:
+            yield "Until another machine is back, new jobs and changes are saved on only one."
         transport = self._membership.transport
         peers = [*filter(None, map(transport.peer, sorted(transport.connected())))]
         yield from (_disk_full_note(peer.name) for peer in peers if peer.disk_full)

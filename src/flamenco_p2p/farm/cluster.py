@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
 from typing import Literal
 
 from msgspec import Struct
@@ -19,12 +20,22 @@ class NetworkCard(Struct, frozen=True, array_like=True):
     network: str
 
 
+class Contact(StrEnum):
+    """What one node hears of another."""
+
+    RESPONDS = "responds"
+    UNKNOWN = "unknown"  # it has not tried, or only for a moment
+    SILENT = "silent"
+    ENDED = "ended"  # its machine refuses connections
+
+
 class NodeView(Struct, frozen=True, kw_only=True):
     """One node. `url`: "" if unknown; `lag`: entries behind; `why`: why it is off or leaving.
 
     `copied_from`: the node of whose data folder it has a copy. `clock_ahead_s`: how far its clock
     is ahead of this node's; None if unknown. `temporary`: it is only listed while it is connected.
-    `relayed`: `url` is a port of this machine that only this node can use.
+    `relayed`: `url` is a port of this machine that only this node can use. `online`: there is a
+    connection, which outlasts a short silence; `contact` tells of that sooner.
     """
 
     id: NodeId
@@ -42,6 +53,12 @@ class NodeView(Struct, frozen=True, kw_only=True):
     temporary: bool = False
     relayed: bool = False
     public_key: bytes = b""
+    contact: Contact = Contact.RESPONDS
+
+    @property
+    def responds(self) -> bool:
+        """Whether it is connected, and was heard in the last seconds."""
+        return self.online and self.contact is Contact.RESPONDS
 
 
 class ForeignFarmView(Struct, frozen=True, kw_only=True):

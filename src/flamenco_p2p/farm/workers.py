@@ -7,6 +7,7 @@ from typing import Final
 
 from msgspec import UNSET, Struct, UnsetType
 
+from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.devices import RenderDevices
 from flamenco_p2p.farm.ids import NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
@@ -65,8 +66,40 @@ class Availability(Struct, frozen=True, kw_only=True):
 
     @property
     def is_asleep(self) -> bool:
-        """Whether its machine sleeps, and can be woken over the network."""
+        """Whether its machine is silent, and the farm would try to wake it over the network."""
         return self.reason == WAKES_WHEN_NEEDED
+
+
+class Absence(Struct, frozen=True, array_like=True):
+    """How a worker has gone without signing off, and when it loses its tasks; never replicated."""
+
+    contact: Contact
+    requeue_in_s: int | None = None
+
+
+class MachineState(StrEnum):
+    """Whether a machine is there, for people."""
+
+    RENDERING = "rendering"
+    READY = "ready"
+    STARTING = "starting"
+    IN_USE = "in use"  # it renders only its person's jobs
+    UNAVAILABLE = "unavailable"  # on battery, or set to never render
+    ASLEEP = "asleep"  # its worker, by a schedule or a request
+    NOT_RESPONDING = "not responding"  # unplugged, without power, or suspended
+    OFF = "off"
+
+
+class MachinePresence(Struct, frozen=True):
+    """Whether a machine is there. `text` follows "NAME is", and says what becomes of its frames."""
+
+    state: MachineState
+    text: str
+
+    @property
+    def is_gone(self) -> bool:
+        """Whether the farm cannot reach its worker."""
+        return self.state in (MachineState.NOT_RESPONDING, MachineState.OFF)
 
 
 class StatusRequest(Struct, frozen=True, kw_only=True):

@@ -33,6 +33,7 @@ class ChangeSet:
         self.job = job
         self.jobs: dict[JobId, Job] = {}
         self.workers: set[WorkerId] = set()
+        self.leases: set[WorkerId] = set()  # got or lost a task, which changes their presence
         self.assignments: set[WorkerId] = set()
         self.worked_on: set[JobId] = set()
         self.renumbered: set[JobId] = set()
@@ -71,6 +72,7 @@ class ChangeSet:
             case TaskLogged(key=key):
                 self._add_task(key, self.logged)
             case TaskLeaseChanged(worker=id_, task=key):
+                self.leases.add(id_)
                 self.assignments.add(id_)
                 self.worked_on.add(key.job)
             case WorkerChanged(worker=changed) if changed.deleted_ms is not None:

@@ -22,9 +22,10 @@ from flamenco_p2p.farm.events import (
 )
 from flamenco_p2p.farm.ids import AttemptId, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus
-from flamenco_p2p.farm.workers import Availability
+from flamenco_p2p.farm.workers import Absence, Availability
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.housekeeping import Housekeeping
+from flamenco_p2p.manager.workers.presence import PresenceWatch
 from flamenco_p2p.wire.cluster.ephemeral_state import (
     EphemeralBatch,
     LeaseProgress,
@@ -55,11 +56,13 @@ class EphemeralState(ManagerPart):
         self,
         context: ManagerContext,
         housekeeping: Housekeeping,
+        presence: PresenceWatch,
         publish: Callable[[bytes], None],
         wake_machines: Callable[[tuple[NetworkCard, ...]], None],
     ) -> None:
         super().__init__(context)
         self._housekeeping = housekeeping
+        self._presence = presence
         self._publish = publish
         self._wake_machines = wake_machines
         self._round = 0
@@ -68,6 +71,7 @@ class EphemeralState(ManagerPart):
         self._sent_leases: dict[AttemptId, LeaseProgress] = {}
         self._sent_availability: dict[WorkerId, Availability] = {}
         self._sent_gains: dict[str, float] = {}
+        self._sent_absent: dict[WorkerId, Absence] = {}
         self._logged: list[TaskLogged] = []
         self._log_bytes = 0
         self._rendered: dict[LastRendered, None] = {}
@@ -137,13 +141,14 @@ class EphemeralState(ManagerPart):
         self._thumbnails_to_resend, self._thumbnails = (), []
         gains = {} if self._live_state.gains == self._sent_gains else self._live_state.gains
         self._sent_gains = self._live_state.gains
-        status = self._housekeeping.status
+        status, absent = self._housekeeping.status, dict(self._live_state.absent)
         if (
             not (leases or seen or logged or rendered or thumbnails or availability or gains)
             and status is self._sent_status
+            and absent == self._sent_absent
         ):
             return None
-        self._sent_status = status
+        self._sent_status, self._sent_absent = status, absent
         return encode_ephemeral_state(
             EphemeralBatch(
                 status,
@@ -154,13 +159,15 @@ class EphemeralState(ManagerPart):
                 thumbnails,
                 tuple(availability),
                 gains=gains,
+                absent=absent,
             )
         )
 
     def wake(self, cards: tuple[NetworkCard, ...]) -> None:
         """Let all members wake the machines with these cards."""
         self._wake_machines(cards)
-        self._publish(encode_ephemeral_state(EphemeralBatch(self._housekeeping.status, wake=cards)))
+        batch = EphemeralBatch(self._housekeeping.status, wake=cards, absent=self._sent_absent)
+        self._publish(encode_ephemeral_state(batch))
 
     def resend_all(self) -> None:
         """Send everything again with the next batches: a member may have missed some."""
@@ -180,6 +187,7 @@ class EphemeralState(ManagerPart):
         if batch is None or self.is_managing:
             return
         self._live_state.seen_ms.update(batch.seen)
+        self._presence.receive(batch.absent)
         for progress in batch.leases:
             self._bus.publish(self._apply_lease(progress))
         for worker, present in batch.availability:

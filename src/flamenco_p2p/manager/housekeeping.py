@@ -89,7 +89,7 @@ class Housekeeping(ManagerPart):
             )
         await self._removal.delete_logs()
         self.publish_status(
-            farm_status(self._live_state.jobs.values(), self._live_state.workers.values())
+            farm_status(self._live_state.jobs.values(), self._live_state.responding_workers())
         )
 
     def publish_status(self, status: FarmStatus) -> None:

@@ -29,7 +29,7 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.jobs import FrameProgress, Job
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
-from flamenco_p2p.farm.workers import Availability, Tag, Worker
+from flamenco_p2p.farm.workers import Absence, Availability, MachinePresence, Tag, Worker
 from flamenco_p2p.manager.jobs.versions import JobVersions
 from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
 from flamenco_p2p.manager.wake_ups import WakeUps
@@ -37,7 +37,8 @@ from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.job_summary import headline, job_state, job_summary
 from flamenco_p2p.rules.jobs.persistent_data import scene_key, speed_up
 from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
-from flamenco_p2p.rules.jobs.scheduling import is_schedulable
+from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
+from flamenco_p2p.rules.workers.presence import presence_of
 from flamenco_p2p.store.reads.failures import FailureReads
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.lists import Lists
@@ -90,6 +91,7 @@ class LiveState:
         self.tags: dict[TagId, Tag] = {}
         self.leases: dict[TaskKey, Lease] = {}
         self._leases_of: dict[WorkerId, dict[TaskKey, Lease]] = {}
+        self.absent: Mapping[WorkerId, Absence] = {}  # see `workers/presence`
         self.seen_ms: dict[WorkerId, int] = {}
         self.availability: dict[WorkerId, Availability] = {}
         self.jobs: dict[JobId, Job] = {}
@@ -153,8 +155,27 @@ class LiveState:
         return job if steps == job.steps_done else structs.replace(job, steps_done=steps)
 
     def is_awake(self, worker: WorkerId) -> bool:
-        """Return whether a worker exists, and is awake."""
-        return worker in self.workers and self.workers[worker].status is WorkerStatus.AWAKE
+        """Return whether a worker exists, is awake, and responds."""
+        known = self.workers.get(worker)
+        return (
+            known is not None and known.status is WorkerStatus.AWAKE and worker not in self.absent
+        )
+
+    def responding_workers(self) -> list[Worker]:
+        """Return the workers whose stored status still holds."""
+        return [one for one in self.workers.values() if one.id not in self.absent]
+
+    def presence(self, worker: Worker) -> MachinePresence:
+        """Return whether a worker's machine is there, as everybody is told."""
+        leases, absence = self.leases_of(worker.id), self.absent.get(worker.id)
+        job = self.jobs.get(leases[0].task.job) if leases and absence else None
+        others = (one for one in self.workers.values() if self.is_awake(one.id))
+        return presence_of(
+            worker, absence, self.availability.get(worker.id),
+            running=[one.name for one in leases if one.held_since_ms is None],
+            held=[one.name for one in leases if one.held_since_ms is not None],
+            has_others=job is not None and any(can_work_on(job, one) for one in others),
+        )  # fmt: skip
 
     def without_deleted_tag(self, job: Job) -> Job:
         """Return a job without its tag if that was deleted."""
@@ -166,7 +187,7 @@ class LiveState:
     # --- summaries for people
 
     def at_work(self, now_ms: int) -> dict[JobId, set[WorkerId]]:
-        """Return which workers are at work on each job; those that wait for a person are not."""
+        """Return which workers are at work on each job; not absent ones, nor those that wait."""
         at_work: dict[JobId, set[WorkerId]] = {}
         for lease in self.leases.values():
             if lease.held_since_ms is None:
@@ -175,9 +196,9 @@ class LiveState:
             if present.second_attempt is not None:
                 at_work.setdefault(present.second_attempt.job, set()).add(worker)
         for worker, (job, ended_ms) in self._last_task.items():
-            if now_ms - ended_ms < BETWEEN_TASKS_MS:
+            if now_ms - ended_ms < BETWEEN_TASKS_MS and self.is_awake(worker):
                 at_work.setdefault(job, set()).add(worker)
-        return at_work
+        return {job: there for job, all_ in at_work.items() if (there := all_ - self.absent.keys())}
 
     def left_by_workers(self, after_ms: int, until_ms: int) -> set[JobId]:
         """Return the jobs on which workers stopped to be at work in this time, without an event."""

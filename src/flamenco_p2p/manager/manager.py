@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from functools import partial
 from typing import Protocol
 
 from flamenco_p2p import clock
@@ -61,7 +60,7 @@ from flamenco_p2p.manager.queue.machine_pools import MachinePools
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.state_sync import StateSync
 from flamenco_p2p.manager.tasks.failures import Failures
-from flamenco_p2p.manager.tasks.held_tasks import hand_on_held_tasks
+from flamenco_p2p.manager.tasks.held_tasks import HeldTasks
 from flamenco_p2p.manager.tasks.pause_tasks import PauseTasks
 from flamenco_p2p.manager.tasks.timeouts import TaskTimeouts
 from flamenco_p2p.manager.tasks.updates import TaskUpdates
@@ -71,6 +70,7 @@ from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
 from flamenco_p2p.manager.workers.history import WorkerHistory
 from flamenco_p2p.manager.workers.machines import Machines
+from flamenco_p2p.manager.workers.presence import PresenceWatch
 from flamenco_p2p.manager.workers.sessions import WorkerSessions
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.manager.workers.trials import Trials
@@ -128,6 +128,7 @@ class Manager:
         )  # fmt: skip
         self.file_availability = FileAvailability(context)
         self.worker_availability = WorkerAvailability(context)
+        self.presence = PresenceWatch(context)
         self.trials = Trials(context, self.worker_availability)
         capable_workers = CapableWorkers(
             context, self.file_availability, self.worker_availability, self.trials
@@ -194,7 +195,7 @@ class Manager:
             lambda _: temporary_keys.check(),
             self.sleep_scheduler.apply_all_schedules,
             self.task_timeouts.check,
-            partial(hand_on_held_tasks, proposer, self.live_state, capable_workers),
+            HeldTasks(context, capable_workers, self.fair_queue.has_room).check,
             self.second_attempts.check,
             self.comparisons.check,
             self.trials.check,
@@ -205,7 +206,9 @@ class Manager:
             lambda _: self.output_tracking.check(clock.steady_s()),
         )
         self.housekeeping = Housekeeping(context, removal, self.machines, checks)
-        self.ephemeral_state = EphemeralState(context, self.housekeeping, publish, wake_machines)
+        self.ephemeral_state = EphemeralState(
+            context, self.housekeeping, self.presence, publish, wake_machines
+        )
         self.machine_waker = MachineWaker(
             context, self.file_availability, self.sleep_scheduler, self.worker_availability,
             cards_of, call=self.ephemeral_state.wake, has_room=self.fair_queue.has_room,
@@ -217,6 +220,7 @@ class Manager:
         bus.subscribe(self.settings.on_event)
         bus.subscribe(self.file_availability.on_event)
         bus.subscribe(self.worker_availability.on_event)
+        bus.subscribe(self.presence.on_event)
         bus.subscribe(self.trials.on_event)
         bus.subscribe(self.fair_queue.on_event)
         bus.subscribe(self.ready_tasks.on_event)
@@ -238,6 +242,7 @@ class Manager:
     async def run(self) -> None:
         """Run the periodic work of all parts until cancelled."""
         async with asyncio.TaskGroup() as group:
+            group.create_task(self.presence.run())
             group.create_task(self.housekeeping.run())
             group.create_task(self.ephemeral_state.run())
             group.create_task(self.machine_waker.run())

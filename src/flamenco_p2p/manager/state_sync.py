@@ -92,7 +92,7 @@ class StateSync(ManagerPart):
             now=rfc3339(clock.now_ms()),
             headline=self.overview()[0],
             jobs=self._jobs(jobs),
-            workers=self._workers(changes.workers),
+            workers=self._workers(changes.workers | changes.leases),
             work=self._work(changes.assignments),
             gone=[format_id(id_) for id_ in changes.removed],
             tags=render_tags(self._live_state.tags.values()) if changes.tags else UNSET,
@@ -148,6 +148,7 @@ class StateSync(ManagerPart):
                 live_state.seen_ms.get(id_),
                 tags=live_state.tags.values(),
                 availability=live_state.availability.get(id_),
+                presence=live_state.presence(worker),
             )
             for id_ in wanted
             if (worker := live_state.workers.get(id_)) is not None

@@ -34,7 +34,9 @@ def test_the_farm_is_found_without_configuration(watch: Watch, farm: Farm) -> No
     assert workers_text(view.workers) == "No machine is ready to render"
     farm.workers.append(farm.worker("BOX-2"))
     view = watch.refresh()
-    assert view.workers == (Worker("BOX-2", "awake", software=view.workers[0].software),)
+    assert view.workers == (
+        Worker("BOX-2", "awake", software=view.workers[0].software, state="ready", text="ready"),
+    )
 
 
 def test_only_the_artists_own_jobs_are_shown_the_newest_first(watch: Watch, farm: Farm) -> None:

@@ -79,6 +79,7 @@ SLEEP: Shape = {
 WORKER_SUMMARY: Shape = {
     "id": UUID, "name": str, "status": WORKER_STATUSES, "version": str, "can_restart": bool,
     "last_seen?": INSTANT, "status_change?": STATUS_CHANGE, "trouble?": str,
+    "presence?": {"state": str, "text": str},
 }  # fmt: skip
 WORKER: Shape = {
     **WORKER_SUMMARY, "ip_address": str, "platform": str, "supported_task_types": [str],

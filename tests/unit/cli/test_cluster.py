@@ -36,7 +36,7 @@ def status_text(**changes: Any) -> str:
 def test_a_healthy_farm_has_three_status_lines() -> None:
     assert status_text().splitlines() == [
         "Manager: anna, http://192.168.7.2:8080",
-        "Nodes: 3, 2 online. Voters: 2, 2 online.",
+        "Connected: 2 of 3 machines with flamenco-p2p.",
     ]
 
 

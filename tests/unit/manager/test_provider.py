@@ -69,6 +69,7 @@ async def temporary(farm: SmallFarm, *, works: bool = True) -> WorkerId:
 def falls_silent(farm: SmallFarm, worker: WorkerId) -> None:
     node = farm.manager.live_state.workers[worker].node
     farm.nodes[:] = [one for one in farm.nodes if one.id != node]
+    farm.manager.presence.look(clock.now_ms())
 
 
 async def leaves(farm: SmallFarm, worker: WorkerId) -> None:
@@ -373,7 +374,7 @@ async def test_silent_machines_are_named_and_resuming_frees_their_places(farm: S
     status = await farm.manager.provider.status()
     assert sorted(status.silent) == sorted(map(format_id, dead))
     trouble = status.trouble
-    assert re.search(r"2 temporary machines are silent .* until \d\d:\d\d.*resume", trouble)
+    assert re.search(r"2 temporary machines are not responding .* until \d\d:\d\d.*resume", trouble)
     await farm.manager.provider.resume()
     assert farm.manager.live_state.workers.keys() == {alive}
     assert await asked(farm) == 2

@@ -76,7 +76,7 @@ def _render_node(node: NodeView, *, own: bool, requested_host: str) -> ClusterNo
     url = f"http://{requested_host}/" if own else "" if node.relayed else node.url
     return ClusterNode(
         id=format_id(node.id), name=node.name, url=url,
-        role=node.role, online=node.online, applied=node.applied, lag=node.lag,
+        role=node.role, online=node.responds, applied=node.applied, lag=node.lag,
         seen_s=node.seen_s, version=node.version, why=node.why, temporary=node.temporary,
     )  # fmt: skip
 

@@ -35,7 +35,9 @@ async def fetch_workers(request: web.Request) -> wire.WorkerList:
         return wire.render_workers(workers, live_state.seen_ms)
     matching = [worker for worker in workers if _matches(worker, query)]
     page = [worker for worker in matching if worker.id > query.after][: query.limit]
-    return wire.render_workers(page, live_state.seen_ms, len(matching), live_state.availability)
+    return wire.render_workers(
+        page, live_state.seen_ms, len(matching), live_state.availability, live_state.presence
+    )
 
 
 def _matches(worker: Worker, query: WorkerQuery) -> bool:
@@ -61,6 +63,7 @@ async def fetch_worker(request: web.Request) -> wire.Worker:
         task,
         live_state.tags.values(),
         live_state.availability.get(worker.id),
+        live_state.presence(worker),
     )
 
 

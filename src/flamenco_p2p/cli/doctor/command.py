@@ -23,6 +23,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import DEFAULT_PORT, load_config
 from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.doctor.checks import run_checks
 from flamenco_p2p.rules.doctor.facts import BlenderDevices, DoctorFacts, FailingWorker
@@ -118,4 +119,8 @@ def _print_findings(findings: tuple[Finding, ...]) -> None:
                 target.print(command, soft_wrap=True)
     problems = sum(finding.verdict == "problem" for finding in findings)
     warnings = sum(finding.verdict == "warning" for finding in findings)
-    print_line(f"{problems or 'No'} problems, {warnings or 'no'} warnings.")
+    print_line(f"{_counted(problems, 'problem').capitalize()}, {_counted(warnings, 'warning')}.")
+
+
+def _counted(number: int, noun: str) -> str:
+    return count_noun(number, noun) if number else f"no {noun}s"

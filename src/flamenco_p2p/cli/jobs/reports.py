@@ -9,6 +9,7 @@ import click
 
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.summary import state_text
+from flamenco_p2p.cli.jobs.waiting_reasons import reason_text
 from flamenco_p2p.cli.lookup import AnyJson, NoMatch, find_job, find_task, label
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, short_id
 from flamenco_p2p.cli.shell_completion import complete_job
@@ -52,10 +53,12 @@ def why(*, what: str, as_json: bool) -> None:
         print_json(answer)
         return
     print_line(first_line)
+    first_reason = answer["reasons"][0]["sentence"]
     for reason in answer["reasons"]:
-        print_line(f"{reason['sentence']} {reason.get('remedy', '')}".rstrip())
+        print_line(reason_text(reason))
         for worker in reason["workers"]:
-            print_line(f"  {worker['name']}: {worker['sentence']}")
+            if worker["name"] + worker["sentence"].removeprefix("It") not in first_reason:
+                print_line(f"  {worker['name']}: {worker['sentence']}")
     for line in trouble.splitlines():
         print_line(line)
 

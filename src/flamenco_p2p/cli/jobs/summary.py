@@ -19,7 +19,7 @@ _STATUSES_OF: Final = {
     JobState.SUBMITTING: (JobStatus.UNDER_CONSTRUCTION,),
     JobState.WAITING: (JobStatus.QUEUED, JobStatus.ACTIVE, JobStatus.REQUEUEING),
     JobState.RENDERING: (JobStatus.ACTIVE,),
-    JobState.APPROVAL: (JobStatus.PAUSED,),
+    JobState.APPROVAL: (JobStatus.PAUSED, JobStatus.PAUSE_REQUESTED),
     JobState.PAUSING: (JobStatus.PAUSE_REQUESTED,),
     JobState.DONE: (JobStatus.COMPLETED,),
     JobState.CANCELING: (JobStatus.CANCEL_REQUESTED,),

@@ -25,6 +25,10 @@ def reasons_text(reasons: Sequence[AnyJson]) -> str:
     is_running = any(reason["code"] == "running" for reason in reasons)
     normal = _NORMAL_REASONS | {"limit", "busy"} if is_running else _NORMAL_REASONS
     unusual = [reason for reason in reasons if reason["code"] not in normal]
-    return " ".join(
-        f"{reason['sentence']} {reason.get('remedy', '')}".rstrip() for reason in unusual
-    )
+    return " ".join(map(reason_text, unusual))
+
+
+def reason_text(reason: AnyJson) -> str:
+    """Return a reason with its remedy; a terminal has a command in place of the button."""
+    remedy = reason.get("remedy", "").replace("choose Render All", "run `flamenco-p2p resume JOB`")
+    return f"{reason['sentence']} {remedy}".rstrip()

@@ -39,6 +39,7 @@ from flamenco_p2p.farm.errors import (
     name_error,
 )
 from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.output_folder import find_delivered
 from flamenco_p2p.hardware import hardware
@@ -225,7 +226,7 @@ class SelfTest:
             if finding.verdict == "problem":
                 raise InternalError(finding.finding, remedy=finding.remedy)
         warnings = sum(each.verdict == "warning" for each in self.report.findings)
-        return f"{warnings or 'No'} warnings."
+        return f"{count_noun(warnings, 'warning')}." if warnings else "No warnings."
 
     @property
     def _target(self) -> AnyLiveNode:

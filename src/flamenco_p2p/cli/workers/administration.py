@@ -13,10 +13,11 @@ from flamenco_p2p.cli.lookup import AnyJson, find_tag, find_worker, label, worke
 from flamenco_p2p.cli.output import ago, confirm, print_json, print_line, print_result, short_id
 from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.tables import coloured, print_table
+from flamenco_p2p.cli.workers.presence import presence_line, state_of
 from flamenco_p2p.cli.workers.trouble import trouble_line
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import RenderDevices
-from flamenco_p2p.farm.workers import TEMPORARY_MARK
+from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.rules.workers.render_devices import PROCESSOR, describe_cycles
 
 STATUS_BY_ACTION: Final = {
@@ -44,18 +45,17 @@ def workers(*, tag: str | None, as_json: bool, **filters: str | None) -> None:
     if as_json:
         print_json({"workers": matches})
         return
-    silent = _silent_temporary(matches)
     rows = [
         (
             short_id(worker["id"]),
             worker["name"],
-            Text("silent", "yellow") if worker["id"] in silent else _status_text(worker),
+            _status_text(worker),
             worker["task"]["name"] if (worker.get("task") or {}).get("status") == "active" else "",
             ", ".join(f"{one['version']} {one['kind']}" for one in worker.get("blenders", ())),
             devices_text(worker),
             ", ".join(one["name"] for one in worker.get("tags", ())),
             sleep_times(worker.get("sleep_schedule")),
-            "" if worker["id"] in silent else ago(worker.get("last_seen", "")),
+            _seen_text(worker),
         )
         for worker in matches
     ]
@@ -73,23 +73,25 @@ def workers(*, tag: str | None, as_json: bool, **filters: str | None) -> None:
     )
     no_workers = "There are no such machines." if query else "No machine renders yet."
     print_table(columns, rows, no_workers)
-    for line in troubles:
+    detailed = (one for one in matches if one.get("presence", {}).get("text") != state_of(one))
+    for line in (*filter(None, map(presence_line, detailed)), *troubles):
         print_line(line)
 
 
-def _silent_temporary(workers: list[AnyJson]) -> set[str]:
-    """Return the temporary workers that are not connected; a new manager counts them as seen."""
-    if not any(one.get("version", "").endswith(TEMPORARY_MARK) for one in workers):
-        return set()
-    return set(call_farm(FarmClient.provider)["silent"])
+def _seen_text(worker: AnyJson) -> str:
+    """Return when a worker was last seen; of a silent one, the farm only has its timeout."""
+    is_unknown = state_of(worker) == MachineState.NOT_RESPONDING
+    return "" if is_unknown else ago(worker.get("last_seen", ""))
 
 
 def _status_text(worker: AnyJson) -> Text:
-    shown = coloured(worker["status"])
-    if change := worker.get("status_change"):
+    shown = coloured(state_of(worker))
+    is_gone = state_of(worker) in (MachineState.OFF, MachineState.NOT_RESPONDING)
+    if (change := worker.get("status_change")) and not (is_gone and change["status"] == "awake"):
         shown = Text.assemble(shown, f" → {change['status']}")
-    if worker["status"] == "awake" and (availability := worker.get("availability")):
-        shown = Text.assemble(shown, f", {availability['reason']}")
+    use = worker.get("availability")
+    if use and worker["status"] == "awake" and not (presence_line(worker) or "is_asleep" in use):
+        shown = Text.assemble(shown, f", {use['reason']}")
     return shown
 
 

@@ -40,6 +40,7 @@ class PeerInfo(Struct, frozen=True, kw_only=True):
     disk_full: bool = False
     clock_ahead_s: float | None = None
     relayed: bool = False
+    heard_s: float = 0.0
 
 
 class TransportListener(Protocol):
@@ -176,6 +177,7 @@ def _peer_info(connection: Connection) -> PeerInfo:
         version=peer_greeting.version,
         feature=peer_greeting.feature,
         rtt_s=connection.rtt_s,
+        heard_s=connection.heard_s,
         address=connection.address.host,
         applied=connection.applied,
         disk_full=connection.disk_full,

@@ -277,7 +277,7 @@ class Transport:
 
     def _send_heartbeat(self, connection: Connection, now_s: float) -> None:
         connection.send_heartbeat(
-            now_s, wanted=self._is_wanted(connection.peer_greeting.node),
+            now_s, wanted=self.is_wanted(connection.peer_greeting.node),
             applied=self._applied(), disk_full=self._disk_full(),
         )  # fmt: skip
 
@@ -291,7 +291,8 @@ class Transport:
         for start in range(0, len(known), MAX_GOSSIP):
             self._peers.send_to_all(encode_gossip(known[start : start + MAX_GOSSIP]))
 
-    def _is_wanted(self, node: NodeId) -> bool:
+    def is_wanted(self, node: NodeId) -> bool:
+        """Return whether this node keeps a connection with another."""
         return self._wanted is None or node in self._wanted
 
     def _should_dial(self, node: NodeId) -> bool:
@@ -299,7 +300,7 @@ class Transport:
             return False  # it dials
         # This node's id at an unknown address may be a node with a copy of its data folder.
         if node == self._node or node not in self._peers:
-            return node == self._node or self._is_wanted(node)
+            return node == self._node or self.is_wanted(node)
         return self._lines.locked and not any(one.key for one in self._peers.connections_to(node))
 
     # --- dialling
@@ -391,7 +392,7 @@ class Transport:
             return
         if heartbeat.answer:
             self._send_heartbeat(connection, connection.heard_s)
-        if not self._is_wanted(connection.peer_greeting.node) and not heartbeat.wanted:
+        if not self.is_wanted(connection.peer_greeting.node) and not heartbeat.wanted:
             connection.close(CloseCode.NOT_NEEDED)
 
     def _on_gossip(self, sender: Greeting, known: tuple[KnownNode, ...]) -> None:

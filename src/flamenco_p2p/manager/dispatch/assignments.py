@@ -86,9 +86,11 @@ class Dispatch(ManagerPart):
                 leases = self._live_state.leases_of(worker_id)
                 has_begun_one = self._reservations.next_of(worker_id) is not None
                 missed = next((one for one in leases if one.task not in running), None)
+                # A request stays open when its machine's cable is pulled.
+                is_absent = worker.node is not None and worker_id in self._live_state.absent
                 if missed is not None:
                     task = await self._assign_again(worker, missed)
-                elif self._settings.now.is_paused:
+                elif self._settings.now.is_paused or is_absent:
                     self._reservations.release_next(worker_id)
                     task = None
                 elif not has_begun_one and self._comparisons.is_next(worker):
@@ -111,8 +113,12 @@ class Dispatch(ManagerPart):
                 remaining_s = deadline - clock.steady_s()
                 if remaining_s <= 0 or not await waiter.wait(remaining_s):
                     return None
-                self._live_state.mark_seen(worker_id, clock.now_ms())
+                self._mark_waiting(worker_id)
         return None
+
+    def _mark_waiting(self, worker: WorkerId) -> None:
+        if worker not in self._live_state.absent:
+            self._live_state.mark_seen(worker, clock.now_ms())
 
     async def task_beside(
         self, worker_id: WorkerId, present: TaskKey, batch: int = 1

@@ -24,11 +24,12 @@ class RunPermissions(ManagerPart):
         self, worker_id: WorkerId, task: TaskKey, wait_s: float = 0
     ) -> MayKeepRunning:
         """Return whether the worker may go on: "no" at once, "yes" after `wait_s` at the latest."""
+        # Only now: a request stays open when its machine has gone.
+        self._live_state.mark_seen(worker_id, clock.now_ms())
         deadline = clock.steady_s() + wait_s
         with self._wake_ups.subscribe((worker_id,)) as waiter:
             while True:
                 now_ms = clock.now_ms()
-                self._live_state.mark_seen(worker_id, now_ms)
                 permission = self._check_permission(worker_id, task)
                 if not permission.may_keep_running:
                     return permission

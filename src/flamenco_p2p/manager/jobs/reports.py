@@ -23,6 +23,7 @@ from flamenco_p2p.rules.jobs.machine_time import rendering_report
 from flamenco_p2p.rules.jobs.one_blender import version_remark
 from flamenco_p2p.rules.jobs.waiting_reasons import job_waiting_reasons, task_waiting_reasons
 from flamenco_p2p.rules.jobs.worker_eligibility import FarmContext
+from flamenco_p2p.rules.workers.presence import use_text
 from flamenco_p2p.store.reads.timeline import Timeline
 from flamenco_p2p.wire.jobs.job_reports import JobDetails, render_details
 from flamenco_p2p.wire.jobs.jobs import render_blocklist
@@ -79,6 +80,7 @@ class JobReports(ManagerPart):
     def _active_workers(self, job: JobId) -> list[Worker]:
         leases = self._live_state.leases.values()
         ids = {lease.worker for lease in leases if lease.task.job == job}
+        ids -= self._live_state.absent.keys()
         workers = [
             worker for id_ in ids if (worker := self._live_state.workers.get(id_)) is not None
         ]
@@ -139,10 +141,11 @@ class JobReports(ManagerPart):
             held_back=job.id in self._ready_tasks.held_back,
             missing_files_reason=self._file_availability.unavailable_reason(job),
             declined=self._file_availability.declined_by(job),
+            presence={one.id: self._live_state.presence(one) for one in workers},
             in_use={
-                id_: availability.reason
+                id_: use_text(availability)
                 for id_, availability in self._live_state.availability.items()
-                if availability.is_asleep or not self._worker_availability.renders(id_, job)
+                if not self._worker_availability.renders(id_, job)
             },
             trouble={
                 id_: availability.trouble

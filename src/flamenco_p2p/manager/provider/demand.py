@@ -5,7 +5,6 @@ from __future__ import annotations
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import WorkerId, format_id
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.availability import FileAvailability
@@ -30,16 +29,13 @@ class QueueDemand(ManagerPart):
         """Return the workers of temporary machines, also silent ones: they may still run."""
         return [one for one in self._live_state.workers.values() if one.is_temporary]
 
-    def silent_workers(self) -> list[Worker]:
-        """Return the workers of temporary machines that are not connected."""
-        connected = {one.id for one in self._nodes() if one.online}
-        return [one for one in self.temporary_workers() if one.node not in connected]
+    def gone_workers(self) -> list[Worker]:
+        """Return the workers of temporary machines that are off or do not respond."""
+        return [one for one in self.temporary_workers() if self._live_state.presence(one).is_gone]
 
     def ended_workers(self) -> set[WorkerId]:
-        """Return the temporary workers that have signed off, or are silent and have no task."""
-        off = [one for one in self.temporary_workers() if one.status is WorkerStatus.OFFLINE]
-        leases_of = self._live_state.leases_of
-        return {one.id for one in (*off, *self.silent_workers()) if not leases_of(one.id)}
+        """Return the temporary workers that are gone and have no task."""
+        return {one.id for one in self.gone_workers() if not self._live_state.leases_of(one.id)}
 
     def has_work(self) -> bool:
         """Return whether any job waits or runs."""
@@ -68,12 +64,7 @@ class QueueDemand(ManagerPart):
         if settings.is_paused:
             return Demand(0, "The farm is paused."), []
         remaining = await self._forecast.remaining() if self.waiting_jobs() else []
-        silent = {one.id for one in self.silent_workers()}
-        awake = [
-            one
-            for one in self.temporary_workers()
-            if one.status is WorkerStatus.AWAKE and one.id not in silent
-        ]
+        awake = [one for one in self.temporary_workers() if self._live_state.is_awake(one.id)]
         jobs = {
             job.id: job
             for job in self.waiting_jobs()

@@ -127,7 +127,7 @@ class ProviderRequests(ManagerPart):
     async def resume(self) -> None:
         """Go on after failed requests, and count silent or missing machines no longer."""
         looked_ms = clock.now_ms()
-        removals = (RemoveWorker(worker=one.id) for one in self.demand.silent_workers())
+        removals = (RemoveWorker(worker=one.id) for one in self.demand.gone_workers())
         await asyncio.gather(*map(self._proposer.propose, removals))
         await self._change(partial(rules.resumed, looked_ms=looked_ms))
 
@@ -148,7 +148,7 @@ class ProviderRequests(ManagerPart):
             is_set=hook is not None, host=urlsplit(hook.address if hook else "").hostname or "",
             machine="" if node is None else node.name, node=hook.node if hook else "",
             running=len(self.demand.temporary_workers()),
-            silent=[format_id(one.id) for one in self.demand.silent_workers()],
+            silent=[format_id(one.id) for one in self.demand.gone_workers()],
             max_machines=settings.provider_max_machines, wanted=demand.machines, summary=summary,
             trouble=trouble, hours_per_day=settings.provider_hours,
             hours_today=round(ledger.hours.today_ms(clock.now_ms()) / usage.HOUR_MS, 2),
@@ -196,7 +196,7 @@ class ProviderRequests(ManagerPart):
     def _silence(self) -> str:
         seen_ms = [
             self._live_state.seen_ms.get(one.id, clock.now_ms())
-            for one in self.demand.silent_workers()
+            for one in self.demand.gone_workers()
             if one.status is not WorkerStatus.OFFLINE  # it has left, and is removed in a moment
         ]
         if not seen_ms:

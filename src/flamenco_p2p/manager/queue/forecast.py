@@ -119,7 +119,8 @@ class Forecast(ManagerPart):
         due = {job.id: live_state.with_current_steps(job) for job in queued}
         now_ms, leases = clock.now_ms(), defaultdict[JobId, list[Lease]](list)
         for lease in live_state.leases.values():
-            leases[lease.task.job].append(lease)
+            if lease.worker not in live_state.absent:  # else its frame begins anew
+                leases[lease.task.job].append(lease)
         await self._measure(due, leases)
         pools, periods = await self._pools.of_jobs(due.values())
         jobs = [

@@ -59,7 +59,7 @@ class MachinePools:
         """Return the workers that are awake or will wake by themselves, by when they sleep."""
         now_ms = clock.now_ms()
         alike: dict[Hashable, list[Worker]] = {}
-        for worker in self._live_state.workers.values():
+        for worker in self._live_state.responding_workers():
             if worker.status in (WorkerStatus.AWAKE, WorkerStatus.ASLEEP):
                 is_awake = worker.status is WorkerStatus.AWAKE and worker.requested is None
                 alike.setdefault((worker.sleep, is_awake), []).append(worker)

@@ -56,7 +56,8 @@ class TaskTimeouts(ManagerPart):
 
     async def running_tasks(self, now_ms: int) -> list[RunningTask]:
         """Return the running tasks: first those that look stuck, then by run time."""
-        leases = self._running_leases()
+        absent = self._live_state.absent
+        leases = [one for one in self._running_leases() if one.worker not in absent]
         long_running = [
             lease.task for lease in leases if now_ms - lease.started_ms >= MIN_SUSPICIOUS_MS
         ]

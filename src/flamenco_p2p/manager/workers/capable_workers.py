@@ -6,7 +6,6 @@ from collections.abc import Collection
 
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
-from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.availability import FileAvailability
@@ -65,7 +64,7 @@ class CapableWorkers(ManagerPart):
         return streak.is_proven or (
             streak.spans_jobs
             and any(
-                other.status is not WorkerStatus.AWAKE
+                not self._live_state.is_awake(other.id)
                 and task_type in allowed_task_types(job, other)
                 for other in self._live_state.workers.values()
             )
@@ -109,7 +108,7 @@ class CapableWorkers(ManagerPart):
 
     def _is_there(self, worker: Worker, job: Job, task_type: str) -> bool:
         return (
-            worker.status is WorkerStatus.AWAKE
+            self._live_state.is_awake(worker.id)
             and worker.requested is None
             and task_type in allowed_task_types(job, worker)
             and self.takes(worker, job)

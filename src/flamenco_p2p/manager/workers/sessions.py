@@ -153,10 +153,10 @@ class WorkerSessions(ManagerPart):
 
         Only sleeping workers ask for it; the others get it when they ask for a task.
         """
+        self._live_state.mark_seen(worker, clock.now_ms())
         deadline = clock.steady_s() + wait_s
         with self._wake_ups.subscribe((worker,)) as waiter:
             while True:
-                self._live_state.mark_seen(worker, clock.now_ms())
                 known = self._live_state.worker(worker)
                 if known.requested is not None:
                     return known.requested

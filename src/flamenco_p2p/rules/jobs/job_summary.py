@@ -147,7 +147,10 @@ def job_state(job: Job, machines: int) -> JobState:
     """Return a job's state for people; `machines`: how many work on it."""
     if job.status is JobStatus.ACTIVE:
         return JobState.RENDERING if machines else JobState.WAITING
-    if job.status is JobStatus.PAUSED and job.cause is Cause.TEST_FRAMES:
+    if (
+        job.status in (JobStatus.PAUSED, JobStatus.PAUSE_REQUESTED)
+        and job.cause is Cause.TEST_FRAMES
+    ):
         return JobState.APPROVAL
     return _STATES.get(job.status, JobState.WAITING)
 

@@ -78,14 +78,10 @@ def job_waiting_reasons(
         and assigned[0].job == job.id
     ]
     if job.tally.active:
-        names = (
-            join_names([worker.name for worker in running_workers])
-            or "a machine that cannot be reached"
-        )
         reasons.append(
             Reason(
                 code=Code.RUNNING,
-                sentence=_running_sentence(names, running_workers),
+                sentence=_running_sentence(running_workers, context),
                 workers=tuple(running_workers),
             )
         )
@@ -158,11 +154,11 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
                 sentence="The job was canceled.",
                 remedy="Requeue it: finished frames are kept.",
             )
-        case JobStatus.PAUSED if job.cause is Cause.TEST_FRAMES:
+        case JobStatus.PAUSED | JobStatus.PAUSE_REQUESTED if job.cause is Cause.TEST_FRAMES:
             return Reason(
                 code=Code.PAUSED,
                 sentence="The job waits for approval of its test frames.",
-                remedy="Look at them, then resume or cancel the job.",
+                remedy="If they look right, choose Render All.",
             )
         case JobStatus.PAUSED if job.cause is Cause.AWAITED_JOB_DELETED:
             return Reason(
@@ -227,21 +223,33 @@ def _running_reason(task: Task, context: FarmContext) -> Reason:
     if worker is None:
         return Reason(code=Code.RUNNING, sentence="It runs on a machine that cannot be reached.")
     details = _at_work(worker, task.name, context)
-    sentence = _running_sentence(worker.name, [details])
+    sentence = _running_sentence([details], context)
     return Reason(code=Code.RUNNING, sentence=sentence, workers=(details,))
 
 
 def _at_work(worker: Worker, task: str, context: FarmContext) -> WorkerEligibility:
     """Return what a worker does with its task: the task waits while a person needs the machine."""
+    if (presence := context.presence_of(worker)).is_gone:
+        return eligibility(worker, WorkerCode.OFFLINE, f"It is {presence.text}.")
     if (why := context.in_use.get(worker.id)) is not None:
         return eligibility(worker, WorkerCode.IN_USE, f"“{task}” waits there: it is {why}.")
     return eligibility(worker, WorkerCode.RUNNING, f"It is working on “{task}”.")
 
 
-def _running_sentence(names: str, workers: Sequence[WorkerEligibility]) -> str:
-    if workers and all(one.code is WorkerCode.IN_USE for one in workers):
-        return f"It waits on {names}, until nobody needs the machine."
-    return f"It runs on {names}."
+def _running_sentence(workers: Sequence[WorkerEligibility], context: FarmContext) -> str:
+    there = [one for one in workers if one.code is not WorkerCode.OFFLINE]
+    gone = {one.id for one in workers} - {one.id for one in there}
+    sentences = [
+        f"{one.name} is {context.presence_of(one).text}."
+        for one in context.workers
+        if one.id in gone
+    ]
+    if running := [one.name for one in there if one.code is WorkerCode.RUNNING]:
+        sentences.append(f"It runs on {join_names(running)}.")
+    elif there:
+        names = join_names([one.name for one in there])
+        sentences.append(f"It waits on {names}, until nobody needs the machine.")
+    return " ".join(sentences) or "It runs on a machine that cannot be reached."
 
 
 def _dependency_reason(facts: TaskFacts) -> Reason:
@@ -296,18 +304,24 @@ def _worker_reason(
         )
     if codes & {WorkerCode.BUSY, WorkerCode.RUNNING}:
         return _busy_reason(task_type, context, ahead_in_job, workers, codes)
-    if needed := [one.name for one in details if one.code is WorkerCode.IN_USE]:
+    if needed := [one for one in details if one.code is WorkerCode.IN_USE]:
+        uses = join_names([f"{one.name} is {context.in_use[one.id]}" for one in needed])
         return Reason(
             code=Code.IN_USE,
-            sentence=f"People need the machines that can {work_of(task_type)}: "
-            f"{join_names(needed)}.",
+            sentence=f"No machine is free to {work_of(task_type)}: {uses}.",
             remedy="It continues when nobody uses them. To render also meanwhile: "
             "`flamenco-p2p use NAME always`.",
             workers=workers,
         )
     if not all(one.code in PERMANENT_OBSTACLES for one in details):
+        states = {one.id: context.presence_of(one).state for one in context.workers}
+        away = {one.id: states[one.id] for one in details if one.code is WorkerCode.OFFLINE}
         names = join_names(
-            [f"{one.name} ({one.code})" for one in details if one.code not in PERMANENT_OBSTACLES]
+            [
+                f"{one.name} ({away.get(one.id, one.code)})"
+                for one in details
+                if one.code not in PERMANENT_OBSTACLES
+            ]
         )
         return Reason(
             code=Code.NOT_AWAKE,

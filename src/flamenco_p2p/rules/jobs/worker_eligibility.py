@@ -14,11 +14,11 @@ from flamenco_p2p.farm.blender_features import feature_names
 from flamenco_p2p.farm.ids import TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Reason, WorkerCode, WorkerEligibility
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.farm.workers import MachinePresence, MachineState, Worker
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, memory_fits, version_fits
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, obstacle
+from flamenco_p2p.rules.workers.presence import presence_of
 
 PLATFORM_NAMES: Final = {"linux": "Linux", "windows": "Windows", "darwin": "macOS"}
 
@@ -58,6 +58,11 @@ class FarmContext(Struct, frozen=True, kw_only=True):
     condition: Reason | None = None
     is_held: bool = False
     place: str = ""
+    presence: Mapping[WorkerId, MachinePresence] = {}
+
+    def presence_of(self, worker: Worker) -> MachinePresence:
+        """Return whether a worker's machine is there."""
+        return self.presence.get(worker.id) or presence_of(worker)
 
 
 def worker_eligibility(
@@ -94,8 +99,6 @@ def worker_eligibility(
         )  # fmt: skip
     if worker.id in failed_by:
         return eligibility(worker, WorkerCode.FAILED, "It has failed this task.")
-    if (why := context.declined.get(worker.id)) is not None:
-        return eligibility(worker, WorkerCode.DECLINED, f"It returned its work: {why}")
     return _temporary_obstacle(job, context, worker)
 
 
@@ -145,16 +148,17 @@ def platform_name(job: Job) -> str:
 
 
 def _temporary_obstacle(job: Job, context: FarmContext, worker: Worker) -> WorkerEligibility:
-    if worker.status is WorkerStatus.ASLEEP:
+    presence = context.presence_of(worker)
+    if presence.state is MachineState.ASLEEP:
         asleep = eligibility(worker, WorkerCode.ASLEEP, "It is asleep.")
         return structs.replace(asleep, until_ms=context.wakes_at_ms.get(worker.id))
-    if worker.status in (WorkerStatus.AWAKE, WorkerStatus.ERROR) and worker.id in context.in_use:
-        return eligibility(
-            worker, WorkerCode.IN_USE, f"Its machine is {context.in_use[worker.id]}."
-        )
-    if worker.status is not WorkerStatus.AWAKE:
-        status = worker.status or WorkerStatus.OFFLINE
-        return eligibility(worker, WorkerCode.OFFLINE, f"It is not available: {status}.")
+    if presence.is_gone or presence.state is MachineState.STARTING:
+        return eligibility(worker, WorkerCode.OFFLINE, f"It is {presence.text}.")
+    if (why := context.declined.get(worker.id)) is not None:
+        return eligibility(worker, WorkerCode.DECLINED, f"It returned its work: {why}")
+    if worker.id in context.in_use:
+        text = presence.text if presence.state is MachineState.IN_USE else context.in_use[worker.id]
+        return eligibility(worker, WorkerCode.IN_USE, f"It is {text}.")
     if worker.requested is not None:
         sentence = f"It is about to change to “{worker.requested.status}” and gets no more work."
         return eligibility(worker, WorkerCode.LEAVING, sentence)

@@ -217,7 +217,7 @@ def trouble_of(ledger: Ledger, *, is_needed: bool) -> str:
 
 def silence_of(machines: int, until: datetime) -> str:
     """Return what a person should know about temporary machines that are not connected."""
-    state = "is silent and counts" if machines == 1 else "are silent and count"
+    state = "is not responding and counts" if machines == 1 else "are not responding and count"
     return (
         f"{count_noun(machines, 'temporary machine')} {state} towards the limit until "
         f"{until:%H:%M %Z}. If {'it has' if machines == 1 else 'they have'} ended: "

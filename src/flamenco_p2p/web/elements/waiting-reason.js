@@ -14,7 +14,7 @@ import { each, html } from '../lib/html.js';
 import { continueAnyway } from '../lib/jobs/conditions.js';
 import { allowCpu, repairJob, runJobAction, setPriority, setTag } from '../lib/jobs/jobs.js';
 import { summaryOf } from '../lib/jobs/summary.js';
-import { runMachineAction } from '../lib/machines/machines.js';
+import { isGone, presenceText, runMachineAction, statusOf } from '../lib/machines/machines.js';
 import { formatTime } from '../lib/format.js';
 
 /** @typedef {import('../lib/farm/farm.js').Job} Job */
@@ -36,7 +36,7 @@ const OBSTACLES = {
   failed: ['has failed it', 'have failed it'],
   declined: ['has returned it', 'have returned it'],
   trial: ['gets single frames on trial', 'get single frames on trial'],
-  'in-use': ['is needed by its person', 'are needed by people'],
+  'in-use': ['is in use', 'are in use'],
   leaving: ['is shutting down', 'are shutting down'],
   asleep: ['is asleep', 'are asleep'],
   offline: ['is off', 'are off'],
@@ -50,10 +50,16 @@ const NORMAL = ['offline', 'busy', 'running', 'free'];
 /** Return the reasons why a job waits, the most important first. @param {Job} job @returns {Reason[]} */
 function reasonsOf(job) {
   const { state } = summaryOf(job);
-  const awake = [...farm.workers.values()].filter(({ status }) => status === 'awake').length;
-  const version = [state, job.status, job.priority, job.worker_tag, job.tally.ready > 0, farm.work.size, awake, farm.status, summaryOf(job).waits_for, JSON.stringify(job.conditions)].join();
-  return (cachedGet(pathOf(job), version, 5000).data?.reasons ?? []).filter((/** @type {Reason} */ { code }) => code !== 'running');
+  const away = [...farm.workers.values()].filter((worker) => !['awake', 'busy'].includes(statusOf(worker))).map(presenceText);
+  const version = [state, job.status, job.priority, job.worker_tag, job.tally.ready > 0, farm.work.size, farm.workers.size, away, farm.status, summaryOf(job).waits_for, JSON.stringify(job.conditions)].join();
+  return (cachedGet(pathOf(job), version, 5000).data?.reasons ?? []).filter((/** @type {Reason} */ reason) => reason.code !== 'running' || hasLostMachine(reason));
 }
+
+/** Whether a machine has gone with a frame of a job. @param {string} job */
+export const hasStrandedWork = (job) => [...farm.workers.values()].some((worker) => isGone(worker) && farm.work.get(worker.id)?.job_id === job);
+
+/** Whether a reason tells of such a machine. @param {Reason} reason */
+const hasLostMachine = ({ code, workers }) => code === 'running' && workers.some((worker) => worker.code === 'offline');
 
 /** @param {Job} job */
 const pathOf = (job) => `/api/p2p/v1/jobs/${job.id}/why`;
@@ -68,11 +74,13 @@ export const waitingSentence = (job) => reasonsOf(job)[0]?.sentence ?? '';
 export function waitingReason(job, hasButtons = false) {
   const [reason] = reasonsOf(job);
   if (!reason) return '';
+  if (hasLostMachine(reason)) return html`<span class="why">${reason.sentence}</span>`;
   const isRendered = summaryOf(job).state === 'rendering';
   /** @type {Map<string, KeptWorker[]>} */
   const byObstacle = new Map();
   for (const worker of reason.workers) {
-    if (!isRendered || !NORMAL.includes(worker.code)) byObstacle.set(worker.code, [...(byObstacle.get(worker.code) ?? []), worker]);
+    const obstacle = worker.code === 'offline' ? (farm.workers.get(worker.id)?.presence?.state ?? worker.code) : worker.code;
+    if (!isRendered || !NORMAL.includes(worker.code)) byObstacle.set(obstacle, [...(byObstacle.get(obstacle) ?? []), worker]);
   }
   if (isRendered && reason.workers.length && !byObstacle.size) return '';
   const isSaidAlready = reason.code === 'busy' || (byObstacle.size === 1 && byObstacle.has(reason.code.replace('no-', '')));
@@ -84,7 +92,7 @@ export function waitingReason(job, hasButtons = false) {
 
 /** Return "3 of 5 machines lack the tag “gpu”". @param {string} code @param {KeptWorker[]} workers @param {number} all @param {Job} job */
 function describeMachines(code, workers, all, job) {
-  const [one, many] = OBSTACLES[code] ?? [code, code];
+  const [one, many] = OBSTACLES[code] ?? [`is ${code}`, `are ${code}`];
   const allNames = workers.map(({ name }) => name);
   const names = workers.length <= MAX_NAMED
     ? workers.map(({ id, name, sentence }, at) => html`${at ? (at === workers.length - 1 ? ' and ' : ', ') : ''}<a href=${`/machines/${id}`} title=${sentence}>${name}</a>`)

@@ -19,7 +19,7 @@ import { farm, now } from '../lib/farm/farm.js';
 import { isFarmPaused, pauseFarm } from '../lib/farm/pause.js';
 import { each, html } from '../lib/html.js';
 import { awaitsApproval, kindOf, needsAttention, progressText, shortProgressText, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
-import { USE_AGAIN, managerMark, activityText, listMachines, stateOf, statusOf } from '../lib/machines/machines.js';
+import { USE_AGAIN, managerMark, activityText, isGone, presenceText, listMachines, stateOf, statusOf } from '../lib/machines/machines.js';
 import { Component } from '../lib/component.js';
 import { route, withQuery } from '../lib/browser/route.js';
 import { taskLabel } from '../lib/jobs/tasks.js';
@@ -177,9 +177,9 @@ const troubledMachines = () =>
 
 /** Return the machines that stopped responding. */
 function silentMachines() {
-  const silent = [...farm.workers.values()].filter((worker) => worker.status === 'error');
+  const silent = [...farm.workers.values()].filter((worker) => statusOf(worker) === 'error' || (isGone(worker) && farm.work.has(worker.id)));
   return silent.map((worker) => html`<li>${chip('error', '')}<div><a href=${`/machines/${worker.id}`}>${worker.name}</a>
-    <p class="small dim">It stopped responding while it was rendering. Is it switched on?</p></div></li>`);
+    is ${presenceText(worker)}.</div></li>`);
 }
 
 /** @param {import('../lib/machines/machines.js').Machine} machine */

@@ -14,7 +14,7 @@ from flamenco_p2p.farm.events import LastRendered, TaskLogged, ThumbnailStored
 from flamenco_p2p.farm.ids import AttemptId, WorkerId
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.statuses import FarmStatus
-from flamenco_p2p.farm.workers import Availability
+from flamenco_p2p.farm.workers import Absence, Availability
 
 VERSION = 1
 
@@ -35,7 +35,7 @@ class EphemeralBatch(Struct, frozen=True, array_like=True):
 
     `seen`: when workers were last heard of, in ms since 1970. `availability`: for whom they render.
     `wake`: the machines that members on their networks are to wake. `gains`: of Persistent Data,
-    by scene.
+    by scene. `absent`: all workers that have gone without signing off; None from older managers.
     """
 
     status: FarmStatus
@@ -47,6 +47,7 @@ class EphemeralBatch(Struct, frozen=True, array_like=True):
     availability: tuple[tuple[WorkerId, Availability], ...] = ()
     wake: tuple[NetworkCard, ...] = ()
     gains: dict[str, float] = {}
+    absent: dict[WorkerId, Absence] | None = None
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -5,7 +5,7 @@ A worker that has never signed on is shown as offline.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
@@ -97,7 +97,7 @@ class AvailabilityReport(Struct, frozen=True, kw_only=True):
 class WorkerAvailability(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whose jobs a worker renders at the moment, and why not everybody's.
 
-    `is_asleep`: its machine sleeps, and the farm wakes it when tasks wait.
+    `is_asleep`: its machine is silent, and the farm tries to wake it when tasks wait.
     """
 
     takes: farm_workers.Takes
@@ -128,7 +128,8 @@ class WorkerSummary(Struct, frozen=True, kw_only=True):
     """A worker in a list. `version`: of its software.
 
     `trouble`: what people should know about its failures, as a sentence; absent if there is nothing
-    to tell, and in the list without a filter.
+    to tell, and in the list without a filter. `presence`: whether its machine is there, while
+    `status` is what the worker said last; absent in that list, too.
     """
 
     id: str
@@ -139,6 +140,7 @@ class WorkerSummary(Struct, frozen=True, kw_only=True):
     last_seen: Timestamp | UnsetType = UNSET
     status_change: WorkerStatusChangeRequest | UnsetType = UNSET
     trouble: str | UnsetType = UNSET
+    presence: farm_workers.MachinePresence | UnsetType = UNSET
 
 
 class WorkerList(Struct, frozen=True, kw_only=True):
@@ -216,6 +218,7 @@ def render_worker_summary(
     worker: farm_workers.Worker,
     seen_ms: int | None,
     availability: farm_workers.Availability | None = None,
+    presence: farm_workers.MachinePresence | None = None,
 ) -> WorkerSummary:
     """Return a worker as lists show it. `seen_ms`: when it was last heard of."""
     if worker.status in _AWAY and worker.status_set_ms:
@@ -229,6 +232,7 @@ def render_worker_summary(
         last_seen=UNSET if seen_ms is None else rfc3339(seen_ms),
         status_change=render_status_request(worker.requested),
         trouble=UNSET if availability is None else availability.trouble or UNSET,
+        presence=presence or UNSET,
     )
 
 
@@ -237,6 +241,7 @@ def render_workers(
     seen_ms: Mapping[WorkerId, int],
     total: int | None = None,
     availability: Mapping[WorkerId, farm_workers.Availability] | None = None,
+    presence: Callable[[farm_workers.Worker], farm_workers.MachinePresence | None] = lambda _: None,
 ) -> WorkerList:
     """Return workers as lists show them, in the given order. `total`: for a page of several.
 
@@ -244,7 +249,10 @@ def render_workers(
     """
     known = availability or {}
     return WorkerList(
-        workers=[render_worker_summary(w, seen_ms.get(w.id), known.get(w.id)) for w in workers],
+        workers=[
+            render_worker_summary(w, seen_ms.get(w.id), known.get(w.id), presence(w))
+            for w in workers
+        ],
         total=UNSET if total is None else total,
     )
 
@@ -255,10 +263,11 @@ def render_worker(
     task: farm_jobs.Task | None = None,
     tags: Iterable[farm_workers.Tag] = (),
     availability: farm_workers.Availability | None = None,
+    presence: farm_workers.MachinePresence | None = None,
 ) -> Worker:
     """Return a worker with its details. `tags`: all tags of the farm."""
     return Worker(
-        **msgspec.structs.asdict(render_worker_summary(worker, seen_ms, availability)),
+        **msgspec.structs.asdict(render_worker_summary(worker, seen_ms, availability, presence)),
         ip_address=worker.address,
         platform=worker.platform,
         supported_task_types=worker.task_types,

@@ -310,7 +310,7 @@ async def test_a_machine_that_is_off_does_not_hide_why_the_others_returned_a_tas
     await farm.manager.task_updates.handle(full, await farm.gets(full), back)
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert "full returned its work: This machine's disk is full." in reason.sentence
-    assert "spare (offline)" in reason.remedy
+    assert "spare (off)" in reason.remedy
 
 
 async def test_a_worker_that_returned_a_task_tries_again_when_a_node_comes_up(

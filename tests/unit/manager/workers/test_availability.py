@@ -116,6 +116,20 @@ async def test_a_held_task_stays_if_no_other_worker_is_free(farm: SmallFarm) -> 
     assert farm.manager.live_state.lease_of(worker, task) is not None
 
 
+async def test_a_held_task_makes_way_for_a_job_of_the_machines_own_person(farm: SmallFarm) -> None:
+    await farm.job(Task(), submitter="ben@laptop")
+    worker = await farm.worker()
+    task = await farm.gets(worker)
+    await farm.job(Task(), submitter="carl@laptop")
+    await farm.job(Task(type="impossible"), submitter=ANNA)
+    reports(farm, worker, in_use(task))
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert (await farm.manager.permissions.may_run(worker, task)).may_keep_running
+    own = await farm.job(Task(), submitter=ANNA)
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert await farm.gets(worker) == TaskKey(own, 1)
+
+
 async def test_a_page_learns_of_each_change_once(farm: SmallFarm) -> None:
     worker = await farm.worker()
     farm.events.clear()

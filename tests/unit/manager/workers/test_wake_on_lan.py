@@ -71,7 +71,7 @@ async def test_a_machine_is_called_when_tasks_wait_for_a_while(sleepy: SleepyFar
     assert sleepy.said_about(anna) == "asleep, wakes when needed"
     live_state = sleepy.farm.manager.live_state
     shown = render_worker(live_state.worker(anna), availability=live_state.availability[anna])
-    assert shown.availability.is_asleep  # the page decides by it
+    assert shown.availability.is_asleep
     assert await sleepy.called_within(600) == [*CARDS[ANNA]] * 2
     assert await sleepy.called_within(3600) == [*CARDS[ANNA]] * 3  # it may be plugged in again
 

@@ -9,12 +9,14 @@ import pytest
 from msgspec.structs import replace
 
 from flamenco_p2p.api.pages.documents import MANUAL
+from flamenco_p2p.farm.activity import TEST_FRAMES_READY
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.ids import JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, Reason, WorkerCode
 from flamenco_p2p.farm.jobs import BlenderNeed, Job, JobSpec, Tally, Task
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, StatusRequest, Worker
+from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
 from flamenco_p2p.rules.jobs.waiting_reasons import (
     Dependency,
@@ -144,12 +146,18 @@ def test_a_job_starts_soon_if_a_worker_is_free() -> None:
     ]  # the most suitable worker comes first
 
 
+def test_test_frames_can_be_approved_while_other_frames_still_finish() -> None:
+    tested = job(JobStatus.PAUSE_REQUESTED, activity=TEST_FRAMES_READY)
+    assert job_state(tested, 1) == "to approve"
+    assert "Render All" in why(FREE, tested).remedy
+
+
 def test_a_job_for_machines_in_use_says_who_needs_them_and_what_helps() -> None:
     reason = why(FarmContext(workers=(ANNA,), in_use={ANNA.id: "in use"}))
     assert reason.code is Code.IN_USE
     assert "anna" in reason.sentence
     assert "flamenco-p2p use" in reason.remedy
-    assert [one.sentence for one in reason.workers] == ["Its machine is in use."]
+    assert [one.sentence for one in reason.workers] == ["It is in use."]
 
 
 def test_a_running_task_waits_while_somebody_uses_its_machine() -> None:

@@ -24,7 +24,7 @@ import { publish } from './topics.js';
  *   id: string, name: string, status: string, version: string, can_restart: boolean, last_seen?: string,
  *   status_change?: {status: string, is_lazy: boolean}, ip_address: string, platform: string,
  *   supported_task_types: string[], tags?: Tag[], sleep_schedule?: any, blenders?: any[], node?: string,
- *   availability?: {takes: string, reason: string, is_asleep?: boolean}, trouble?: string
+ *   availability?: {takes: string, reason: string, is_asleep?: boolean}, trouble?: string, presence?: {state: string, text: string}
  * }} Worker
  * @typedef {{
  *   worker_id: string, job_id?: string, task_id?: string, name?: string, steps_completed?: number,
@@ -111,6 +111,7 @@ export function applyUpdate(update, position) {
     farm.jobs.set(job.id, job);
     publish(`jobs/${job.id}`);
   }
+  const workersChanged = update.workers?.some((/** @type {Worker} */ worker) => apartFromWork(worker) !== apartFromWork(farm.workers.get(worker.id)));
   for (const worker of update.workers ?? []) farm.workers.set(worker.id, worker);
   for (const work of update.work ?? []) {
     if (work.task_id) farm.work.set(work.worker_id, withTimes(work, farm.work.get(work.worker_id)));
@@ -123,7 +124,7 @@ export function applyUpdate(update, position) {
   }
   if (update.tags) farm.tags = update.tags;
   if (update.jobs || update.gone || update.anew) publish('jobs');
-  if (update.workers || update.gone || update.node) publish('workers');
+  if (workersChanged || update.gone || update.node) publish('workers');
   if (update.work || update.node) publish('work');
   if (update.tags) publish('tags');
   if (update.settings || update.node) {
@@ -200,3 +201,9 @@ export const hasNoManager = () => farm.dataAge > ELECTION_S;
 
 /** Return the present time on the farm's clock, in milliseconds. */
 export const now = () => Date.now() + farm.clockOffset;
+
+/** Return a worker as text, without what changes with each frame: the topic `work` tells of that. @param {Worker} [worker] */
+function apartFromWork(worker) {
+  const isThere = ['ready', 'rendering'].includes(worker?.presence?.state ?? '');
+  return JSON.stringify(isThere ? { ...worker, presence: null, last_seen: null } : worker);
+}

@@ -35,20 +35,21 @@ export function listMachines() {
 /** Return the worker's status, or "member" for a node that does not render. @param {Machine} machine */
 export const stateOf = ({ worker, node }) => (worker ? statusOf(worker) : node?.online ? 'member' : 'offline');
 
-/** Return "busy" for a worker with a task, "unavailable" if people need its machine, "failing" after failures that others did not have, else its status. @param {Worker} worker */
-export function statusOf(worker) {
-  if (sleeps(worker)) return 'asleep';
-  const work = farm.work.get(worker.id);
-  if (worker.status !== 'awake' || (work && !work.held)) return worker.status === 'awake' ? 'busy' : worker.status;
-  if (work?.held || neededBy(worker)) return 'unavailable';
-  return worker.trouble ? 'failing' : worker.status;
+/** The farm's states that have another name among the page's statuses. @type {Record<string, string>} */
+const STATUSES = { rendering: 'busy', ready: 'awake', 'in use': 'in-use', 'not responding': 'error', off: 'offline' };
+
+/** Return a machine's presence as a status; "failing" after failures that others did not have. @param {Worker} worker */
+export function statusOf({ id, presence, status, trouble }) {
+  const state = presence?.state ?? (status === 'awake' && farm.work.has(id) ? 'rendering' : status); // an older node tells none
+  const shown = STATUSES[state] ?? state;
+  return shown === 'awake' && trouble ? 'failing' : shown;
 }
 
-/** Whether a worker's machine itself sleeps, and can be woken over the network. @param {Worker} worker */
-const sleeps = ({ availability }) => Boolean(availability?.is_asleep);
+/** Whether the farm cannot reach a worker. @param {Worker} worker */
+export const isGone = (worker) => ['offline', 'error'].includes(statusOf(worker));
 
-/** Return why a worker does not render for everybody, "" if it does. @param {Worker} worker */
-const neededBy = ({ availability }) => (availability && availability.takes !== 'everything' ? availability.reason : '');
+/** Return the farm's words that follow "NAME is". @param {Worker} worker */
+export const presenceText = ({ presence, status }) => presence?.text ?? STATUS_TEXT[status] ?? status;
 
 /** @type {Record<string, string>} */
 export const ROLES = {
@@ -80,17 +81,16 @@ export function activityText({ worker, node }) {
   const job = work?.job_id ? farm.jobs.get(work.job_id) : undefined;
   const pending = pendingChange(worker);
   const pendingText = pending ? [pending.is_lazy && work ? 'finishes this frame, then' : 'now', PENDING_TEXT[pending.status] ?? pending.status].join(' ') : '';
-  if (sleeps(worker)) return worker.availability?.reason ?? '';
-  if (work?.held) return `${neededBy(worker)}, so ${taskNames(work)} waits`;
+  if (worker.status === 'offline') return worker.last_seen ? `off since ${formatTime(Date.parse(worker.last_seen))}` : 'off';
+  if (isGone(worker) || work?.held) return presenceText(worker);
   if (work && worker.status === 'awake') return [pendingText, `${job?.name ?? ''} · ${taskNames(work)}`].filter(Boolean).join(': ') + (work.frame ? `, ${frameText(work)}` : '');
   if (pendingText) return pendingText;
-  if (worker.status === 'awake') return worker.availability?.reason || (worker.trouble ?? '');
-  if (worker.status === 'offline') return worker.last_seen ? `off since ${formatTime(Date.parse(worker.last_seen))}` : 'off';
-  return STATUS_TEXT[worker.status] ?? worker.status;
+  if (!['awake', 'failing'].includes(statusOf(worker))) return presenceText(worker);
+  return (!worker.availability?.is_asleep && worker.availability?.reason) || (worker.trouble ?? '');
 }
 
 /** Return the requested status that the worker does not have yet; not for workers that are off. @param {Worker} worker */
-const pendingChange = (worker) => (['offline', 'error'].includes(worker.status) ? undefined : worker.status_change);
+const pendingChange = (worker) => (isGone(worker) ? undefined : worker.status_change);
 
 /** @type {Record<string, string>} */
 const STATUS_TEXT = { asleep: 'asleep', error: 'not responding', starting: 'starting', restart: 'restarting', testing: 'testing' };
@@ -100,7 +100,7 @@ const PENDING_TEXT = { offline: 'stops', asleep: 'sleeps', awake: 'wakes up', re
 /** Return for how long a worker has had its task. @param {Worker} worker */
 export function taskDuration(worker) {
   const since = farm.work.get(worker.id)?.since;
-  return since ? formatDuration(Math.max(0, now() - Date.parse(since)) / 1000) : '';
+  return since && !isGone(worker) ? formatDuration(Math.max(0, now() - Date.parse(since)) / 1000) : '';
 }
 
 /** @param {string} status @param {boolean} [lazy] */
@@ -114,7 +114,7 @@ const subject = (all) => (/** @type {number} */ count) => (count === 1 ? (all[0]
 const repeatRequest = ({ id, status_change }) => request('POST', `/api/v3/worker-mgt/workers/${id}/setstatus`, status_change);
 
 /** Whether a worker can get a new request: it is on and has no other one pending. @param {Worker} worker */
-const acceptsRequests = (worker) => !pendingChange(worker) && !['offline', 'error'].includes(worker.status);
+const acceptsRequests = (worker) => !pendingChange(worker) && !isGone(worker);
 
 /** Return what is lost if these tasks stop now: "stops frame 12 after 3 min of work"; "" without tasks. @param {import('../farm/farm.js').Work[]} works */
 export function lostWork(works) {
@@ -191,7 +191,7 @@ const ACTION = {
     act: (all) => runAction(all, setStatus('offline', true), (count) => `${subject(all)(count)} will stop${afterWork(all)}.`, setStatus('awake')),
   },
   forget: {
-    name: 'Remove', title: 'For a machine that will not come back', fits: ({ status }) => ['offline', 'error'].includes(status),
+    name: 'Remove', title: 'For a machine that will not come back', fits: isGone,
     act: (all) => runAction(all, (worker) => request('DELETE', `/api/v3/worker-mgt/workers/${worker.id}`), (count) => `${subject(all)(count)} removed.`),
   },
 };

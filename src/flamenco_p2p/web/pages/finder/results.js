@@ -71,7 +71,7 @@ const jobResult = (job) => ({ key: `job ${job.id}`, kind: 'Job', name: titleOf(j
 /** @param {import('../../lib/machines/machines.js').Machine} machine @returns {Result} */
 const machineResult = (machine) => ({
   key: `machine ${machine.id}`, kind: 'Machine', name: machine.name, run: () => navigate(`/machines/${machine.id}`),
-  detail: [...new Set([statusText(stateOf(machine)), activityText(machine)])].filter(Boolean).join(', '),
+  detail: [activityText(machine).startsWith(statusText(stateOf(machine))) ? '' : statusText(stateOf(machine)), activityText(machine)].filter(Boolean).join(', '),
 });
 
 /** Return the frames of the open job that a text such as "frame 12" or "12, 40-45" names. @param {Job} job @param {string} text @returns {Result[]} */

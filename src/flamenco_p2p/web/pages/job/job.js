@@ -26,7 +26,7 @@ import { speedUp } from './speed-up.js';
 import { renderFrames } from './task.js';
 import { fixButton } from '../../elements/fix-button.js';
 import { chip } from '../../elements/status.js';
-import { waitingReason } from '../../elements/waiting-reason.js';
+import { hasStrandedWork, waitingReason } from '../../elements/waiting-reason.js';
 import { buttonsFor, actionButtons } from '../../elements/action-button.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { isFollowed, toggleFollow } from '../../lib/jobs/job-notifications.js';
@@ -164,7 +164,7 @@ function jobSummary(job) {
     const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}`, `${job.tally.done}.${job.tally.active}.${machines}.${failedAttempts(job)}`);
     const when = finishTime(data?.eta);
     const range = finishRange(data?.eta);
-    return html`${progress} <span>${when ? html`done <strong>${when}</strong>` : (data?.at_work?.length && data.eta?.why) || ''}</span> <span class="dim">${range}</span> ${job.tally.ready ? waitingReason(job, true) : ''}`;
+    return html`${progress} <span>${when ? html`done <strong>${when}</strong>` : (data?.at_work?.length && data.eta?.why) || ''}</span> <span class="dim">${range}</span> ${job.tally.ready || hasStrandedWork(job.id) ? waitingReason(job, true) : ''}`;
   }
   if (job.status === 'completed') {
     const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}`, job.updated);

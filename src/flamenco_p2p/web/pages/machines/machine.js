@@ -46,7 +46,7 @@ class MachineView extends Component {
         <a class="back" href="/machines" aria-label="Back to all machines">←</a>
         <h1>${found.name}${managerMark(found)}</h1>
         <div class="actions">${worker ? html`${actionButtons(OFFLINE_ACTIONS.filter(({ fits }) => fits(worker)), [worker])}${buttonsFor(MACHINE_BUTTONS, worker, worker.id)}` : ''}</div>
-        <p class="lead">${chip(stateOf(found))} ${worker ? html`<span>${[worker.trouble, statusText(stateOf(found))].includes(activityText(found)) ? '' : activityText(found)}</span> <span class="dim">${taskDuration(worker)}</span>` : ''}</p>
+        <p class="lead">${chip(stateOf(found))} ${worker ? html`<span>${[worker.trouble, statusText(stateOf(found))].includes(activityText(found)) ? '' : activityText(found).replace(new RegExp(`^${statusText(stateOf(found))}[;:]? `), '')}</span> <span class="dim">${taskDuration(worker)}</span>` : ''}</p>
         ${worker?.trouble ? html`<p class="trouble"><span>${worker.trouble}</span> ${actionButton(USE_AGAIN, USE_AGAIN.fits(worker) ? [worker] : [])}</p>` : ''}
         ${worker && isPending([worker]) ? pendingActions([worker]) : ''}
       </header>

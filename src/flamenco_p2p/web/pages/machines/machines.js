@@ -9,7 +9,7 @@ import { machineCards } from './machine-cards.js';
 import { longestTasks, usage } from './machine-usage.js';
 import { onDemand } from './on-demand.js';
 import { pendingActions } from './machines-pending.js';
-import { chip } from '../../elements/status.js';
+import { chip, statusText } from '../../elements/status.js';
 import { actionButtons } from '../../elements/action-button.js';
 import { addMachineButton } from '../../elements/add-machine.js';
 import { farm } from '../../lib/farm/farm.js';
@@ -78,14 +78,13 @@ function machineFilter(query) {
 function summary() {
   if (!farm.position) return 'Loading…';
   const all = [...farm.workers.values()];
-  const busy = all.filter((worker) => statusOf(worker) === 'busy').length;
-  const ready = all.filter((worker) => statusOf(worker) === 'awake').length;
   if (!all.length) return 'No machine renders here yet.';
-  const needed = all.filter((worker) => statusOf(worker) === 'unavailable').length;
-  const parts = [busy && `${countInWords(busy, 'machine')} rendering`, ready && `${countInWords(ready, busy ? '' : 'machine').replace(/ s$|\s+$/, '')} ready`,
-    needed && `${countInWords(needed, 'machine')} needed by people`];
-  const summaryText = parts.filter(Boolean).join(', ');
-  return summaryText ? `${capitalize(summaryText)}.` : `${capitalize(countInWords(all.length, 'machine'))}, none of them awake.`;
+  const states = listMachines().flatMap(({ worker }) => (worker ? statusOf(worker) : []));
+  const parts = [...new Set(states)].sort((a, b) => Number(b === 'busy') - Number(a === 'busy')).map((state, at) => {
+    const machines = countInWords(states.filter((other) => other === state).length, 'machine');
+    return `${at ? machines.replace(/ machines?$/, '') : machines} ${statusText(state)}`;
+  });
+  return `${capitalize(parts.join(', '))}.`;
 }
 
 /** @param {Machine} machine @param {any} timeline @param {any} details */

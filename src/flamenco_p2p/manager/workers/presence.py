@@ -1,0 +1,83 @@
+"""Notices which machines have gone. All other parts ask `LiveState.presence` or `is_awake`.
+
+The manager looks and tells the members, so that all nodes say the same. A member looks itself while
+the manager is gone, or is too old to tell it.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from typing import Final
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.cluster import Contact
+from flamenco_p2p.farm.events import AvailabilityChanged, WorkerChanged
+from flamenco_p2p.farm.ids import NodeId, WorkerId
+from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.workers import Absence
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.rules.workers.presence import absence_of
+
+log = logging.getLogger(__name__)
+
+LOOK_INTERVAL_S: Final = 1.0
+
+
+class PresenceWatch(ManagerPart):
+    """Runs on every node; only this part changes `LiveState.absent`."""
+
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
+        self._is_told = False
+
+    async def run(self) -> None:
+        """Look every second until cancelled."""
+        while True:
+            began_s = clock.steady_s()
+            await clock.aligned_sleep(LOOK_INTERVAL_S)
+            if clock.steady_s() - began_s > 2 * LOOK_INTERVAL_S:
+                continue  # this process stood still, and has not read the others' messages yet
+            try:
+                self.look(clock.now_ms())
+            except Exception:  # the next round tries again
+                log.exception("checking which machines respond failed")
+
+    def look(self, now_ms: int) -> None:
+        """Update which workers are absent."""
+        state, nodes = self._live_state, self._nodes()
+        has_manager = any(one.role == "leader" and one.responds for one in nodes)
+        if self._is_told and has_manager and not self.is_managing:
+            return
+        contacts: dict[NodeId | None, Contact] = {one.id: one.contact for one in nodes}
+        unlisted = None if self.is_managing else Contact.UNKNOWN
+        found = {
+            id_: absence_of(
+                worker, contacts.get(worker.node, unlisted), state.absent.get(id_),
+                silent_ms=now_ms - state.seen_ms.get(id_, now_ms),
+                timeout_ms=self._settings.now.worker_timeout_ms,
+                has_tasks=bool(state.leases_of(id_)),
+            )
+            for id_, worker in state.workers.items()
+        }  # fmt: skip
+        self._show({id_: absence for id_, absence in found.items() if absence is not None})
+
+    def receive(self, absent: Mapping[WorkerId, Absence] | None) -> None:
+        """Take over what the manager has found; None: its version does not tell."""
+        self._is_told = absent is not None
+        if absent is not None:
+            self._show(absent)
+
+    def on_event(self, event: WorkerChanged) -> None:
+        """Count a worker that signs on as present at once."""
+        state, worker = self._live_state, event.worker
+        if worker.status is WorkerStatus.STARTING:
+            state.absent = {id_: one for id_, one in state.absent.items() if id_ != worker.id}
+
+    def _show(self, absent: Mapping[WorkerId, Absence]) -> None:
+        before, self._live_state.absent = self._live_state.absent, absent
+        if changed := [id_ for id_ in {*before, *absent} if before.get(id_) != absent.get(id_)]:
+            self._bus.publish([AvailabilityChanged(worker=id_) for id_ in changed])
+        if before.keys() != absent.keys():
+            self._wake_ups.wake(WORK_AVAILABLE)

@@ -1,0 +1,120 @@
+"""Decide whether a machine is there, and say so in the words that page, panel and commands show.
+
+A stored status is only what a worker said last. An `Absence` comes before it, and both come before
+what people do at the machine.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import Final
+
+from flamenco_p2p.farm.cluster import Contact
+from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.workers import (
+    Absence,
+    Availability,
+    MachinePresence,
+    MachineState,
+    Takes,
+    Worker,
+)
+
+MIN_WORKER_SILENCE_MS: Final = 25_000  # Flamenco's worker reports every ten seconds during a task
+_MAX_NAMED: Final = 3
+_FRAMES: Final = lazy_pattern(r"render-(\d[\d,-]*)")
+_SIGNED_OFF: Final = (WorkerStatus.OFFLINE, WorkerStatus.NEW)
+
+
+def absence_of(
+    worker: Worker,
+    contact: Contact | None,
+    before: Absence | None,
+    *,
+    silent_ms: int,
+    timeout_ms: int,
+    has_tasks: bool,
+) -> Absence | None:
+    """Return how a worker has gone without signing off; None if it has not.
+
+    `contact`: with its node; None if the farm lists none. `silent_ms`: since its last request.
+    """
+    if contact is None:
+        is_late = (
+            has_tasks and timeout_ms and silent_ms > max(MIN_WORKER_SILENCE_MS, timeout_ms / 2)
+        )
+        # Temporary nodes are only listed while they are connected.
+        contact = Contact.SILENT if is_late or worker.is_temporary else Contact.RESPONDS
+    if contact is Contact.RESPONDS or worker.status in _SIGNED_OFF:
+        return None
+    if contact is Contact.UNKNOWN:
+        return before
+    if contact is Contact.SILENT and before is not None:
+        contact = before.contact  # a refusal shows only after each call
+    left_s = max(1, math.ceil((timeout_ms - silent_ms) / 1000))
+    return Absence(contact, left_s if has_tasks and timeout_ms else None)
+
+
+def presence_of(
+    worker: Worker,
+    absence: Absence | None = None,
+    availability: Availability | None = None,
+    *,
+    running: Sequence[str] = (),
+    held: Sequence[str] = (),
+    has_others: bool = False,
+) -> MachinePresence:
+    """Return a machine's presence.
+
+    `running`, `held`: the names of its tasks. `has_others`: another machine could take them.
+    """
+    use = availability or Availability()
+    if worker.status in _SIGNED_OFF:
+        return MachinePresence(MachineState.OFF, "off")
+    if absence is not None or worker.status is WorkerStatus.ERROR:
+        absence = absence or Absence(Contact.SILENT)
+        return _absent(absence, use, [*running, *held], has_others=has_others)
+    if worker.status is WorkerStatus.ASLEEP:
+        return MachinePresence(MachineState.ASLEEP, "asleep")
+    if worker.status is not WorkerStatus.AWAKE:
+        return MachinePresence(MachineState.STARTING, "starting")
+    if running or use.second_attempt is not None:
+        return MachinePresence(MachineState.RENDERING, "rendering")
+    if use.takes is Takes.EVERYTHING:
+        return MachinePresence(MachineState.READY, "ready")
+    text = use_text(use) + (f"; {_tasks_do(held, 'wait')} there" if held else "")
+    state = MachineState.IN_USE if use.takes is Takes.OWN else MachineState.UNAVAILABLE
+    return MachinePresence(state, text)
+
+
+def use_text(use: Availability) -> str:
+    """Return why a machine that is there does not render for everybody."""
+    return "in use" if use.is_asleep or not use.reason else use.reason  # it has only just woken
+
+
+def _absent(
+    absence: Absence, use: Availability, tasks: Sequence[str], *, has_others: bool
+) -> MachinePresence:
+    state, text = MachineState.NOT_RESPONDING, "not responding"
+    if absence.contact is Contact.ENDED:
+        state, text = MachineState.OFF, "off: flamenco-p2p has ended there"
+    if tasks and (left_s := absence.requeue_in_s) is not None:
+        where = "to another machine" if has_others else "back to the queue"
+        when = f"{left_s} s" if left_s < 120 else f"{round(left_s / 60)} min"
+        text += f"; {_tasks_do(tasks, 'move')} {where} in {when}"
+    elif tasks:
+        text += f"; {_tasks_do(tasks, 'wait')} for it"
+    elif use.is_asleep and state is not MachineState.OFF:
+        text += "; the farm tries to wake it when needed"
+    return MachinePresence(state, text)
+
+
+def _tasks_do(names: Sequence[str], verb: str) -> str:
+    """Return "frame 3 moves" or "frames 3, 5-8 move"."""
+    frames = [found[1] for name in names if (found := _FRAMES.fullmatch(name))]
+    if len(frames) == len(names) <= _MAX_NAMED:
+        text = ",".join(frames).replace(",", ", ")
+        return f"frame {text} {verb}s" if text.isdigit() else f"frames {text} {verb}"
+    return f"“{names[0]}” {verb}s" if len(names) == 1 else f"its work {verb}s"

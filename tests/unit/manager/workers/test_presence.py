@@ -1,0 +1,83 @@
+"""Queue, estimates and members go by whether a machine is there, not by what it said last."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.cluster import Contact, NodeView
+from flamenco_p2p.farm.ids import NodeId, WorkerId
+from flamenco_p2p.farm.statuses import FarmStatus
+from flamenco_p2p.wire.cluster.ephemeral_state import EphemeralBatch, encode_ephemeral_state
+from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
+
+BOX = NodeId(b"b" * 16)
+LEADER = NodeView(id=NodeId(b"l" * 16), name="leader", role="leader", online=True)
+
+
+def said(farm: SmallFarm, worker: WorkerId, contact: Contact, after_s: int = 5) -> str:
+    state = farm.manager.live_state
+    farm.nodes[:] = [LEADER, NodeView(id=BOX, name="box", contact=contact)]
+    farm.manager.presence.look(state.seen_ms[worker] + 1000 * after_s)
+    return state.presence(state.worker(worker)).text
+
+
+async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
+    farm: SmallFarm,
+) -> None:
+    await farm.job(Task(name="render-3"))
+    box, other = await farm.worker("box", node=BOX), await farm.worker()
+    task = await farm.gets(box)
+    assert (
+        said(farm, box, Contact.SILENT)
+        == "not responding; frame 3 moves to another machine in 55 s"
+    )
+    assert "no machine is rendering" in farm.manager.state_sync.overview()[0]
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert await farm.gets(other) is None
+    said(farm, box, Contact.ENDED)
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert await farm.gets(other) == task
+    assert said(farm, box, Contact.SILENT) == "off: flamenco-p2p has ended there"
+
+
+async def test_a_silent_machine_gets_no_work_and_its_old_reason_is_not_shown(
+    farm: SmallFarm,
+) -> None:
+    job = await farm.job(Task())
+    box = await farm.worker("box", node=BOX)
+    said(farm, box, Contact.SILENT)
+    assert await farm.gets(box) is None
+    assert (await farm.manager.forecast.forecast()).estimate.why == "No machine is awake."
+    farm.manager.file_availability.record_decline(await farm.shown(job), box, "Its disk is full.")
+    _, [reason] = await farm.manager.job_reports.why_job(job)
+    assert [one.sentence for one in reason.workers] == ["It is not responding."]
+    farm.manager.file_availability.forget_declines(job)
+    assert said(farm, box, Contact.RESPONDS) == "ready"
+    assert await farm.gets(box) is not None
+
+
+async def test_flamencos_worker_is_not_responding_once_its_reports_are_overdue(
+    farm: SmallFarm,
+) -> None:
+    await farm.job(Task(name="render-1-4"))
+    worker = await farm.worker()
+    await farm.gets(worker)
+    assert said(farm, worker, Contact.SILENT, 20) == "rendering"
+    assert (
+        said(farm, worker, Contact.SILENT, 40)
+        == "not responding; frames 1-4 move back to the queue in 20 s"
+    )
+
+
+async def test_a_member_believes_the_manager_unless_that_is_too_old_to_tell(tmp_path: Path) -> None:
+    async with small_farm(tmp_path) as farm:
+        box, shared = await farm.worker("box", node=BOX), farm.manager.ephemeral_state
+        said(farm, box, Contact.SILENT)
+        batch = shared.next_batch()
+        assert said(farm, box, Contact.RESPONDS) == "ready"
+        await farm.manager.stop_managing()
+        shared.receive(batch)
+        assert said(farm, box, Contact.RESPONDS) == "not responding"
+        shared.receive(encode_ephemeral_state(EphemeralBatch(FarmStatus.IDLE)))
+        assert said(farm, box, Contact.RESPONDS) == "ready"
