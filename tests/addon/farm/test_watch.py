@@ -55,7 +55,7 @@ def test_a_job_that_was_overtaken_says_who_is_ahead(watch: Watch, farm: Farm) ->
     for _ in range(2):
         farm.submit(name="urgent", priority=90)
     worker.gets()
-    (job,) = watch.refresh().jobs
+    job = watch.refresh().jobs[0]
     assert (job.status, job.state) == ("active", "waiting")
     assert "Ahead of it" in job.why
     assert status_bar_text(job).endswith("“urgent” has the priority 90")

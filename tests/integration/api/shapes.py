@@ -34,6 +34,7 @@ TALLY: Shape = dict.fromkeys(("total", "ready", "active", "done", "failed", "can
 BLENDER_NEED: Shape = {"version": str, "newer_allowed": bool, "chosen?": str}
 SUMMARY: Shape = {
     "state": str, "done": int, "total": int, "noun": str, "machines": int, "failures?": str,
+    "version?": int,
     "reason?": str, "can_retry?": bool,
 }  # fmt: skip
 JOB: Shape = {

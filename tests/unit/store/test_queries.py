@@ -25,6 +25,7 @@ GROWS = {
 # Queries that may read a whole table, and why that is never much.
 SCANS_ALLOWED = {
     "reads.submitters": "the newest thousand jobs, when a node starts",
+    "lists.job_names": "all jobs, once when the farm's data is loaded",
     "reads.newest_settings": "the newest thousand jobs, when one is submitted",
     "log.extent": "once, when a node starts",
     "merge.arriving_jobs": "only while a newcomer sends its rows",
