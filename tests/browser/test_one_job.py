@@ -140,7 +140,7 @@ def test_a_problem_shows_frames_and_remedy_and_re_renders_them(page: Page, jobs:
     problem = page.locator(".problems li")
     expect(problem).to_contain_text("Only on anna")
     expect(problem).to_contain_text("at frame 3")
-    expect(problem).to_contain_text("Make the file available on that machine")
+    expect(problem).to_contain_text("Make the file available on anna")
     problem.get_by_role("button", name="Re-render frame 3").click()
     expect(
         page.get_by_role("status").filter(has_text="Frame 3 will be re-rendered")

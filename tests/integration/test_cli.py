@@ -269,14 +269,14 @@ def test_a_scene_is_rendered_with_its_own_settings(farm: Farm, small_scene: Path
 
 
 @pytest.mark.blender
-def test_a_failed_job_prints_its_reason_and_log_and_exits_with_1(farm: Farm) -> None:
+def test_a_failed_job_prints_its_reason_and_the_way_to_its_log_and_exits_with_1(farm: Farm) -> None:
     done = farm.run(
         *("submit", str(ORRERY), "--frames", "1", "--set", "format=NOTHING", "--wait"),
         *("--output", str(farm.folder / "out")),
         expect=1,
     )
     assert "does not know the render format" in done.stderr
-    assert "Error: Format from" in done.stderr
+    assert "Error: Format from" in farm.run("log", "last").stdout
     assert "flamenco-p2p log " in done.stdout
 
 

@@ -33,7 +33,7 @@ ERRORS = {
         {
             "message": str, "remedy?": str, "needs_new_file?": bool, "count": int, "tasks": int,
             "task_numbers": str, "failure?": str, "repair": {None},
-            "first": INSTANT, "last": INSTANT,
+            "text": str, "is_consequence": bool, "first": INSTANT, "last": INSTANT,
             "workers": [{"id": UUID, "name": str, "count": int}],
             "example": {"task_id": UUID, "attempt_id": UUID, "message": str},
         }
