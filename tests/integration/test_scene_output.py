@@ -297,6 +297,39 @@ def test_a_node_keeps_the_folder_that_a_script_makes_of_the_output_path(farm: Fa
     assert list((file.parent / "out/layers").rglob("*0009*"))
 
 
+RETURNING = """
+def name(scene, *_):
+    folder = os.path.dirname(bpy.data.filepath)
+    scene.objects["Cube"].location.z = len(scene.render.frame_path(frame=1)) - len(folder) - 14
+    scene.render.filepath = "//whole/"
+def interfere(scene, *_):
+    if scene.frame_current == 9:
+        scene.render.filepath = "//other/"
+def place(scene, *_):
+    scene.objects["Cube"].location.x = len(scene.render.filepath) / 9
+handlers.frame_change_pre.append(name)
+handlers.render_pre.append(interfere)
+handlers.frame_change_post.append(place)
+"""
+APPEARING = """
+scene.frame_current, cube = 8, scene.objects["Cube"]
+for frame in (9, 8):
+    cube.hide_render = frame == 8
+    cube.keyframe_insert("hide_render", frame=frame)
+"""
+
+
+def test_the_last_path_of_scripts_wins_and_animated_objects_stay_visible(farm: Farm) -> None:
+    file = scene(farm.folder / "film", "//out/", more=APPEARING + with_script(RETURNING))
+    run_blender(str(file), "-a")
+    alone = (file.parent / "whole").rename(farm.folder / "alone")
+    farm.run("submit", str(file), "--output", "scene", "--wait", "--way", "peer", *NO_VIDEO)
+    assert frames(file.parent) == {f"whole/{name}" for name in frames(alone)}
+    for name in frames(alone):
+        with Image.open(alone / name) as expected, Image.open(file.parent / "whole" / name) as one:
+            assert one.tobytes() == expected.tobytes()
+
+
 STUDIO = """
 import sys
 sys.path.append(os.path.dirname(bpy.data.filepath))

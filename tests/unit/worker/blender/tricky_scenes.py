@@ -274,8 +274,11 @@ def turning(folder):
 
 
 def labelled(folder):
-    """Handlers that write the name of the output into the picture."""
-    start()
+    """Handlers that write the name of the output into the picture, on a cube that appears."""
+    _, cube = start()
+    for frame in (2, 1):
+        cube.hide_render = frame == 1
+        cube.keyframe_insert("hide_render", frame=frame)
     for moment in ("frame_change_pre", "frame_change_post"):
         add_text(SHOWS_THE_OUTPUT.format(moment=moment))
 

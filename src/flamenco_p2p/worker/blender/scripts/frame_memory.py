@@ -76,14 +76,6 @@ def drivers_remember(expressions: Iterable[str]) -> bool:
     return not all(map(_forgets_frames, _functions_in(expressions)))
 
 
-def names_a_path() -> bool:
-    """Return whether a script that runs before each frame has the word `filepath`."""
-    codes = [getattr(one, "__code__", _NO_CODE) for one in _handlers(_BEFORE_EACH_FRAME)]
-    for code in codes:  # grows meanwhile
-        codes += [one for one in code.co_consts if isinstance(one, types.CodeType)]
-    return any("filepath" in code.co_names for code in codes)
-
-
 def _functions_in(expressions: Iterable[str]) -> list[Any]:
     """Return the Python functions that drivers call."""
     space = bpy.app.driver_namespace

@@ -178,10 +178,6 @@ class _Session:
         self._last, self._played_to = None, scene.frame_start
         if self._simulates:  # what the file has of it may be out of date in a later frame
             scene.frame_current = scene.frame_start
-        # Only where needed: it makes Blender evaluate the scene anew, which may show in a frame.
-        has_scripts = bpy.app.handlers.frame_change_pre or bpy.app.handlers.frame_change_post
-        if has_scripts and (self._remembers or _script("frame_memory").names_a_path()):
-            _script("scene_settings").show_own_output_path()
         if self._simulates and not files_may_change:
             _script("simulations").use_own_fluid_caches()
 

@@ -3,6 +3,9 @@
 Scripts may set the paths of frames and nodes at any time, so these are read after each group of
 handlers. Files that scripts write into the copy of the project are copied. What cannot be as in
 Blender alone is printed, for `blender_issues`. jobtypes/README.md describes the `outputRules`.
+
+In `frame_change_post`, the scene is only changed if a script has just changed it. Blender evaluates
+it again then, and objects that scripts have moved lose their animated visibility.
 """
 
 # Paths are texts, as they may begin with // or end with a slash.
@@ -25,13 +28,9 @@ from urllib.parse import parse_qsl
 
 import bpy
 
-# The first and the last event of each group of handlers within a frame.
-_GROUPS = (
-    ("frame_change_pre", "frame_change_post"),
-    *((event, event) for event in ("render_pre", "render_post", "render_write")),
-)
+_AROUND_PICTURES = ("render_pre", "render_post", "render_write")
 _ENDS = ("render_complete", "render_cancel")
-_EVENTS = {"render_init", *_ENDS, *(event for group in _GROUPS for event in group)}
+_EVENTS = {"render_init", *_ENDS, *_AROUND_PICTURES, "frame_change_pre", "frame_change_post"}
 _OUTPUTS = "\0"  # in a remembered path: the output folder, which differs from task to task
 
 
@@ -52,6 +51,7 @@ _nodes = _script("file_output_nodes")
 _escape: Callable[[str], str] = _script("scene_settings").escape_braces
 _chosen_paths: dict[str, str] = {}  # by scene: the last output path that a script has set
 _named_paths: dict[str, str] = {}  # by scene: the output path in the file
+_seen_paths: dict[str, str] = {}  # by scene: as scripts have left it, even if it is not used
 _saved_paths: set[str] = set()  # of File Output nodes, before any handler has run
 _first_frames: dict[Path, int] = {}  # in which scripts wrote these files
 
@@ -69,6 +69,7 @@ def forget_file() -> None:
     """Begin anew, as a file was opened."""
     _remove_handlers()
     _chosen_paths.clear()
+    _seen_paths.clear()
     _named_paths.update((one.name, one.render.filepath) for one in bpy.data.scenes)
     _first_frames.clear()
     _saved_paths.clear()
@@ -167,6 +168,7 @@ class _Renders:
         self._depth = 0  # also 0 while earlier frames are evaluated
         self._own_path = ""
         self._paths_before: list[str] = []
+        self._frame_changes = 0  # that are going on; scripts may cause one within another
         self._overridden: list[tuple[Any, str]] = []  # output paths, with their values
         self._frame = 0
 
@@ -184,9 +186,13 @@ class _Renders:
             return
         self._files = _script_files()
         self._files.checkout = self._places.checkout
-        for first, last in _GROUPS:
-            _add(first, self._before, at=0)
-            _add(last, partial(self._after, event=last))
+        _add("frame_change_pre", self._before_change, at=0)
+        _add("frame_change_pre", self._after_change)  # before the scene is evaluated
+        _add("frame_change_pre", self._before_change)  # for drivers, too
+        _add("frame_change_post", self._after_change)
+        for event in _AROUND_PICTURES:
+            _add(event, self._before, at=0)
+            _add(event, partial(self._after, event=event))
         for event in _ENDS:
             _add(event, self._before, at=0)
         for event in ("render_init", *_ENDS):  # the file may have been opened after the call
@@ -211,7 +217,23 @@ class _Renders:
                 self._files.begin()
         self._before(scene)
 
+    def _before_change(self, scene: Any) -> None:
+        self._before(scene)
+        self._frame_changes += 1
+        _show_artists_path(scene)
+
+    def _after_change(self, scene: Any) -> None:
+        _show_real_paths()
+        path, before = scene.render.filepath, self._paths_before
+        if before and before[-1] != path == _artists_path(scene):  # no change, as scripts see it
+            scene.render.filepath = before[-1]
+        self._after(scene, "frame_change")
+        self._frame_changes = max(0, self._frame_changes - 1)
+        if self._frame_changes:
+            _show_artists_path(scene)
+
     def _before(self, scene: Any) -> None:
+        _show_real_paths()
         if not self._paths_before:
             held = bpy.app.driver_namespace.get("farm overrides", {}).values()
             self._overridden = [(one, one.read()) for one in held if one]
@@ -266,6 +288,12 @@ class _Renders:
     def _follow_path(self, scene: Any, before: str, event: str) -> str:
         """Return the output path to go on with, after a script has set one."""
         path, root = _slashes(scene.render.filepath), _escape(self._places.outputs)
+        # Earlier frames are evaluated with a temporary folder.
+        is_temporary = not self._depth and path.startswith(_slashes(os.path.dirname(before)))
+        if not is_temporary and (event != "render_init" or scene.name not in _seen_paths):
+            is_ours = root and path.startswith(root)
+            seen = self._places.for_artist(path) if is_ours else scene.render.filepath
+            _seen_paths[scene.name] = seen
         if kind := self._places.rules.get("fixed"):
             # Blender names a video before its first frame.
             if kind == "image" or (kind == "video" and event == "render_init"):
@@ -276,8 +304,6 @@ class _Renders:
             return before
         if event == "render_init" and scene.name in _chosen_paths:
             return before  # each call to render repeats this event, which an animation has once
-        # Earlier frames are evaluated with a temporary folder.
-        is_temporary = not self._depth and path.startswith(_slashes(os.path.dirname(before)))
         if event != "render_init" and not is_temporary:
             _chosen_paths[scene.name] = path.replace(root, _OUTPUTS) if root else path
         return self._places.for_blender(scene.render.filepath) if self._depth else before
@@ -329,6 +355,40 @@ class _Renders:
                 _say(f"One file for all frames: {path.name}")
 
 
+def _artists_path(scene: Any) -> str | None:
+    return _seen_paths.get(scene.name, _named_paths.get(scene.name))
+
+
+def _show_artists_path(scene: Any) -> None:
+    """Let scripts read the artist's output path until they set one, without changing the scene.
+
+    They may write it into the picture. The path on this machine means nothing to people.
+    """
+    render, real, own = scene.render, scene.render.filepath, _artists_path(scene)
+    read = bpy.types.bpy_struct.__getattribute__
+
+    def frame_path(**arguments: Any) -> Any:
+        present, render.filepath = read(render, "filepath"), render.filepath
+        try:
+            return read(render, "frame_path")(**arguments)
+        finally:
+            render.filepath = present
+
+    def attribute(settings: Any, name: str) -> Any:
+        if name in shown and settings == render and read(settings, "filepath") == real:
+            return shown[name]
+        return read(settings, name)
+
+    shown = {"filepath": own, "frame_path": frame_path}
+    if own not in (None, real):
+        bpy.types.RenderSettings.__getattribute__ = attribute
+
+
+def _show_real_paths() -> None:
+    if "__getattribute__" in vars(bpy.types.RenderSettings):
+        del bpy.types.RenderSettings.__getattribute__
+
+
 def _handlers(event: str) -> list[Any]:
     return getattr(bpy.app.handlers, event, [])
 
@@ -343,6 +403,7 @@ def _add(event: str, method: Callable[[Any], None], at: int | None = None) -> No
 
 
 def _remove_handlers() -> None:
+    _show_real_paths()
     for handlers in map(_handlers, _EVENTS):
         handlers[:] = [one for one in handlers if not hasattr(one, "comes_after")]
 

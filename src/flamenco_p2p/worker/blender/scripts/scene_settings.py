@@ -113,36 +113,8 @@ def _stamp_file_name(render: Any, text: str) -> None:
     keep_line.forgets_frames = True  # type: ignore[attr-defined]
     bpy.app.handlers.render_pre.append(keep_line)
     if bpy.app.handlers.frame_change_pre or bpy.app.handlers.frame_change_post:
+        bpy.app.handlers.frame_change_pre.append(keep_line)  # early; see `render_outputs`
         bpy.app.handlers.frame_change_post.append(keep_line)
-
-
-def show_own_output_path() -> None:
-    """Let scripts that run before each frame see the output path of the file, as it is now.
-
-    They may write it into the picture. The path on this machine means nothing to people.
-    """
-    own = bpy.context.scene.render.filepath
-    real: list[str] = []
-
-    def show_own(scene: Any, *_: Any) -> None:
-        real.append(scene.render.filepath)
-        scene.render.filepath = own
-
-    def show_real(scene: Any, *_: Any) -> None:
-        nonlocal own
-        if not real:
-            return
-        path = real.pop()
-        after = bpy.app.handlers.frame_change_post  # these also run for earlier frames
-        is_followed = any(hasattr(one, "comes_after") for one in after)
-        if scene.render.filepath == own or scene != bpy.context.scene or not is_followed:
-            scene.render.filepath = path
-        else:  # a script has set it; see `render_outputs`
-            own = scene.render.filepath
-
-    show_own.forgets_frames = show_real.forgets_frames = True  # type: ignore[attr-defined]
-    bpy.app.handlers.frame_change_pre.insert(0, show_own)
-    bpy.app.handlers.frame_change_post.append(show_real)
 
 
 def set_format(name: str) -> bool:

@@ -66,7 +66,7 @@ for text in json.loads(texts):
     one = bpy.data.texts.new("handler.py")
     one.write(text)
     exec(compile(text, "/scene.blend/handler.py", "exec"), {})  # as Blender runs it
-    answers.append([memory["handlers_remember"](), memory["names_a_path"]()])
+    answers.append(memory["handlers_remember"]())
     bpy.app.handlers.frame_change_pre.clear()
     bpy.data.texts.remove(one)
 print("ANSWERS", json.dumps(answers))
@@ -97,6 +97,5 @@ def test_only_handlers_that_follow_the_frames_number_forget_frames(
     ).stdout
     (line,) = (one for one in output.splitlines() if one.startswith("ANSWERS"))
     answers = dict(zip((*FORGET, *MAY_REMEMBER), json.loads(line.split(" ", 1)[1]), strict=True))
-    assert [code for code in FORGET if answers[code][0]] == []
-    assert [code for code in MAY_REMEMBER if not answers[code][0]] == []
-    assert [code for code in FORGET if answers[code][1] != ("filepath" in code)] == []
+    assert [code for code in FORGET if answers[code]] == []
+    assert [code for code in MAY_REMEMBER if not answers[code]] == []
