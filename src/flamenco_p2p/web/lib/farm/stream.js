@@ -4,10 +4,11 @@
  *
  * Each event has an id, and after a break the next connection continues after the last one. What has
  * no place in the farm's log (pictures, task logs) is requested again then; the topic `back` says so.
- * A hidden tab connects only now and then, because browsers limit the connections to one machine.
+ * A tab without a slot (stream-slots.js) connects only now and then, for one event.
  */
 
 import { get } from './api.js';
+import { hasSlot, releaseSlot, takeFreeSlot, takeSlot } from '../browser/stream-slots.js';
 import { farm, applyUpdate, setThumbnails } from './farm.js';
 import { taskId } from '../jobs/tasks.js';
 import { publish, subscribe } from './topics.js';
@@ -16,6 +17,7 @@ const SILENCE_MS = 12_000; // the farm sends something every five seconds
 const RETRY_MS = 500;
 const LOCKED_RETRY_MS = 5000;
 const HIDDEN_MS = 20_000;
+const VISIBLE_MS = 3000; // between the connections of a visible tab without a slot
 const PAGE_SIZE = 10_000;
 
 export const connection = {
@@ -33,8 +35,6 @@ let followedJob = '';
 let source = null;
 let timer = 0;
 let hideTimer = 0;
-/** Whether this is a brief connection of a hidden tab. */
-let isBriefCheck = document.hidden;
 /** Whether events may have been missed that are sent only once. */
 let missedEvents = true;
 let loading = false;
@@ -48,12 +48,26 @@ export function start() {
   });
   document.addEventListener('visibilitychange', () => {
     clearTimeout(hideTimer);
-    isBriefCheck = false;
-    if (document.hidden) hideTimer = window.setTimeout(disconnectWhileHidden, HIDDEN_MS);
-    else if (!source) connect();
+    if (document.hidden) hideTimer = window.setTimeout(releaseSlot, HIDDEN_MS);
+    else resume();
   });
+  addEventListener('storage', () => {
+    if (source && !missedEvents && !hasSlot()) rest();
+  });
+  // A page in the back/forward cache would keep its connection.
+  addEventListener('pagehide', () => {
+    releaseSlot();
+    rest();
+  });
+  for (const type of ['pageshow', 'focus', 'pointerdown']) addEventListener(type, resume);
   addEventListener('online', connect);
-  connect();
+  resume();
+}
+
+/** Connect, as this tab is being used. */
+function resume() {
+  if (!document.hidden) takeSlot();
+  if (!source) connect();
 }
 
 function follow() {
@@ -64,6 +78,7 @@ function follow() {
 function connect() {
   source?.close();
   clearTimeout(timer);
+  if (!document.hidden) takeFreeSlot();
   missedEvents = true;
   lastMessageAt = Date.now();
   followedJob = farm.tasks?.job ?? '';
@@ -77,7 +92,7 @@ function connect() {
       publish('connection');
     }
     if (missedEvents && !document.hidden) catchUp();
-    if (isBriefCheck && document.hidden) disconnectWhileHidden();
+    if (!hasSlot()) rest();
   };
   source.onerror = () => {
     if (source?.readyState === EventSource.CLOSED) get('/api/p2p/v1/access').catch(noteLockedOut); // refused, not broken
@@ -104,23 +119,20 @@ function reconnectSoon() {
   }
 }
 
-/** Disconnect while the tab is hidden; connect briefly now and then. */
-function disconnectWhileHidden() {
+/** Leave the connection to other tabs for a while. */
+function rest() {
   source?.close();
   source = null;
   clearTimeout(timer);
-  timer = window.setTimeout(() => {
-    isBriefCheck = true;
-    connect();
-  }, HIDDEN_MS);
+  timer = window.setTimeout(connect, document.hidden ? HIDDEN_MS : VISIBLE_MS);
 }
 
 /** Request what may have been missed and is sent only once. */
 function catchUp() {
   missedEvents = false;
   const { tasks } = farm;
-  get('/api/p2p/v1/stills').then(({ stills }) => setThumbnails(stills), ignoreError);
-  if (tasks?.isComplete) void loadThumbnails(tasks);
+  get('/api/p2p/v1/stills').then(({ stills }) => setThumbnails(stills), catchUpLater);
+  if (tasks && !tasks.stale) void loadThumbnails(tasks);
   publish('back');
 }
 
@@ -128,11 +140,14 @@ function catchUp() {
 const loadThumbnails = (tasks) =>
   get(`/api/p2p/v1/jobs/${tasks.job}/stills`).then(({ stills }) => {
     tasks.setThumbnails(stills);
+    tasks.areThumbnailsKnown = true;
     publish('tasks');
-  }, ignoreError);
+  }, catchUpLater);
 
-/** After an error the connection breaks, too, and the next one requests everything again. */
-function ignoreError() {}
+/** Try again with the next event. @param {import('./api.js').FarmError} error */
+function catchUpLater({ isTemporary }) {
+  missedEvents ||= isTemporary;
+}
 
 /** Request all tasks of the open job, page by page. */
 async function loadTasks() {

@@ -31,6 +31,9 @@ export class Tasks {
     this.updatedAt = new Map();
     /** When the thumbnail of each frame was made. @type {Map<number, number>} */
     this.thumbnails = new Map();
+    /** The task that made each of them. @type {Map<number, number>} */
+    this.thumbnailTasks = new Map();
+    this.areThumbnailsKnown = false;
     /** @type {Frames | null} */
     this.frameIndex = null;
   }
@@ -59,8 +62,10 @@ export class Tasks {
 
   /** @param {[number, number, number][]} thumbnails frame, task, instant */
   setThumbnails(thumbnails) {
-    for (const [frame, , at] of thumbnails) {
-      if ((this.thumbnails.get(frame) ?? 0) < at) this.thumbnails.set(frame, at);
+    for (const [frame, task, at] of thumbnails) {
+      if ((this.thumbnails.get(frame) ?? 0) >= at) continue;
+      this.thumbnails.set(frame, at);
+      this.thumbnailTasks.set(frame, task);
     }
   }
 
