@@ -92,6 +92,11 @@ const JOB_TYPE = {
       description: "The library from which the scene is linked, as others may have the same name",
     },
     {
+      key: "view_settings", type: "string", required: false, visible: "hidden",
+      eval: "'|'.join(str(getattr(C.scene.view_settings, name)) for name in ('view_transform', 'look', 'exposure', 'gamma'))",
+      description: "View transform, look, exposure and gamma, with which the page shows EXR files",
+    },
+    {
       key: "shown_file", type: "string", required: false, visible: "hidden",
       eval: "f'File {bpy.data.filepath}'.encode(errors='replace').decode() if C.scene.render.use_stamp_filename else ''",
       description: "The file name for the metadata, and to burn into the frames, if the scene does so",

@@ -14,7 +14,15 @@ from downloads import conda_forge
 
 ROOT = Path(__file__).parent.parent
 FOLDER = Path(sys.prefix) / "linters"
-SCRIPTS = ("src/flamenco_p2p/web/pages/quit.js",)
+SCRIPTS = (
+    "src/flamenco_p2p/web/pages/quit.js",
+    "src/flamenco_p2p/web/elements/add-machine.js",
+    "src/flamenco_p2p/web/elements/frames/full-frame.js",
+    "src/flamenco_p2p/web/elements/frames/job-video.js",
+    "src/flamenco_p2p/web/elements/frames/zoom-canvas.js",
+    "src/flamenco_p2p/web/lib/browser/stream-slots.js",
+    "src/flamenco_p2p/web/lib/jobs/full-picture.js",
+)
 """Add each new module here."""
 TYPES = ("--noEmit", "--allowJs", "--strict", "--target", "esnext", "--module", "preserve")
 

@@ -27,7 +27,7 @@ from flamenco_p2p.api.middleware.roles import Gate
 from flamenco_p2p.api.operations.definition import EVENT_STREAM
 from flamenco_p2p.api.operations.table import ARTIFACT_ROUTE, OPERATIONS, PAGES
 from flamenco_p2p.api.pages import farm_page, icons_and_redirects
-from flamenco_p2p.api.request_context import FARM, STORAGE_CHECKS, Farm, responding
+from flamenco_p2p.api.request_context import CONVERTING, FARM, STORAGE_CHECKS, Farm, responding
 from flamenco_p2p.api.response_cache import RESPONSE_CACHE, ResponseCache
 from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.farm.errors import InternalError
@@ -71,7 +71,7 @@ def make_app(farm: Farm) -> web.Application:
         handler_args={"access_log": None, "auto_decompress": False},
     )
     app[FARM], app[READ_ONLY_VISITORS], app[RESPONSE_CACHE] = farm, visitors, ResponseCache()
-    app[STORAGE_CHECKS] = StorageChecks()
+    app[STORAGE_CHECKS], app[CONVERTING] = StorageChecks(), asyncio.Lock()
     for operation in OPERATIONS:
         name, path = operation.operation_id, route_of(operation.path)
         handle = handler(operation.handler)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import ipaddress
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -111,6 +112,8 @@ class Farm(Struct, frozen=True, kw_only=True):
 
 FARM: web.AppKey[Farm] = web.AppKey("farm", Farm)
 STORAGE_CHECKS: web.AppKey[StorageChecks] = web.AppKey("storage_checks", StorageChecks)
+CONVERTING: web.AppKey[asyncio.Lock] = web.AppKey("converting", asyncio.Lock)
+"""Held while Blender converts a picture: a node starts only one for all its pages."""
 
 
 def max_long_poll_s(farm: Farm) -> float:

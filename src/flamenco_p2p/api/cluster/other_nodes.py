@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from contextlib import suppress
 from typing import Final
 
 import aiohttp
 from aiohttp import hdrs, web
+from yarl import URL
 
 from flamenco_p2p.api.cluster.load_history import NODE_CLIENT
-from flamenco_p2p.api.middleware.manager_client import relayed_body
+from flamenco_p2p.api.middleware.manager_client import relayed_body, response_headers
 from flamenco_p2p.api.request_context import FARM, read_body
+from flamenco_p2p.api.streaming import disconnect, send_chunks
 from flamenco_p2p.client.lines import NotAMember
+from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown, WrongNode
-from flamenco_p2p.farm.ids import parse_id
+from flamenco_p2p.farm.ids import format_id, parse_id
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 
 CONNECT_TIMEOUT_S: Final = 2.0
@@ -54,3 +59,32 @@ async def forward_to_node(request: web.Request, url: str) -> web.Response:
         raise TemporarilyUnavailable(
             "That machine does not answer.", remedy="Check whether it is switched on."
         ) from error
+
+
+async def first_success(
+    request: web.Request, nodes: Iterable[NodeView]
+) -> web.StreamResponse | None:
+    """Ask one node after the other, and stream the first answer that is no error."""
+    if ADDRESSEE_HEADER in request.headers:  # a node asks, and tries the others itself
+        return None
+    timeout = aiohttp.ClientTimeout(sock_read=COMMAND_TIMEOUT_S, sock_connect=CONNECT_TIMEOUT_S)
+    part = {"Range": request.headers[hdrs.RANGE]} if hdrs.RANGE in request.headers else {}
+    response = None
+    for node in nodes:
+        url = URL(node.url.rstrip("/") + request.rel_url.raw_path_qs, encoded=True)
+        headers = part | {ADDRESSEE_HEADER: format_id(node.id), "Accept-Encoding": "identity"}
+        with suppress(aiohttp.ClientError, OSError):
+            async with request.app[FARM].lock.lines.request(
+                request.app[NODE_CLIENT], request.method, url, headers=headers, timeout=timeout
+            ) as answer:
+                if not answer.ok:
+                    continue
+                response = web.StreamResponse(
+                    status=answer.status, headers=response_headers(answer)
+                )
+                await send_chunks(request, response, answer.content.iter_any(), COMMAND_TIMEOUT_S)
+                return response
+        if response is not None:
+            disconnect(request)
+            break
+    return response

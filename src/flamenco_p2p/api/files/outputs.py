@@ -43,7 +43,7 @@ _VIDEO_TYPES: Final = {
     ".mp4": "video/mp4", ".webm": "video/webm", ".mkv": "video/x-matroska",
     ".mov": "video/quicktime", ".ogv": "video/ogg",
 }  # fmt: skip
-_CONTENT_TYPES: Final = _IMAGE_TYPES | _VIDEO_TYPES
+CONTENT_TYPES: Final = _IMAGE_TYPES | _VIDEO_TYPES
 
 
 async def fetch_job_outputs(request: web.Request) -> MadeFiles:
@@ -103,12 +103,12 @@ def _render_output(details: ResultDetails) -> MadeFile:
         url=f"/api/p2p/v1/tasks/{format_task_id(task)}/outputs/{quote(file.path, safe='')}",
         at=details.at_ms,
     )
-    if (frame := _frame_number(file.path, details.frames)) is not None:
+    if (frame := frame_number(file.path, details.frames)) is not None:
         output.frame = frame
     return output
 
 
-def _frame_number(path: str, frames: str) -> int | None:
+def frame_number(path: str, frames: str) -> int | None:
     """Return the frame that a file shows; None for videos and other files."""
     name = PurePosixPath(path)
     number = split_number(name.name).number
@@ -132,7 +132,7 @@ async def fetch_output(request: web.Request) -> web.StreamResponse:
     await ensure_local(farm, file.path, file.blob)
     response = blob_response(request, file.blob, start, stop)
     name = PurePosixPath(file.path)
-    content_type = _CONTENT_TYPES.get(name.suffix.lower())
+    content_type = CONTENT_TYPES.get(name.suffix.lower())
     disposition = "attachment" if content_type is None else "inline"
     response.headers[hdrs.CONTENT_DISPOSITION] = (
         f"{disposition}; filename*=UTF-8''{quote(name.name)}"

@@ -139,12 +139,12 @@ class ManagerClient:
         if _is_short_response(answer):
             body = await relayed_body(answer, self._cluster, forwarded.manager.id)
             short = web.Response(body=body, status=answer.status)
-            short.headers.update(_response_headers(answer))
+            short.headers.update(response_headers(answer))
             if body:  # it may have changed
                 short.headers[hdrs.CONTENT_LENGTH] = str(len(body))
             await self._wait_until_applied(answer)
             return short
-        response = web.StreamResponse(status=answer.status, headers=_response_headers(answer))
+        response = web.StreamResponse(status=answer.status, headers=response_headers(answer))
         forwarded.response = response
         await response.prepare(forwarded.request)
         async for chunk in answer.content.iter_any():
@@ -234,7 +234,8 @@ def _is_short_response(answer: aiohttp.ClientResponse) -> bool:
     return answer.status in (204, 304) or (length is not None and length <= CHUNK_BYTES)
 
 
-def _response_headers(answer: aiohttp.ClientResponse) -> dict[str, str]:
+def response_headers(answer: aiohttp.ClientResponse) -> dict[str, str]:
+    """Return the headers of another node's answer that are passed on."""
     return {
         name: value
         for name, value in answer.headers.items()

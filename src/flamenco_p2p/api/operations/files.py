@@ -17,6 +17,7 @@ from flamenco_p2p.wire.files.shaman import (
     ShamanRequirementsResponse,
     ShamanSingleFileStatus,
 )
+from flamenco_p2p.wire.files.thumbnails import Pictures
 from flamenco_p2p.wire.files.transferred_files import (
     FramesFolder,
     Holdings,
@@ -63,6 +64,20 @@ JOB_FILES: Final[tuple[Operation, ...]] = (
               "%2F.",
               {200: BYTES, 206: BYTES, 404: Error, 416: Error, 503: Error},
               routing=RoutingPolicy.FRESH_REPLICA, role=Role.LOOK),
+    Operation("files.pictures.fetch_pictures", "GET", "/api/p2p/v1/tasks/{task_id}/pictures",
+              "List the images of one frame of a task, copied or in a shared folder.",
+              {200: Pictures, 404: Error},
+              query={"frame": "The frame; without it, the task's videos are listed."},
+              role=Role.LOOK),
+    Operation("files.pictures.fetch_picture", "GET", "/api/p2p/v1/tasks/{task_id}/pictures/{path}",
+              "Get an image or a video for a browser. Formats such as EXR are converted to PNG; "
+              "then the header `X-Picture` has `passes`, `pass` and `view` as JSON.",
+              {200: BYTES, 206: BYTES, 404: Error, 503: Error},
+              query={"frame": "The frame, as for the list.",
+                     "version": "The `version` in the list; with it, the answer may be cached.",
+                     "pass": "The pass to convert; the combined one if there is no such pass.",
+                     "exposure": "Stops to add when converting, -20 to 20."},
+              role=Role.LOOK),
     Operation("files.transfer_status.forget_lost_folder", "DELETE",
               "/api/p2p/v1/jobs/{job_id}/lost-folder",
               "Stop warning that a folder with some of the job's results has disappeared; only for "

@@ -63,3 +63,23 @@ class NewThumbnails(Struct, frozen=True, kw_only=True):
     """Thumbnails that a worker uploads together."""
 
     thumbnails: list[NewThumbnail]
+
+
+class Picture(Struct, frozen=True, kw_only=True):
+    """An image in full size, or a video. `version` changes with its content.
+
+    `converted`: `url` has a PNG that Blender makes of it. `changed`: it lies in a shared folder,
+    and was written after its task.
+    """
+
+    name: str
+    url: str
+    version: str
+    converted: bool
+    changed: bool
+
+
+class Pictures(Struct, frozen=True, kw_only=True):
+    """The images of one frame, the main one first; or the videos of a task."""
+
+    pictures: list[Picture]

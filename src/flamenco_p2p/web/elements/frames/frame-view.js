@@ -1,11 +1,13 @@
 // @ts-check
 /**
  * The shown frame of the open job in large, with a player and a comparison with another job of the
- * same file.
+ * same file. A click opens it in full size.
  *
  * Until people select a frame, the view follows the newest one.
  */
 
+import './full-frame.js';
+import './job-video.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../lib/html.js';
@@ -14,21 +16,34 @@ import { frameText, runningWork, workOn } from '../../lib/machines/machines.js';
 import { Component } from '../../lib/component.js';
 import { route } from '../../lib/browser/route.js';
 import { stepWithKeys, shownFrame, showFrame } from '../../lib/jobs/shown-frame.js';
-import { NO, taskId } from '../../lib/jobs/tasks.js';
+import { NAME, NO, STATUS, taskId } from '../../lib/jobs/tasks.js';
+import { titleOf } from '../../lib/jobs/summary.js';
 import { formatTime } from '../../lib/format.js';
 import { thumbnailUrl } from './thumbnail.js';
+
+/** @typedef {import('../../lib/jobs/full-picture.js').Source} Source */
 
 const AHEAD = 12; // pictures that are loaded in advance
 
 class FrameView extends Component {
   #playing = 0;
-  #next = 0;
+  /** The frame in whose place the video plays, as from `place`. */
+  #videoAt = '';
   #isComparing = false;
-  #comparedWith = ''; // the id of a job; "": the last one before
+  #comparedWith = ''; // the id of a job; "": the last one before that has the frame
   #split = 50; // percent
 
   get topics() {
     return ['route', 'shown-frame', 'thumbnails', 'tasks', 'work', 'clock'];
+  }
+
+  get #fullFrame() {
+    return /** @type {import('./full-frame.js').FullFrame | null} */ (this.querySelector('full-frame'));
+  }
+
+  connectedCallback() {
+    super.connectedCallback();
+    this.listen(document, 'visibilitychange', () => this.#videoAt && this.#toggleVideo()); // it occupies a connection
   }
 
   disconnectedCallback() {
@@ -39,47 +54,69 @@ class FrameView extends Component {
   draw() {
     const job = farm.jobs.get(route.id);
     const { frame, followsNewest: follows } = shownFrame();
-    const newest = farm.thumbnails.get(route.id);
-    const at = frame === null ? undefined : (farm.tasks?.thumbnails.get(frame) ?? (follows ? newest?.at : undefined));
-    const url = at === undefined || frame === null ? '' : thumbnailUrl(route.id, frame, at);
-    const frameIndex = frame === null ? -1 : (farm.tasks?.indexOfFrame(frame) ?? -1);
-    const isRendering = frameIndex >= 0 && farm.tasks?.statusAt(frameIndex) === 'active';
-    const progress = isRendering && farm.tasks ? frameText(workOn(taskId(route.id, farm.tasks.rows[farm.tasks.frames.rows[frameIndex]][NO]))) : '';
+    const own = sourceOf(frame);
+    const url = own?.preview;
     const versions = job ? otherVersions(job) : [];
-    const other = versions.find(({ id }) => id === this.#comparedWith) ?? versions[0];
-    const otherPicture = this.#isComparing && url && other ? this.#otherFrame(other, frame) : '';
+    const { other, source = null, note = '' } = this.#isComparing && own ? this.#compared(versions, own.frame) : {};
     const many = (farm.tasks?.thumbnails.size ?? 0) > 1;
-    return html`<figure ?data-empty=${!url} tabindex="0" aria-label="Frame: arrow keys step, Space plays" style:--wiped=${`${this.#split}%`}
-        @keydown=${(/** @type {KeyboardEvent} */ event) => this.#onKey(event)}
-        @pointermove=${(/** @type {PointerEvent} */ event) => otherPicture && this.#moveSplit(event)}>
-        ${url
-          ? html`<img src=${url} alt=${`Frame ${frame} of ${job?.name ?? ''}`} draggable="false">`
-          : html`<p class="dim">${frame === null ? firstProgress() || (job?.tally.done ? 'There are no pictures of these frames.' : 'No frame rendered yet.') : isRendering ? `Frame ${frame} is being rendered${progress ? `: ${progress}` : ''}.` : `There is no picture of frame ${frame}.`}</p>`}
-        ${otherPicture}
+    const video = farm.tasks?.rows.findLast((row) => row[NAME].endsWith('video') && row[STATUS] === 'completed');
+    if (!video || this.#videoAt !== place()) this.#videoAt = '';
+    const opens = own !== null && !this.#videoAt;
+    const comparison = html`<button class="quiet" ?hidden=${!versions.length || !opens} aria-pressed=${String(this.#isComparing)} title="Compare with another job of the same file"
+        @click=${() => ((this.#isComparing = !this.#isComparing), this.redraw())}>Compare</button>
+      ${other && opens ? html`<label class="small">left: <select aria-label="Compare with" @change=${(/** @type {any} */ event) => ((this.#comparedWith = event.target.value), this.redraw())}>
+        ${versions.map((one) => html`<option value=${one.id} .selected=${one === other}>${titleOf(one)}, ${formatTime(Date.parse(one.created))}</option>`)}</select></label>` : ''}`;
+    this.#fullFrame?.update({ name: job ? titleOf(job) : '', frame, own, other: source, note: own ? note : whyNoPicture(frame), comparison });
+    return html`<figure ?data-empty=${!url} ?data-opens=${opens} tabindex="0" aria-label="Frame: arrow keys step, Space plays, Enter shows the full size" style:--wiped=${`${this.#split}%`}
+        @keydown=${(/** @type {KeyboardEvent} */ event) => this.#videoAt || this.#onKey(event)}
+        @click=${(/** @type {MouseEvent} */ event) => opens && this.#open(pointIn(event))}
+        @pointermove=${(/** @type {PointerEvent} */ event) => source && this.#moveSplit(event)}>
+        ${video && this.#videoAt ? html`<job-video task=${taskId(route.id, video[NO])}></job-video>`
+          : url ? html`<img src=${url} alt=${`Frame ${frame} of ${job?.name ?? ''}`} draggable="false">`
+          : html`<p class="dim">${whyNoPicture(frame)}</p>`}
+        ${opens && url && source ? html`<img class="before" src=${source.preview} alt=${`Frame ${frame} of ${other?.name}, the other job`} draggable="false">` : ''}
       </figure>
       <div class="player" role="group" aria-label="Player">
         <button class="quiet" data-quick ?disabled=${!many} aria-pressed=${String(this.#playing > 0)} @click=${() => this.#toggle()}>
           ${this.#playing ? stopMark : playMark}${this.#playing ? 'Stop' : 'Play'}
         </button>
-        <span class="frame-number">${frame === null ? '' : html`Frame <strong>${frame}</strong>`}</span>
-        <button class="quiet" ?hidden=${!other || !url} aria-pressed=${String(this.#isComparing)} title="Compare with another job of the same file"
-          @click=${() => ((this.#isComparing = !this.#isComparing), this.redraw())}>Compare</button>
-        ${otherPicture && other ? html`<input type="range" aria-label="How much of the other job is shown" .value=${String(this.#split)}
+        <button class="quiet" ?hidden=${!video} aria-pressed=${String(this.#videoAt !== '')} @click=${() => this.#toggleVideo()}>Video</button>
+        <span class="frame-number">${frame === null || this.#videoAt ? '' : html`Frame <strong>${frame}</strong>`}</span>
+        <button class="quiet" ?hidden=${!opens} title="Show the frame’s own file, with zoom" @click=${() => this.#open()}>Full size</button>
+        ${comparison}
+        ${opens && source ? html`<input type="range" aria-label="How much of the other job is shown" .value=${String(this.#split)}
             @input=${(/** @type {any} */ event) => ((this.#split = Number(event.target.value)), this.redraw())}>
-          <label class="small">left: <select aria-label="Compare with" @change=${(/** @type {any} */ event) => ((this.#comparedWith = event.target.value), this.redraw())}>
-            ${versions.map(({ id, name, created }) => html`<option value=${id} .selected=${id === other.id}>${name}, ${formatTime(Date.parse(created))}</option>`)}</select></label>
-          <a class="small" href=${`/jobs/${other.id}`}>Open it</a>` : ''}
+          <a class="small" href=${`/jobs/${source.job}`}>Open it</a>` : opens && note ? html`<span class="small dim">${note}</span>` : ''}
         <button class="quiet" ?hidden=${follows} @click=${() => (this.#stop(), showFrame(null))}>Show newest</button>
-      </div>`;
+      </div>
+      <full-frame></full-frame>`;
   }
 
-  /** Return the same frame of another job. @param {import('../../lib/farm/farm.js').Job} other @param {number | null} frame */
-  #otherFrame(other, frame) {
-    const thumbnails = cachedGet(`/api/p2p/v1/jobs/${other.id}/stills`, other.updated).data?.stills ?? [];
-    const thumbnail = thumbnails.find((/** @type {number[]} */ one) => one[0] === frame);
-    return thumbnail
-      ? html`<img class="before" src=${thumbnailUrl(other.id, thumbnail[0], thumbnail[2])} alt=${`Frame ${frame} of ${other.name}, the other job`} draggable="false">`
-      : html`<p class="before dim small">The other job has no picture of this frame.</p>`;
+  /** Return the chosen job, or else the first one that has the frame. @param {import('../../lib/farm/farm.js').Job[]} versions @param {number} frame */
+  #compared(versions, frame) {
+    const chosen = versions.find(({ id }) => id === this.#comparedWith);
+    for (const other of chosen ? [chosen] : versions) {
+      const { data, error } = cachedGet(`/api/p2p/v1/jobs/${other.id}/stills`, farm.thumbnails.get(other.id)?.at);
+      if (!data) return { other: chosen, note: error || 'Loading…' };
+      const [, task, at] = data.stills.find((/** @type {number[]} */ one) => one[0] === frame) ?? [];
+      if (at) return { other, source: { job: other.id, task, frame, at, preview: thumbnailUrl(other.id, frame, at) } };
+    }
+    return { other: chosen, note: versions.length ? `${chosen ? 'That job has no' : 'No other job has a'} picture of frame ${frame}.` : '' };
+  }
+
+  /** @param {number[]} [centre] */
+  #open(centre = [0.5, 0.5]) {
+    const { frame, followsNewest } = shownFrame();
+    if (followsNewest) showFrame(frame); // or the next frame would replace it
+    this.#stop();
+    this.redraw();
+    this.#fullFrame?.open(centre);
+  }
+
+  #toggleVideo() {
+    this.#stop();
+    this.#videoAt = this.#videoAt ? '' : place();
+    this.redraw();
   }
 
   /** @param {PointerEvent} event */
@@ -91,6 +128,7 @@ class FrameView extends Component {
 
   /** @param {KeyboardEvent} event */
   #onKey(event) {
+    if (event.key === 'Enter') return this.#open();
     if (event.key !== ' ') return stepWithKeys(event);
     event.preventDefault();
     this.#toggle();
@@ -103,29 +141,80 @@ class FrameView extends Component {
   }
 
   #stop() {
-    clearInterval(this.#playing);
+    cancelAnimationFrame(this.#playing);
     this.#playing = 0;
   }
 
+  /** The clock decides which frame is due; a picture stays until the next one that exists. */
   #play() {
     const tasks = farm.tasks;
-    if (!tasks) return;
+    if (!tasks || tasks.thumbnails.size < 2) return;
     const rate = Number(farm.jobs.get(route.id)?.settings.fps) || 24;
     const frames = [...tasks.thumbnails.keys()].sort((a, b) => a - b);
+    const step = tasks.frames.frames[1] - tasks.frames.frames[0] || 1;
+    const length = frames[frames.length - 1] + step - frames[0];
     const here = shownFrame();
-    this.#next = here.followsNewest ? 0 : Math.max(0, frames.indexOf(here.frame ?? frames[0]));
-    const load = (/** @type {number} */ index) => {
-      const frame = frames[index % frames.length];
-      new Image().src = thumbnailUrl(tasks.job, frame, /** @type {number} */ (tasks.thumbnails.get(frame)));
-    };
-    for (let index = 0; index < AHEAD; index++) load(this.#next + index);
-    this.#playing = window.setInterval(() => {
+    const offset = here.followsNewest ? 0 : Math.max(0, (here.frame ?? 0) - frames[0]);
+    const began = performance.now();
+    const requested = new Set();
+    const advance = () => {
       if (farm.tasks !== tasks) return this.#stop();
-      showFrame(frames[this.#next % frames.length]);
-      load(this.#next + AHEAD);
-      this.#next++;
-    }, 1000 / rate);
+      const due = frames[0] + ((offset + ((performance.now() - began) * rate) / 1000) % length);
+      const index = frames.findLastIndex((frame) => frame <= due);
+      if (frames[index] !== shownFrame().frame) showFrame(frames[index]);
+      for (const frame of frames.slice(index, index + AHEAD)) {
+        if (!requested.has(frame)) new Image().src = thumbnailUrl(tasks.job, frame, tasks.thumbnails.get(frame) ?? 0);
+        requested.add(frame);
+      }
+      this.#playing = requestAnimationFrame(advance);
+    };
+    this.#videoAt = '';
+    advance();
   }
+}
+
+const place = () => `${route.id}/${shownFrame().followsNewest || shownFrame().frame}`;
+
+/** Return the point of the picture that was clicked, from 0 to 1. @param {MouseEvent} event */
+function pointIn({ target, offsetX, offsetY }) {
+  if (!(target instanceof HTMLImageElement) || !target.naturalWidth) return undefined;
+  const { width, height, naturalWidth, naturalHeight } = target;
+  const scale = Math.min(width / naturalWidth, height / naturalHeight);
+  return [0.5 + (offsetX - width / 2) / (naturalWidth * scale), 0.5 + (offsetY - height / 2) / (naturalHeight * scale)];
+}
+
+/** Return the task and the status of a frame of the open job, if they are known. @param {number} frame */
+function stateOf(frame) {
+  const { tasks } = farm;
+  const index = tasks?.indexOfFrame(frame) ?? -1;
+  return tasks && index >= 0 ? { task: tasks.rows[tasks.frames.rows[index]][NO], status: tasks.statusAt(index) } : null;
+}
+
+/** Return where the pictures of a rendered frame are; it may lack a preview. @param {number | null} frame @returns {Source | null} */
+function sourceOf(frame) {
+  if (frame === null) return null;
+  const newest = farm.thumbnails.get(route.id);
+  const { at = 0, task } = newest?.frame === frame ? newest : { at: farm.tasks?.thumbnails.get(frame), task: farm.tasks?.thumbnailTasks.get(frame) };
+  const state = stateOf(frame);
+  const maker = state?.status === 'completed' ? state.task : task;
+  // A preview arrives before its file, so `at` changes once more then.
+  const isSaved = farm.tasks?.get(maker ?? 0)?.[STATUS] === 'completed';
+  return maker === undefined ? null : { job: route.id, task: maker, frame, at: isSaved ? at : -1, preview: at ? thumbnailUrl(route.id, frame, at) : '' };
+}
+
+/** @param {number | null} frame */
+function whyNoPicture(frame) {
+  const { tasks } = farm;
+  if (!tasks?.isComplete || !tasks.areThumbnailsKnown) return 'Loading…';
+  if (frame === null) {
+    if (tasks.thumbnails.size) return 'Loading…'; // which of them is the newest
+    return firstProgress() || (farm.jobs.get(route.id)?.tally.done ? 'There are no pictures of these frames.' : 'No frame rendered yet.');
+  }
+  const state = stateOf(frame);
+  if (state?.status === 'completed') return `Frame ${frame} has no preview. Click to see it in full size.`;
+  if (state?.status !== 'active') return `There is no picture of frame ${frame}.`;
+  const progress = frameText(workOn(taskId(route.id, state.task)));
+  return `Frame ${frame} is being rendered${progress ? `: ${progress}` : ''}.`;
 }
 
 /** Return how far the first frames of the open job are, if machines report it. */

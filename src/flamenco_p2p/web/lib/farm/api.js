@@ -45,6 +45,13 @@ export async function get(path) {
   return parseResponse(await fetchOrThrow(path, { headers: positionHeader(), signal: AbortSignal.timeout(TIMEOUT_MS) }));
 }
 
+/** Return a successful response, however long it takes. @param {string} path @param {AbortSignal} signal */
+export async function getFile(path, signal) {
+  const response = await fetchOrThrow(path, { signal });
+  if (!response.ok) await parseResponse(response);
+  return response;
+}
+
 /**
  * Return a part of a file, the position where it ends, and the file's size; the last bytes if `from` is
  * negative; null if there is no more.

@@ -42,7 +42,7 @@ function problems(job) {
   const { blocklist: blocked = [], warnings = [] } = details ?? {};
   const remarks = newRemarks(details);
   if (error) return html`<p>${error}</p>`;
-  if (!data) return html`<p class="dim">Loading…</p>`;
+  if (!data || (!details && !data.errors.length)) return html`<p class="dim">Loading…</p>`;
   const undelivered = deliveryProblem(job);
   if (!undelivered && ![data.errors, blocked, warnings, remarks].some(({ length }) => length)) return html`<p class="nothing">No problems in this job.</p>`;
   return html`<ul class="problems">${undelivered ? deliveryItem(undelivered) : ''}${each(data.errors, stableKeys(job.id), (/** @type {any} */ one) => problem(job, one))}</ul>

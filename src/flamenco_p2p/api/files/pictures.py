@@ -1,0 +1,194 @@
+"""Handlers that give a page the frames in full size, and the videos.
+
+The node that is asked fetches a copied file, or reads a shared one, and lets its Blender convert
+what browsers cannot show. If it lacks the shared folder or Blender, it asks other nodes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path, PurePosixPath
+from typing import Final, NamedTuple
+from urllib.parse import quote, urlencode
+
+from aiohttp import hdrs, web
+from msgspec import json
+
+from flamenco_p2p.api.cluster.other_nodes import first_success
+from flamenco_p2p.api.files.outputs import CONTENT_TYPES, ensure_local, frame_number
+from flamenco_p2p.api.operations.query_parameters import parse_number
+from flamenco_p2p.api.request_context import (
+    CONVERTING,
+    FARM,
+    Farm,
+    client_disconnected,
+    task_in_path_or_404,
+)
+from flamenco_p2p.api.streaming import FileResponse
+from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
+from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.rules.frames.blender_arguments import frames_of_task, render_commands_of_task
+from flamenco_p2p.rules.frames.output_paths import expected_image_paths, is_image, is_video
+from flamenco_p2p.rules.frames.video_inputs import VIDEO_COMMAND
+from flamenco_p2p.wire.files.thumbnails import Picture, Pictures
+from flamenco_p2p.worker.blender.picture_conversion import Conversion, convert
+from flamenco_p2p.worker.programs import BlenderProgram, find_blenders
+
+_FOR_BROWSERS: Final = (".png", ".jpg", ".jpeg", ".webp", ".bmp", ".avif")
+_MAX_STOPS: Final = 20
+_MAX_ASKED: Final = 3
+_CLOCKS_DIFFER_MS: Final = 60_000  # those of the manager and of a file server
+
+
+class _File(NamedTuple):
+    name: str
+    version: str
+    place: Blob | Path
+    changed: bool = False
+
+
+async def fetch_pictures(request: web.Request) -> Pictures | web.StreamResponse:
+    """GET /api/p2p/v1/tasks/{task_id}/pictures?frame=…"""
+    task, job = await request.app[FARM].manager.job_control.task(task_in_path_or_404(request))
+    if not (files := await _files(request, task, job)):
+        return await _ask_others(request, task, _not_found(job))
+
+    def describe(file: _File) -> Picture:
+        query = urlencode({"frame": request.query.get("frame", ""), "version": file.version})
+        return Picture(
+            name=file.name,
+            url=f"{request.path}/{quote(file.name, safe='')}?{query}",
+            version=file.version,
+            converted=_needs_blender(file.name),
+            changed=file.changed,
+        )
+
+    return Pictures(pictures=[describe(file) for file in files])
+
+
+async def fetch_picture(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/tasks/{task_id}/pictures/{path}?frame=…&pass=…&exposure=…"""
+    farm, name, exposure = request.app[FARM], request.match_info["path"], _exposure(request)
+    task, job = await farm.manager.job_control.task(task_in_path_or_404(request))
+    file = next((one for one in await _files(request, task, job) if one.name == name), None)
+    if file is None:
+        return await _ask_others(request, task, _not_found(job))
+    stays = request.query.get("version") == file.version
+    headers = {
+        "Cache-Control": "private, max-age=604800, immutable" if stays else "no-cache",
+        "X-Content-Type-Options": "nosniff",
+    }
+    if not _needs_blender(name):
+        kind = CONTENT_TYPES.get(PurePosixPath(name).suffix.lower(), "application/octet-stream")
+        return FileResponse(await _path(farm, file), headers=headers | {hdrs.CONTENT_TYPE: kind})
+    if (blender := await _newest_blender(farm)) is None:
+        no_blender = TemporarilyUnavailable(
+            f"Only Blender can show “{name}”.", remedy="Start a machine that has it."
+        )
+        return await _ask_others(request, task, no_blender)
+    view = str(json.decode(job.spec.settings).get("view_settings", ""))
+    wanted = Conversion(
+        await _path(farm, file), name, request.query.get("pass", ""), exposure, view
+    )
+    async with request.app[CONVERTING]:
+        if client_disconnected(request):  # the page has gone on to another frame
+            return web.Response(status=204)
+        png, headers["X-Picture"] = await convert(blender, wanted)
+    return web.Response(body=png, content_type="image/png", headers=headers)
+
+
+def _needs_blender(name: str) -> bool:
+    return is_image(name) and not name.lower().endswith(_FOR_BROWSERS)
+
+
+def _exposure(request: web.Request) -> float:
+    with suppress(ValueError):
+        if abs(stops := float(request.query.get("exposure", "0"))) <= _MAX_STOPS:
+            return stops
+    raise Refused(f"`exposure` must be a number from -{_MAX_STOPS} to {_MAX_STOPS}.")
+
+
+def _not_found(job: Job) -> Unknown:
+    if job.spec.checkout is None:
+        return Unknown("The file was not found in the job's output folder.")
+    return Unknown("The farm has no such file yet.")
+
+
+async def _path(farm: Farm, file: _File) -> Path:
+    if isinstance(file.place, Path):
+        return file.place
+    await ensure_local(farm, file.name, file.place)
+    return Path(farm.blobs.path(file.place))
+
+
+async def _newest_blender(farm: Farm) -> BlenderProgram | None:
+    worker = farm.worker()
+    programs = (worker.found_programs if worker else None) or await find_blenders()
+    return max(programs.blenders, key=lambda one: one.version, default=None)
+
+
+async def _ask_others(request: web.Request, task: Task, error: FarmError) -> web.StreamResponse:
+    """Return the answer of a machine that renders, preferably the task's own. Raises `error`."""
+    farm = request.app[FARM]
+    workers = sorted(
+        farm.manager.live_state.workers.values(),
+        key=lambda one: (one.id != task.worker, not one.blenders),
+    )
+    online = {one.id: one for one in farm.cluster.view().nodes if one.online and one.url}
+    online.pop(farm.node_id, None)
+    nodes = [online.pop(one.node) for one in workers if one.node and one.node in online]
+    if (response := await first_success(request, nodes[:_MAX_ASKED])) is None:
+        raise error
+    return response
+
+
+async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
+    """Return the images of the query's frame, its own before those of nodes; else the videos."""
+    farm, text = request.app[FARM], request.query.get("frame", "")
+    frame = parse_number(text) if text else None
+    if text and frame is None:
+        raise Refused("`frame` must be a number.")
+    stems = list(_expected_stems(task, frame))
+    frames = frames_of_task(task.commands)
+    files = [
+        _File(one.path, one.sha, one.blob)
+        async for page in farm.manager.files.output_pages(task.key)
+        for one in page
+        if frame_number(one.path, frames) == frame
+    ]
+    if job.spec.checkout is None and task.worker is not None:
+        for stem in stems:
+            path = Path(farm.manager.settings.variables.expand(stem, platform=farm.platform))
+            files += await asyncio.to_thread(_shared_files, path, task)
+    own = tuple(stem.removeprefix("{outputs}/") for stem in stems)
+    fitting = (one for one in files if (is_video if frame is None else is_image)(one.name))
+    return sorted(fitting, key=lambda one: (not one.name.startswith(own), one.name))
+
+
+def _expected_stems(task: Task, frame: int | None) -> Iterator[str]:
+    """Yield where a task saves a frame or else its video, without the extension."""
+    if frame is None:
+        for command in json.decode(task.commands):
+            if command["name"] == VIDEO_COMMAND:
+                yield str(command["parameters"].get("outputFile")).rpartition(".")[0]
+        return
+    for command, *_ in render_commands_of_task(task.commands):
+        if frame in command.frames and (pattern := command.options.get("output")):
+            yield expected_image_paths(pattern, [frame])[frame]
+
+
+def _shared_files(stem: Path, task: Task) -> list[_File]:
+    """Return the files with this stem, also those of stereo views. Blocks."""
+    files, name = [], re.compile(rf"{re.escape(stem.name)}(_[LR])?\.\w+")
+    with suppress(OSError, ValueError):
+        for path in stem.parent.iterdir() if stem.is_absolute() else ():
+            if name.fullmatch(path.name) and path.is_file() and not path.is_symlink():
+                status = path.stat()
+                changed = status.st_mtime * 1000 > task.updated_ms + _CLOCKS_DIFFER_MS
+                version = f"{status.st_mtime_ns}-{status.st_size}"
+                files.append(_File(path.name, version, path, changed))
+    return files

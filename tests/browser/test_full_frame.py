@@ -1,0 +1,215 @@
+"""Frames are judged with a link to a locked farm, on a node that has neither them nor Blender."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import json
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
+
+import pytest
+from PIL import Image, ImageChops
+from playwright.sync_api import expect
+
+from flamenco_p2p.api.files import pictures
+from flamenco_p2p.worker.blender.picture_conversion import Conversion, convert
+from flamenco_p2p.worker.programs import Programs, find_blenders
+from tests.browser.accessibility import serious_violations
+from tests.browser.farm import eventually
+from tests.browser.tabs import follow_link
+from tests.browser.test_access import REFUSED
+from tests.integration.api.node_in_a_thread import NodeInAThread
+from tests.integration.locked.farms import ELSEWHERE
+from tests.integration.studio import Studio, save_scene
+
+pytestmark = pytest.mark.blender
+
+SIZE = (1001, 41)  # wider than a preview
+SCENE = f"""
+scene.render.resolution_x, scene.render.resolution_y = {SIZE}
+scene.render.resolution_percentage, scene.render.fps, scene.render.dither_intensity = 100, 10, 0
+scene.view_settings.view_transform, scene.view_settings.exposure = 'Standard', 1
+scene.view_layers[0].use_pass_z = True
+"""
+
+
+def in_thread(function, *arguments):
+    with ThreadPoolExecutor(1) as pool:  # this thread has Playwright's event loop
+        return pool.submit(function, *arguments).result()
+
+
+@pytest.fixture(scope="module")
+def shots(farm, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("shots")
+    save_scene(folder / "shot.blend", SCENE)
+    terminal = Studio(farm.url)
+    terminal.data_dir = farm.folder / "anna"
+    options = {
+        "passes": ("--frames", "1", "--set", "format=OPEN_EXR_MULTILAYER", "--set", "fps=0"),
+        "dark": ("--frames", "1", "--override", "view_settings.exposure=-1", "--set", "fps=0"),
+        "still": ("--still", "--frames", "7", "--set", "in_one_piece=true"),
+        "film": ("--frames", "1,2,10"),
+    }
+    for name, more in options.items():
+        named = ("--name", name, "--output", folder / name)
+        in_thread(terminal.run, "submit", folder / "shot.blend", *named, *more)
+    terminal.jobs.clear()
+    terminal.close()
+    shared = {"blendfile": str(folder / "shot.blend"), "folder": str(folder / "shared")}
+    farm.submit("shared", "1-2", pretty=True, **shared)
+    jobs = {one["name"]: one["id"] for one in farm.ask("GET", "/api/v3/jobs")["jobs"]}
+    eventually(lambda: all(farm.job(job)["status"] == "completed" for job in jobs.values()))
+
+    def file(job, name="*1.png"):
+        eventually(lambda: any((folder / job).rglob(name)))
+        return next((folder / job).rglob(name))
+
+    joining = {"solo": False, "discovery": False, "join": (farm.url,), "farm": "Lantern Studio"}
+    with pytest.MonkeyPatch.context() as patch, NodeInAThread(folder / "nas", **joining) as nas:
+        patch.setattr(pictures, "find_blenders", lambda: asyncio.sleep(0, Programs()))
+        eventually(lambda: nas.farm.manager.live_state.workers)
+        in_thread(terminal.run, "lock", "--yes")
+        link = farm.ask("POST", "/api/p2p/v1/access/links", {"name": "Maria", "role": "look"})
+        url = f"{nas.url}/as/{link['url'].rpartition('/')[2]}"
+        eventually(
+            lambda: get(f"{nas.url}/api/v3/jobs")[0] == 401 and get(f"{url}/api/v3/jobs")[0] == 200
+        )
+        yield SimpleNamespace(url=url, jobs=jobs, file=file)
+
+
+def get(url):
+    try:
+        answer = urllib.request.urlopen(urllib.request.Request(url, headers=ELSEWHERE))  # noqa: S310
+    except urllib.error.HTTPError as error:
+        answer = error
+    with answer:
+        return answer.status, answer.read()
+
+
+@pytest.fixture
+def page(shots, open_tab, desk):
+    page = open_tab(desk, REFUSED, headers=ELSEWHERE)
+    page.goto(shots.url)
+    yield page
+    desk.clear_cookies()
+
+
+def open_frame(page, job, frame=1):
+    follow_link(page, f"/jobs/{job}?frame={frame}")
+    page.locator("frame-view img").first.click()
+    return page.get_by_role("dialog", name="Frame in full size")
+
+
+def on_screen(page, margin=20):
+    """Return the part of a screenshot that is not the viewer's background."""
+    page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
+    expect(page.locator(".full-frame")).to_have_attribute("aria-busy", "false")
+    box = {"x": margin, "y": 80, "width": page.viewport_size["width"] - 2 * margin, "height": 480}
+    screen = rgb(io.BytesIO(page.screenshot(clip=box)))
+    background = Image.new("RGB", screen.size, screen.getpixel((0, 0)))
+    return screen.crop(ImageChops.difference(screen, background).getbbox())
+
+
+def rgb(file):
+    with Image.open(file) as image:
+        return image.convert("RGB")
+
+
+def difference(one, other):
+    assert one.size == other.size
+    return max(most for _, most in ImageChops.difference(one, other).getextrema())
+
+
+@pytest.mark.parametrize(("job", "density"), [("film", 1), ("shared", 1.5)])
+def test_the_full_size_has_the_pixels_of_the_png(shots, browser, job, density):
+    with browser.new_context(device_scale_factor=density) as screen:
+        page = screen.new_page()
+        page.goto(shots.url)
+        viewer = open_frame(page, shots.jobs[job])
+        png = rgb(shots.file(job))
+        assert len(png.getcolors(100_000)) > 10
+        assert difference(on_screen(page), png) == 0
+        page.mouse.move(100, 300)
+        page.mouse.wheel(0, -1)
+        viewer.press("+")
+        expect(viewer).to_contain_text("200 %")
+        page.mouse.down()
+        page.mouse.move(1200, 300)
+        zoomed = on_screen(page, margin=0)
+        doubled = png.resize((2 * png.width, 2 * png.height), Image.Resampling.NEAREST)
+        assert difference(zoomed, doubled.crop((0, 0, *zoomed.size))) == 0
+
+
+def test_compare_takes_the_newest_job_that_has_the_frame(shots, page):
+    viewer = open_frame(page, shots.jobs["film"])
+    viewer.get_by_role("button", name="Compare").press("Enter")
+    expect(viewer.get_by_label("Compare with")).to_have_value(shots.jobs["dark"])
+    assert serious_violations(page) == []
+    for key, job in (("End", "dark"), ("Home", "film")):
+        viewer.get_by_label("Border between the jobs").press(key)
+        assert difference(on_screen(page), rgb(shots.file(job))) == 0
+    viewer.press("ArrowRight")
+    expect(viewer).to_contain_text("No other job has a picture of frame 2.")
+    viewer.press("Escape")
+    expect(viewer).to_have_count(0)
+
+
+def test_an_exr_has_the_scenes_colours_and_a_choice_of_exposure_and_pass(shots, page):
+    viewer = open_frame(page, shots.jobs["passes"])
+    assert difference(on_screen(page), rgb(shots.file("film"))) <= 1
+    viewer.get_by_label("Exposure").fill("-2")
+    assert difference(on_screen(page), rgb(shots.file("dark"))) <= 1
+    viewer.get_by_label("Pass", exact=True).select_option("ViewLayer.Depth")
+    expect(viewer).to_contain_text("EXR · Raw")
+
+
+def test_the_oldest_blender_converts_an_exr_too(shots):
+    blender = min(in_thread(asyncio.run, find_blenders()).blenders, key=lambda one: one.version)
+    wanted = Conversion(shots.file("passes", "*.exr"), "1.exr", "", 1, "Standard|Unknown look")
+    png, answer = in_thread(asyncio.run, convert(blender, wanted))
+    assert "ViewLayer.Depth" in json.loads(answer)["passes"]
+    assert difference(rgb(io.BytesIO(png)), rgb(shots.file("film"))) <= 1
+
+
+def test_a_preview_is_not_passed_off_as_a_missing_file(shots, page):
+    shots.file("shared", "*2.png").unlink()
+    viewer = open_frame(page, shots.jobs["shared"], 2)
+    expect(viewer).to_contain_text("This is only the preview. The file was not found")
+
+
+def test_only_a_tasks_own_pictures_are_served(shots, farm):
+    (task,) = farm.ask("GET", f"/api/v3/jobs/{shots.jobs['shared']}/tasks")["tasks"]
+    for name in ("000001.txt", "000003.png"):
+        shots.file("shared").with_name(name).touch()
+    statuses = {
+        "000001.png?frame=1": 200,
+        "000001.png?frame=one": 400,
+        "000001.png?frame=1&exposure=nan": 400,
+        "000001.txt?frame=1": 404,
+        "000003.png?frame=3": 404,
+        "..%2Fshot.blend?frame=1": 404,
+    }
+    url = f"{shots.url}/api/p2p/v1/tasks/{task['id']}/pictures"
+    assert {end: get(f"{url}/{end}")[0] for end in statuses} == statuses
+
+
+def test_the_video_plays_and_the_player_holds_frames_over_gaps(shots, page):
+    follow_link(page, f"/jobs/{shots.jobs['film']}?frame=1")
+    page.get_by_role("button", name="Video", exact=True).click()
+    eventually(lambda: page.locator("video").evaluate("(video) => video.played.length"))
+    page.evaluate("() => { window.time = 0; performance.now = () => time; }")
+    page.get_by_role("button", name="Play").press("Enter")
+    for time_ms, frame in ((50, 1), (850, 2), (950, 10), (1050, 1), (1150, 2)):
+        page.evaluate(f"time = {time_ms}; new Promise(requestAnimationFrame)")
+        page.evaluate("new Promise(requestAnimationFrame)")
+        assert page.locator(".frame-number").inner_text() == f"Frame {frame}"
+
+
+def test_pictures_that_are_not_known_yet_are_loading(shots, page, intercept):
+    intercept(page, "*/stills", lambda _: None)
+    page.goto(f"{page.url}jobs/{shots.jobs['film']}")
+    expect(page.locator(".sheet .frame")).to_have_count(3)
+    expect(page.locator("frame-view figure")).to_have_text("Loading…")
