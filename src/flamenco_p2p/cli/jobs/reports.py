@@ -129,7 +129,11 @@ def errors(*, job: str, as_json: bool) -> None:
         print_json(answer)
         return
     if not answer["errors"]:
-        print_line(f"There are no errors in {label(job_data)}.")
+        remarks = call_farm(FarmClient.job_details, job_data["id"]).get("remarks", ())
+        but = ", but remarks:" if remarks else "."
+        print_line(f"There are no errors in {label(job_data)}{but}")
+        for remark in remarks:
+            print_line(f"  {remark}")
     for error in answer["errors"]:
         workers = ", ".join(f"{one['name']} ({one['count']})" for one in error["workers"])
         times = "Once" if error["count"] == 1 else f"{error['count']} times"

@@ -20,6 +20,8 @@ _WHOLE_SCENE: Final = lazy_pattern(
     r"has no camera|has no scene|does not know the render format", re.IGNORECASE
 )
 
+LIKELY_MEMORY: Final = ", most likely because the machine ran out of memory"
+_LITTLE_MEMORY: Final = 400_000_000  # bytes; Blender with a plain scene
 _THAT_MACHINE: Final = "that machine"  # in remedies, it gives way to names
 _WORTH_MENTIONING: Final = 10_000_000  # bytes; less was measured before the program had begun
 
@@ -76,6 +78,11 @@ _REMEDIES: Final = tuple(
         (
             _MEMORY_MESSAGES,
             "Give the job the tag of machines with more memory, or simplify the scene.",
+        ),
+        (
+            r"ended from outside",
+            "On that machine, find what ends Blender: a person, a script, a virus scanner, or "
+            "other programs that fill the memory.",
         ),
         (
             r"no space left|disk (?:is )?full|\bdisk\b.* is full|no room left|quota exceeded",
@@ -188,5 +195,7 @@ def add_memory_use(why: str, used_bytes: int, installed_bytes: int) -> str:
     """Return why a task failed; if memory ran out, with how much was used and installed."""
     if used_bytes < _WORTH_MENTIONING or not is_out_of_memory(why):
         return why
+    if used_bytes < min(_LITTLE_MEMORY, installed_bytes // 10):
+        why = why.replace(LIKELY_MEMORY, "")
     used, installed = used_bytes / 1e9, installed_bytes / 1e9
     return f"{why} It used up to {used:.2f} GB of memory; this machine has {installed:.2f} GB."

@@ -24,7 +24,7 @@ from flamenco_p2p.worker.blender.blender_issues import NO_OSL_CARD, USED_CARD
 from flamenco_p2p.worker.blender.frame_requests import split_frame_request
 from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands.blender_choice import best_blender, run_best_blender
-from flamenco_p2p.worker.commands.blender_run import BlenderRun, OpenBlenderFailed
+from flamenco_p2p.worker.commands.blender_run import BlenderRun, CannotStayOpen, OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
 from flamenco_p2p.worker.commands.parameters import Parameters
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs
@@ -160,8 +160,9 @@ async def _render(
             raise
         await context.log(f"note: a new Blender renders this again, as an open one failed: {error}")
         await _move_stale_frames_aside(patterns, context)
+        is_plain = isinstance(error, CannotStayOpen) and not is_range
         try:
-            await (in_open_blender() if is_range else run.alone(argv))
+            await (run.alone(argv) if is_plain else in_open_blender())
         except OpenBlenderFailed as again:
             raise CommandFailed(str(again)) from again
 

@@ -18,6 +18,7 @@ import msgspec
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, with_frame
 from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
+from flamenco_p2p.rules.errors.remedies import LIKELY_MEMORY
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.blender_issues import (
     SAVED_ELSEWHERE,
@@ -65,6 +66,10 @@ class OpenBlenderFailed(Exception):
     """A Blender that stays open has failed, where a new one may succeed."""
 
 
+class CannotStayOpen(OpenBlenderFailed):
+    """Only a Blender that ends after its frames may succeed. It evaluates no earlier ones."""
+
+
 class BlenderRun:
     """Runs Blender for one command.
 
@@ -94,7 +99,7 @@ class BlenderRun:
         self._remarked: set[str] = set()
         self._program = ""
         self._is_rendering = False
-        self._needs_frames_before = self._is_evaluating = False
+        self._needs_frames_before = self._has_earlier_frames = self._is_evaluating = False
         self._times_preparation = False
         self._progress_logged_s = steady_s()
 
@@ -122,6 +127,7 @@ class BlenderRun:
         Raises `CommandFailed`, and `OpenBlenderFailed`.
         """
         context, resident = self._context, self._context.resident_blender
+        self._output, self._is_evaluating = BlenderOutput(secondary=self._secondary), False
         self._numbers = request["frames"]
         identity: tuple[int, ...] = ()
         if request["files_may_change"]:
@@ -146,8 +152,9 @@ class BlenderRun:
                 await self._judge(status)
             except CommandFailed as error:
                 await resident.close()  # a later try needs a new one
-                is_other = was_started and not lacks_something(str(error))
-                if is_other or status == _NO_REQUESTS_STATUS:
+                if status == _NO_REQUESTS_STATUS:
+                    raise CannotStayOpen(str(error)) from error
+                if was_started and not lacks_something(str(error)):
                     raise OpenBlenderFailed(str(error)) from error
                 raise
 
@@ -204,7 +211,8 @@ class BlenderRun:
             except process.CannotStart as error:
                 raise CommandFailed(str(error)) from error
             except TimeoutError:
-                raise OpenBlenderFailed("it was stuck") from None
+                kind = OpenBlenderFailed if self._has_earlier_frames else CannotStayOpen
+                raise kind("it was stuck") from None
             except CommandFailed as error:
                 if was_started and not lacks_something(str(error)):
                     raise OpenBlenderFailed(str(error)) from error
@@ -236,7 +244,7 @@ class BlenderRun:
         self._is_rendering = self._is_rendering or line == _FILE_IS_OPEN
         self._needs_frames_before |= line == _NEEDS_FRAMES_BEFORE
         if line.startswith(_EVALUATES) or line == _FRAME_BEGINS:
-            self._is_evaluating = line != _FRAME_BEGINS
+            self._has_earlier_frames, self._is_evaluating = True, line != _FRAME_BEGINS
         if line.startswith(_FILE_OPENS_AGAIN):
             self._is_rendering = False
             self._context.resident_blender.warnings_of_file.clear()
@@ -367,8 +375,7 @@ def _failure_text(status: int, output: BlenderOutput) -> str:
         name = (signal.strsignal(number) or "unknown").lower()
         if number in _KILL_SIGNALS:
             sentences.append(
-                f"Blender was ended from outside (signal {number}: {name}), "
-                "most likely because the machine ran out of memory."
+                f"Blender was ended from outside (signal {number}: {name}){LIKELY_MEMORY}."
             )
         else:
             sentences.append(f"Blender crashed (signal {number}: {name}).")

@@ -170,6 +170,26 @@ async def test_frames_that_need_earlier_ones_are_those_of_the_whole_animation(
     assert len(context.files) == 4  # no pictures of the other frames
 
 
+async def test_a_frame_gets_its_earlier_ones_after_an_open_blender_has_crashed(
+    program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path
+) -> None:
+    file, fuse = tmp_path / "scene.blend", tmp_path / "fuse"
+    crash_once = (
+        "import bpy, os; bpy.app.handlers.render_pre.append(lambda *_: "
+        f"os.path.exists({str(fuse)!r}) and (os.remove({str(fuse)!r}) or os._exit(1)))"
+    )
+    save = (
+        f"import bpy; t = bpy.data.texts.new('crash.py'); t.write({crash_once!r}); "
+        f"t.use_module = True; bpy.ops.wm.save_as_mainfile(filepath={str(file)!r})"
+    )
+    run(program, scenes / "remembering" / "scene.blend", "--python-expr", save)
+    run(program, file, *ARGS, "--render-output", f"{tmp_path}/all-####", "-e", 5, "-a")
+    for frame in (1, 5):
+        await run_command("blender-render", render(file, tmp_path, frame), context)
+        fuse.touch(exist_ok=False)
+    assert pixels(tmp_path / "0005.png") == pixels(tmp_path / "all-0005.png")
+
+
 @pytest.mark.parametrize("name", HAIRY)
 async def test_hair_grows_as_in_the_whole_animation(
     program: BlenderProgram, context: RecordingContext, scenes: Path, tmp_path: Path, name: str
