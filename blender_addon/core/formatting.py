@@ -79,6 +79,8 @@ def progress_text(job: Job) -> str:
 
 def ended_text(job: Job) -> str:
     """Return how a job ended: "Shot is done", "Shot has failed: The scene has no camera."."""
+    if job.is_stuck and job.why.startswith("It waits "):
+        return job.title + job.why.removeprefix("It")
     if job.is_stuck:
         return f"{job.title} waits: {job.why}"
     if job.status != "failed":

@@ -124,7 +124,8 @@ def _with_files(client: FarmClient, job: Job) -> Job:
     missing = int(outputs.get("files") or 0) - int(outputs.get("delivered") or 0)
     return replace(
         job,
-        folder=frames_folder(job.settings, str(files.get("folder") or "")),
+        folder=str(files.get("scripted_folder") or "")
+        or frames_folder(job.settings, str(files.get("folder") or "")),
         missing=missing if files.get("way") == "peer" else 0,
         why=job.why or str(files.get("trouble") or ""),
     )

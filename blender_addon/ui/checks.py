@@ -98,7 +98,7 @@ def _check_engine(scene):
     if engine not in ENGINES:
         yield Finding(f"Every machine needs the render engine {engine}", hint=True)
     elif uses_gpu(scene) and not scene.flamenco_p2p.allow_cpu and _has_other_workers():
-        yield Finding("Only machines with a graphics card render this scene", hint=True)
+        yield Finding("Only graphics cards render this scene, if the farm has any", hint=True)
     elif engine != "CYCLES" and _has_other_workers():
         yield Finding("Every machine needs a graphics card for this engine", hint=True)
 

@@ -148,7 +148,7 @@ class FlamencoP2PScene(bpy.types.PropertyGroup):
     allow_cpu: BoolProperty(
         name="Also Render on CPUs",
         description="Machines without a suitable graphics card use their processor. Otherwise the "
-        "job waits for a graphics card",
+        "job waits for a graphics card, unless no machine of the farm has one",
     )
     comment: StringProperty(name="Comment", description="Comment shown with the job")
     whole_folders: StringProperty()  # one per line

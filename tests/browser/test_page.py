@@ -112,6 +112,18 @@ def test_a_failure_is_explained_and_frames_can_be_re_rendered(page: Page, farm: 
     expect(message(page, "Frames 1-2 will be re-rendered")).to_be_visible()
 
 
+def test_a_dismissed_failure_does_not_become_newer(page: Page, farm: Farm) -> None:
+    farm.submit("shot 81", "2-3", chunk_size=1, broken="3")
+    page.goto(farm.url)
+    item = page.locator(".attention li").filter(has_text="shot 81")
+    expect(item.get_by_role("button", name="Dismiss")).to_be_visible()
+    age = page.locator(".tile").filter(has_text="shot 81").locator("time-ago")
+    failed_at = age.get_attribute("at")
+    item.get_by_role("button", name="Dismiss").click()
+    expect(item).to_have_count(0)
+    assert age.get_attribute("at") <= failed_at
+
+
 def test_the_files_tab_shows_running_uploads(page: Page, farm: Farm) -> None:
     job = farm.submit_with_file("bark", os.urandom(1_000_000))
     page.goto(f"{farm.url}/jobs/{job}?tab=files")

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 from pathlib import Path
+from urllib.request import urlopen
 
 import pytest
 from PIL import Image
@@ -375,6 +377,22 @@ def test_the_folder_that_a_script_has_chosen_is_named(farm: Farm, way: str, word
     options = "--frames", "8", "--way", way, *NO_VIDEO
     done = farm.run("submit", str(file), "--output", "scene", "--wait", *options)
     assert f"{words} {file.parent / 'left'}" in done.stdout + done.stderr
+
+
+def test_the_folder_of_a_handler_is_named_everywhere_and_is_no_input(farm: Farm) -> None:
+    code = "def name(s, *_): s.render.filepath = '//handler/cam_'\nhandlers.render_pre.append(name)"
+    file = scene(farm.folder / "film", "//render/", more=with_script(code))
+    folder = file.parent / "handler"
+    folder.mkdir()
+    (folder / "cam_0001.png").write_bytes(b"old")
+    job = farm.answer(
+        "submit", str(file), "--output", "scene", "--wait", "--frames", "8", *NO_VIDEO
+    )
+    assert f"Frames: {folder}\n" in farm.run("jobs", "last").stdout
+    address = f"{farm.url}/api/p2p/v1/jobs/{job['id']}"
+    with urlopen(f"{address}/folder") as shown, urlopen(f"{address}/files") as files:  # noqa: S310
+        assert json.load(shown)["folder"] == str(folder)
+        assert json.load(files)["inputs"]["files"] == 1
 
 
 def test_variables_in_the_name_of_a_job_stay_text(farm: Farm) -> None:

@@ -375,3 +375,16 @@ def _copy(source: int, target: int, path: str, blob: Blob) -> None:
             return
     clear_integrity_mark(path)
     raise InternalError(f"The stored file “{path}” is damaged.", remedy="It is downloaded again.")
+
+
+def folder_of_frames(results: Iterable[str], output: str, expected: str, platform: str) -> str:
+    """Return the folder that has a job's frames: scripts may choose another than `expected`.
+
+    `results`: their paths below `output`. Scripts do not move preview videos and small test frames.
+    """
+    names = {one.rpartition("/")[0]: one for one in results if not one.endswith(".mp4")}
+    folders = {Path(output, delivered_path(one, platform)).parent for one in names.values()}
+    folders.discard(Path(expected, "test"))
+    if not folders or any(one.is_relative_to(expected) for one in folders):
+        return expected
+    return os.path.commonpath([*folders])

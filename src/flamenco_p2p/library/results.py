@@ -8,8 +8,8 @@ downloaded earlier are replaced.
 from __future__ import annotations
 
 import asyncio
-import os
 import tempfile
+import time
 from collections.abc import Callable, Mapping
 from contextlib import aclosing, closing, suppress
 from pathlib import Path
@@ -20,7 +20,7 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.disk import delete_file
+from flamenco_p2p.disk import delete_file, lock, unlock
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, parse_id
@@ -29,14 +29,15 @@ from flamenco_p2p.files.output_folder import (
     deliver_file,
     find_delivered,
     flush_folders,
+    folder_of_frames,
 )
 from flamenco_p2p.library.events import FINAL_STATUSES, NO_NODE_NOTICE
 from flamenco_p2p.library.target import Connectable
-from flamenco_p2p.rules.files.platform_file_names import delivered_path
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.system_errors import file_error_text
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, HeldThing, Holdings
 
+_RESULTS_TO_LOCATE: Final = 500
 _POLL_INTERVAL_S: Final = 0.5
 
 Say = Callable[[str], None]
@@ -88,16 +89,13 @@ async def result_folder(farm: FarmClient, job: str, output: str, expected: str) 
 
     `output`: the folder to which they are delivered. Raises `FarmError`.
     """
-    folders = set()
+    paths = []
     async with aclosing(farm.job_outputs(job)) as results:
         async for result in results:
-            path = Path(output, delivered_path(result["path"], os_name()))
-            if path.suffix == ".mp4":  # the preview video is always where it is expected
-                continue
-            if path.is_relative_to(expected):
-                return expected
-            folders.add(path.parent)
-    return os.path.commonpath([*folders]) if folders else expected
+            paths.append(result["path"])
+            if len(paths) == _RESULTS_TO_LOCATE:
+                break
+    return folder_of_frames(paths, output, expected, os_name())
 
 
 class FetchCount(NamedTuple):
@@ -168,7 +166,16 @@ async def fetch_results(
 
 def download_history() -> OutputFolders:
     """Open the records of what was downloaded here: newer results replace older ones. Blocks."""
-    return OutputFolders(cache_folder() / "fetched.db")
+    folder = cache_folder()
+    folder.mkdir(parents=True, exist_ok=True)
+    turn = (folder / "fetched.lock").open("a+b")  # several commands may create the tables at once
+    try:
+        with suppress(OSError):  # a disk without locks
+            while not lock(turn):
+                time.sleep(0.02)
+        return OutputFolders(folder / "fetched.db")
+    finally:
+        unlock(turn)
 
 
 async def _report_delivered(farm: FarmClient, job: str, tasks: Mapping[str, int]) -> None:

@@ -120,12 +120,12 @@ class Delivery(TransferPart):
         return max(failures)[1] if failures else ""
 
     def other_names_notice(self, job: JobId | None = None) -> str:
-        """Tell which results of a job, or of all jobs, have other names; "" if none."""
+        """Tell which results of a job, or of all jobs, have other names, unless it is canceled."""
         return " ".join(
-            f"Other files had the names of some results, which were saved beside them, such as "
-            f"“{path}”. To get all results with their own names, {_how_to_get(one)}."
+            f"Some results of “{known.name}” have other names, such as “{path}”, because theirs "
+            f"were taken. To get all results with their own names, {_how_to_get(one)}."
             for one, path in [*self._renamed.items()]
-            if one in self._jobs and job in (None, one)
+            if (known := self._jobs.get(one)) and not known.is_canceled and job in (None, one)
         )
 
     def lost_folders_notice(self, job: JobId | None = None) -> str:

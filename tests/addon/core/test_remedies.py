@@ -49,3 +49,4 @@ def test_a_job_that_no_machine_can_render_is_announced_once_with_its_reason() ->
     assert has_stopped(stuck, None)  # from its beginning
     assert not has_stopped(stuck, stuck)
     assert ended_text(stuck) == "Shot waits: No card is on."
+    assert ended_text(replace(stuck, why="It waits for Bake.")) == "Shot waits for Bake."

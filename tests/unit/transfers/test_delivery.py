@@ -11,7 +11,7 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.files import OutputFile
-from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.store.local import output_folders
 from flamenco_p2p.transfers import delivery
@@ -274,7 +274,9 @@ async def test_all_results_follow_as_soon_as_the_folder_is_mended(
     assert not anna.transfers.problem
 
 
-async def test_people_learn_that_results_have_other_names(trio: list[Member]) -> None:
+async def test_people_learn_that_results_have_other_names(
+    farm: SmallFarm, trio: list[Member]
+) -> None:
     anna, bert, _ = trio
     job = await anna.submit()
     await asyncio.to_thread(anna.frames.mkdir, exist_ok=True)
@@ -282,7 +284,24 @@ async def test_people_learn_that_results_have_other_names(trio: list[Member]) ->
     await bert.render(one=b"1")
     await anna.transfers.delivery.deliver()
     assert "one (farm).png" in anna.transfers.problem_of(job)
+    assert f"results of “{(await farm.shown(job)).spec.name}”" in anna.transfers.problem
     await anna.transfers.delivery.forget_lost_folder(job)
+    assert not anna.transfers.problem
+
+
+async def test_other_names_of_a_canceled_job_raise_no_notice(
+    farm: SmallFarm, trio: list[Member]
+) -> None:
+    anna, bert, _ = trio
+    job = await anna.submit(Task(), Task())
+    await asyncio.to_thread(anna.frames.mkdir, exist_ok=True)
+    await asyncio.to_thread((anna.frames / "one.png").write_text, "new")
+    await bert.render(one=b"old")
+    await farm.manager.job_control.set_job_status(
+        job, JobStatus.CANCELED, "", clock.fresh_request_id()
+    )
+    await anna.transfers.delivery.deliver()
+    assert anna.output_files() == {"one.png": b"new", "one (farm).png": b"old"}
     assert not anna.transfers.problem
 
 

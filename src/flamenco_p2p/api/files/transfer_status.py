@@ -9,6 +9,7 @@ from aiohttp import web
 from msgspec import UNSET, UnsetType
 
 from flamenco_p2p import clock
+from flamenco_p2p.api.files.frames_folder import scripted_folder
 from flamenco_p2p.api.local_user import is_local_user, require_local_user
 from flamenco_p2p.api.request_context import (
     FARM,
@@ -40,10 +41,14 @@ async def fetch_job_files(request: web.Request) -> JobFiles:
     if (checkout := job.spec.checkout) is None:
         return JobFiles(way="shared")
     submitter = await farm.manager.files.delivery_node(checkout)
+    folder = await _output_folder(request, checkout) if submitter == farm.node_id else UNSET
     return JobFiles(
         way="peer",
         home=UNSET if submitter is None else _file_locations(farm, [submitter])[0],
-        folder=await _output_folder(request, checkout) if submitter == farm.node_id else UNSET,
+        folder=folder,
+        scripted_folder=UNSET
+        if folder is UNSET
+        else await scripted_folder(farm, job, folder) or UNSET,
         inputs=JobInputs(
             files=checkout.files,
             size_bytes=checkout.size_bytes,

@@ -11,7 +11,7 @@ import click
 from flamenco_p2p import clock
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.condition_options import condition_options
-from flamenco_p2p.cli.jobs.summary import state_text
+from flamenco_p2p.cli.jobs.summary import state_phrase
 from flamenco_p2p.cli.lookup import AnyJson, find_job, label
 from flamenco_p2p.cli.output import print_json, print_line, short_id
 from flamenco_p2p.cli.shell_completion import complete_job
@@ -61,7 +61,7 @@ def _print(job_id: str, *, as_json: bool) -> None:
     if as_json:
         print_json(job.get("conditions", {}))
         return
-    print_line(f"{label(job)} is {state_text(job)}.")
+    print_line(f"{label(job)} is {state_phrase(job)}.")
     for line in [*condition_lines(job)] or ["It has no conditions."]:
         print_line(line)
 

@@ -10,7 +10,7 @@ import click
 
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
 from flamenco_p2p.cli.jobs.conditions import waiting_note
-from flamenco_p2p.cli.jobs.summary import state_text
+from flamenco_p2p.cli.jobs.summary import state_phrase
 from flamenco_p2p.cli.lookup import AnyJson, find_job, find_task, label
 from flamenco_p2p.cli.output import (
     confirm,
@@ -254,12 +254,12 @@ def _outcome_text(old: AnyJson, new: AnyJson | None) -> str:
     if "binned_at" in new:
         return f"{label(new)} is deleted. Restore it: flamenco-p2p restore {new['id']}"
     if "binned_at" in old:
-        return f"{label(new)} is restored, and {state_text(new)}."
+        return f"{label(new)} is restored, and {state_phrase(new)}."
     if new["priority"] != old["priority"]:
         return f"{label(new)} has priority {new['priority']} (was {old['priority']})."
-    if state_text(new) == state_text(old):
-        return f"{label(new)} is {state_text(new)}, as before."
-    return f"{label(new)} is {state_text(new)} (was {state_text(old)})."
+    if state_phrase(new) == state_phrase(old):
+        return f"{label(new)} is {state_phrase(new)}, as before."
+    return f"{label(new)} is {state_phrase(new)} (was {state_phrase(old)})."
 
 
 def _set_task_statuses(tasks: tuple[str, ...], status: str, *, as_json: bool) -> None:

@@ -101,7 +101,7 @@ def _print_details(text: str, *, as_json: bool) -> None:
         has_errors = job.get("summary", {}).get("failures") or _is_failing(job)
         errors = await farm.job_errors(job["id"]) if has_errors else {}
         return job | {
-            "output": output_path(job, files.get("folder", "")),
+            "output": files.get("scripted_folder") or output_path(job, files.get("folder", "")),
             "delivery_trouble": delivery_trouble(files, is_done=job["status"] == "completed"),
             "errors": errors.get("errors", []),
             "machine_time": await farm.machine_time(job["id"]),

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.library.events import FINAL_STATUSES
+from flamenco_p2p.library.lookup import title
 from flamenco_p2p.rules.jobs.job_summary import progress_text
 
 FAILED_STATUSES: Final = frozenset({"failed", "soft-failed"})
@@ -66,6 +67,11 @@ class JobProgress:
         """Set the job's status, and the farm's summary of the job."""
         self.status = status
         self._summary = summary or {}
+
+    @property
+    def title(self) -> str:
+        """The job's name with its version."""
+        return title({"name": self.name, "summary": self._summary})
 
     @property
     def state(self) -> str:

@@ -102,7 +102,7 @@ class TerminalDisplay(Display):
     def show(self, job: JobProgress, elapsed_s: float) -> None:
         """Redraw the progress."""
         top = Text.assemble(
-            (job.name, "bold"), "  ", (job.state, STYLES.get(job.state, "")), "  ",
+            (job.title, "bold"), "  ", (job.state, STYLES.get(job.state, "")), "  ",
             headline(job, elapsed_s),
         )  # fmt: skip
         self._live.update(
@@ -161,7 +161,7 @@ class LineDisplay(Display):
         due = job.is_finished or elapsed_s - self._printed_at_s >= _LINE_INTERVAL_S
         if counts and state != self._last_state and due:
             self._last_state, self._printed_at_s = state, elapsed_s
-            print_note(f"{job.name}: {job.state}, {headline(job, elapsed_s)}")
+            print_note(f"{job.title}: {job.state}, {headline(job, elapsed_s)}")
 
     def notice(self, text: str) -> None:
         """Print it once."""

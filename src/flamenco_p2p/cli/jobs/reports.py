@@ -8,7 +8,7 @@ from typing import Final
 import click
 
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
-from flamenco_p2p.cli.jobs.summary import state_text
+from flamenco_p2p.cli.jobs.summary import state_phrase
 from flamenco_p2p.cli.jobs.waiting_reasons import reason_text
 from flamenco_p2p.cli.lookup import AnyJson, NoMatch, find_job, find_task, label
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, short_id
@@ -46,7 +46,7 @@ def why(*, what: str, as_json: bool) -> None:
                 said = " ".join(w["sentence"] for one in answer["reasons"] for w in one["workers"])
                 notes = (note for one in machines for note in one["notes"] if note not in said)
                 trouble = "\n".join(notes)
-        return f"{label(job)} is {state_text(job)}.", answer, trouble
+        return f"{label(job)} is {state_phrase(job)}.", answer, trouble
 
     first_line, answer, trouble = call_farm(request)
     if as_json:

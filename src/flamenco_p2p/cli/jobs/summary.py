@@ -32,6 +32,12 @@ def state_text(job: AnyJson) -> str:
     return str(job["summary"]["state"] if "summary" in job else job["status"])
 
 
+def state_phrase(job: AnyJson) -> str:
+    """Return a job's state as it follows "is" in a sentence."""
+    state = state_text(job)
+    return "waiting for approval" if state == JobState.APPROVAL else state
+
+
 def progress_text(job: AnyJson) -> str:
     """Return `102 of 120 frames, 2 failed`, or `120 frames` when the job is done."""
     if (summary := job.get("summary")) is None:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from flamenco_p2p.cli.lookup import AnyJson
+from flamenco_p2p.cli.output import short_id
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 
@@ -15,9 +16,10 @@ _NORMAL_REASONS: Final = frozenset({"soon", "running", "dependencies", "complete
 async def why_waiting(farm: FarmClient, job: str) -> str:
     """Return why a job does not start; empty if it soon will, or if the farm cannot say."""
     try:
-        return reasons_text((await farm.why_job(job))["reasons"])
+        text = reasons_text((await farm.why_job(job))["reasons"])
     except FarmSaid:
         return ""  # an older farm, or the job is gone
+    return text.replace("resume JOB", f"resume {short_id(job)}")
 
 
 def reasons_text(reasons: Sequence[AnyJson]) -> str:

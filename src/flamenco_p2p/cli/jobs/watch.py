@@ -75,6 +75,7 @@ class _Watcher:
                 await self._report_failures(farm)
                 is_late = before_s - self._started_s > _WAIT_NOTICE_AFTER_S
                 is_waiting = self.job.state in (JobStatus.QUEUED, JobState.WAITING) and is_late
+                is_waiting |= self.job.state == JobState.APPROVAL
                 self._display.notice(await why_waiting(farm, self.job.id) if is_waiting else "")
                 self._offer_speed_up(details)
         except FarmSaid as error:

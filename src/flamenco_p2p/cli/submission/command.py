@@ -123,7 +123,7 @@ class _OutputFolder(click.Path):
     "--allow-cpu",
     is_flag=True,
     help="Let machines without a suitable graphics card render a scene that is set to GPU. "
-    "Default: the job waits for a graphics card.",
+    "Default: only if no machine of the farm has a card.",
 )
 @click.option(
     "--check",

@@ -78,11 +78,11 @@ async def _folder(target: TargetNode, submitted: SubmittedJob) -> str | None:
 def _outcome_text(final: JobProgress, job: Job, folder: str | None, took_s: float) -> str:
     if final.status == "completed":
         result = f" The result is in {folder}" if folder else ""
-        return f"{job.name} is completed after {duration(took_s)}.{result}"
+        return f"{final.title} is completed after {duration(took_s)}.{result}"
     if final.status == "failed":
-        outcome = f"{job.name} has failed after {duration(took_s)}: {final.progress_text()}."
+        outcome = f"{final.title} has failed after {duration(took_s)}: {final.progress_text()}."
         return f"{outcome} Its log: flamenco-p2p log {short_id(job.id)}"
-    return f"{job.name} is {final.status} after {duration(took_s)}."
+    return f"{final.title} is {final.status} after {duration(took_s)}."
 
 
 def current_job(target: TargetNode, job: Job) -> object:

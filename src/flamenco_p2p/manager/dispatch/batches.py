@@ -14,7 +14,6 @@ from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
 from flamenco_p2p.manager.dispatch.job_queue import Candidate
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.dispatch.reservations import Reservations
-from flamenco_p2p.manager.tasks.pause_tasks import PAUSE
 from flamenco_p2p.rules.frames.batches import MOST_FRAMES, following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices
 from flamenco_p2p.store.database import BATCHES
@@ -38,7 +37,6 @@ class Batches(ManagerPart):
         self._ready_tasks = ready_tasks
         self._reservations = reservations
         self._wishes: dict[WorkerId, tuple[JobId, int]] = {}  # they tell how quick each one is
-        self._without_pause: set[JobId] = set()
 
     async def extend(self, first: Assignment, worker: WorkerId, wanted: int) -> Assignment:
         """Return an assignment with the tasks that follow it, `wanted` at most with itself."""
@@ -56,8 +54,6 @@ class Batches(ManagerPart):
 
     async def _extend(self, first: Assignment, size: int, following: _Following) -> Assignment:
         if size < 2 or first.checkout is None or await self._reads.level() < BATCHES:
-            return first
-        if await self._will_pause(first.task.job):
             return first
         queue = self._ready_tasks.queue_of(first.task.job)
         taken = await queue.take_following(self._reads, first.type, size - 1) if queue else []
@@ -84,12 +80,6 @@ class Batches(ManagerPart):
     def _waiting(self, job_id: JobId) -> int:
         job = self._live_state.jobs.get(job_id)
         return 0 if job is None else job.tally.ready - self._reservations.count_in_batches(job_id)
-
-    async def _will_pause(self, job: JobId) -> bool:
-        """Return whether a job's test frames are still to be approved; batches would hurry past."""
-        if job not in self._without_pause and not await self._reads.has_waiting_task(job, PAUSE):
-            self._without_pause = {job, *(self._without_pause & self._live_state.jobs.keys())}
-        return job not in self._without_pause
 
     async def _fitting(
         self, first: Assignment, taken: list[Candidate], following: _Following

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.rules.jobs.approval import PendingPause
 from flamenco_p2p.rules.queue.frame_gate import FrameGate
 from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
 
@@ -34,12 +35,16 @@ class Window:
         """Whether no task is loaded."""
         return not self._heap
 
+    def reaches(self, position: QueuePosition) -> bool:
+        """Return whether the tasks up to a position have been loaded."""
+        return self.is_complete or (self._loaded_to is not None and position <= self._loaded_to)
+
     def push(self, position: QueuePosition) -> None:
         """Add a task if its position lies within the window."""
         if self._arrived_during_refill is not None:
             # The refill decides how far the window reaches.
             self._arrived_during_refill.append(position)
-        elif self.is_complete or (self._loaded_to is not None and position <= self._loaded_to):
+        elif self.reaches(position):
             self.add(position)
 
     def add(self, position: QueuePosition) -> None:
@@ -120,7 +125,9 @@ class Queue:
         self._unfit_types: set[tuple[str, WorkerId]] = set()
         self.fitting_types: set[tuple[str, str]] = set()  # and systems on which a task can run
         self.gates: Sequence[FrameGate] = ()
-        self._gated: dict[int, tuple[str, QueuePosition]] = {}  # wait for frames of other jobs
+        self._gated: dict[int, tuple[str, QueuePosition]] = {}  # wait for other jobs or approval
+        self._pause: PendingPause | None = None
+        self._may_pause = True
 
     def window(self, task_type: str) -> Window:
         """Return the window of a type."""
@@ -165,7 +172,22 @@ class Queue:
         tasks = (one for one in self._failed.get(worker, {}).values() if one.type in types)
         return heapq.nsmallest(MOST_REPEATED, tasks, key=lambda one: one.position)
 
-    # --- frames of other jobs
+    # --- frames of other jobs, and approval
+
+    async def pending_pause(self, reads: FarmReads) -> PendingPause | None:
+        """Read anew which pause holds the later tasks, until there is none."""
+        if self._may_pause:
+            pause = await reads.pending_pause(self.job.id)
+            if self._pause and (pause is None or pause.no != self._pause.no):
+                self.try_gates_again(None)
+            self._pause, self._may_pause = pause, pause is not None
+        return self._pause
+
+    def _has_loaded_all(self, window: Window) -> bool:
+        """Return whether further pages have no task that may start."""
+        if self._pause is None:
+            return window.is_complete
+        return all(window.reaches((-one.priority, one.no)) for one in self._pause.tasks)
 
     def _pop(self, task_type: str) -> QueuePosition | None:
         """Take out the first loaded task that passes the gates; put those before it aside."""
@@ -178,6 +200,8 @@ class Queue:
         return None
 
     def _passes(self, position: QueuePosition) -> bool:
+        if self._pause and position[1] > self._pause.no:
+            return False
         return not self.gates or all(gate.allows(position[1]) for gate in self.gates)
 
     def try_gates_again(self, numbers: Iterable[int] | None) -> None:
@@ -212,6 +236,7 @@ class Queue:
         self, reads: FarmReads, worker: WorkerId, types: Sequence[str]
     ) -> Candidate | None:
         """Take out the first task that this worker can have."""
+        await self.pending_pause(reads)
         firsts: list[tuple[QueuePosition, str]] = []
         try:
             for task_type in types:
@@ -228,7 +253,9 @@ class Queue:
                 self.window(task_type).add(position)
 
     async def take_following(self, reads: FarmReads, task_type: str, most: int) -> list[Candidate]:
-        """Take out the first tasks of a type, unless there are doubts about the job."""
+        """Take out the first tasks of a type, unless the job is doubted or not approved yet."""
+        if await self.pending_pause(reads):
+            return []
         window, taken = self.window(task_type), list[Candidate]()
         if window.is_empty and not window.is_complete:
             await window.refill(reads, self.job.id, task_type)
@@ -246,7 +273,7 @@ class Queue:
             while True:
                 position = self._pop(task_type)
                 if position is None:
-                    if window.is_complete:
+                    if self._has_loaded_all(window):
                         return None
                     await window.refill(reads, self.job.id, task_type)
                 elif position[1] in barred:

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from msgspec import UNSET
+from msgspec import UNSET, structs
 
 from flamenco_p2p.farm.devices import CPU_ALLOWED, DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed
+from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
@@ -32,6 +33,14 @@ async def allow_processors(proposer: Proposer, reads: FarmReads, live_state: Liv
         for job in (job for job, need in waiting.items() if need in unmet):
             with suppress(Conflict, Unknown):  # the job has changed; the next round looks again
                 await proposer.propose(AddDeviceNeed(job=job, device=CPU_ALLOWED))
+
+
+def with_processors(job: Job, live_state: LiveState) -> Job:
+    """Return a job as the next round of `allow_processors` leaves it."""
+    need = job.spec.device
+    if need.gpu and _has_no_card(live_state, need):
+        return job.with_device(structs.replace(need, cpu_allowed=True))
+    return job
 
 
 def _has_no_card(live_state: LiveState, need: DeviceNeed) -> bool:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec import structs
+
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import ErrorGroup, JobGroup, MachineTime, Reason, RenderingReport
@@ -9,6 +11,7 @@ from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.dispatch.missing_cards import with_processors
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.lookup import find_job, find_task
@@ -18,6 +21,7 @@ from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.errors.groups import group_errors
+from flamenco_p2p.rules.jobs.approval import NOT_APPROVED, PAUSE, PendingPause
 from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.machine_time import rendering_report
 from flamenco_p2p.rules.jobs.one_blender import version_remark
@@ -92,6 +96,8 @@ class JobReports(ManagerPart):
         """Return a job, and the reasons why it waits."""
         job = await self._job(job_id)
         types = await self._history.ready_types(job_id) if job.tally.ready else ()
+        if pause := await self._pending_pause(job):
+            types = tuple(sorted({one.type for one in pause.tasks if one.is_ready} - {PAUSE}))
         first = [
             task
             for one in types
@@ -99,14 +105,22 @@ class JobReports(ManagerPart):
             if (task := await self._reads.task(TaskKey(job_id, no))) is not None
         ]
         context = await self._scheduling_context(job, *[task for task, *_ in first])
-        return job, job_waiting_reasons(job, types, context)
+        reasons = job_waiting_reasons(with_processors(job, self._live_state), types, context)
+        return job, (*reasons, NOT_APPROVED) if pause and job.tally.active else reasons
+
+    async def _pending_pause(self, job: Job) -> PendingPause | None:
+        queue = self._ready_tasks.queue_of(job.id)
+        return await queue.pending_pause(self._reads) if queue else None
 
     async def why_task(self, key: TaskKey) -> tuple[Task, Job, tuple[Reason, ...]]:
         """Return a task, its job, and the reasons why the task waits."""
         task, job, failed_by = await find_task(self._reads, key)
         facts = await self._history.waiting_facts(task, job, failed_by)
         context = await self._scheduling_context(job, task)
-        return task, job, task_waiting_reasons(job, facts, context)
+        if (pause := await self._pending_pause(job)) and key.no > pause.no:
+            context = structs.replace(context, condition=NOT_APPROVED, is_held=True)
+        expected = with_processors(job, self._live_state)
+        return task, job, task_waiting_reasons(expected, facts, context)
 
     async def _scheduling_context(self, job: Job, *tasks: Task) -> FarmContext:
         """Return what explains why these tasks wait, of which each has another type."""

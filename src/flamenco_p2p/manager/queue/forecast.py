@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import FarmForecast, JobEstimate, PriorityOutlook
 from flamenco_p2p.farm.jobs import Job, Tally
@@ -71,7 +72,8 @@ class Forecast(ManagerPart):
     async def of_job(self, job: Job) -> JobEstimate:
         """Return when a job that has not ended may be completed."""
         if job.desired is DesiredState.PAUSED:
-            return JobEstimate(why="The job is paused.")
+            state = "waits for approval" if job.cause is Cause.TEST_FRAMES else "is paused"
+            return JobEstimate(why=f"The job {state}.")
         if not is_schedulable(job):
             return JobEstimate(why="The job is not in the queue.")
         _, jobs = await self._estimates()

@@ -6,21 +6,19 @@ come first, by the task's dependencies. Only the first round pauses: re-rendered
 
 from __future__ import annotations
 
-from typing import Final
-
 import msgspec
 
-from flamenco_p2p.farm.activity import TEST_FRAMES_READY
+from flamenco_p2p.farm.activity import TEST_FRAMES_READY, failure_message
 from flamenco_p2p.farm.events import JobChanged, TasksReady
 from flamenco_p2p.farm.ids import JobId, TaskKey
-from flamenco_p2p.farm.job_decisions import SetDesiredState, SetPriority, SetTaskOutcome
+from flamenco_p2p.farm.job_decisions import FailJob, SetDesiredState, SetPriority, SetTaskOutcome
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job, Task
-from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
+from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.rules.jobs.approval import PAUSE
 from flamenco_p2p.rules.jobs.job_summary import job_state
-
-PAUSE: Final = "pause"
+from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 
 
 class PauseTasks(ManagerPart):
@@ -39,7 +37,9 @@ class PauseTasks(ManagerPart):
         match event:
             case TasksReady(job=job, tasks=tasks) if any(task[0] == PAUSE for task in tasks):
                 self._due.add(job)
-            case JobChanged(job=changed, refresh_tasks=True):
+            case JobChanged(job=changed) if (
+                event.refresh_tasks or changed.status is JobStatus.QUEUED or _may_be_stuck(changed)
+            ):
                 self._due.add(changed.id)
             case _:
                 pass
@@ -67,7 +67,17 @@ class PauseTasks(ManagerPart):
         job = self._live_state.jobs.get(job_id)
         if job is None or job.desired is DesiredState.CANCELED or not job.tally.ready:
             return
-        for _, no in await self._reads.ready_tasks(job_id, PAUSE, None, 1):
+        reached = [no for _, no in await self._reads.ready_tasks(job_id, PAUSE, None, 1)]
+        pause = await self._reads.pending_pause(job_id) if _may_be_stuck(job) else None
+        if pause and pause.is_stuck:
+            if failed := [one.activity for one in pause.tasks if one.state == TaskState.FAILED]:
+                activity = f"A test frame has failed: {failure_message(failed[0])}"
+                await self._proposer.propose(
+                    FailJob(job=job_id, epoch=job.epoch, activity=activity)
+                )
+                return
+            reached = [pause.no]  # people have canceled the test frames that are missing
+        for no in reached:
             if (task_and_job := await self._reads.task(TaskKey(job_id, no))) is None:
                 continue
             task = task_and_job[0]
@@ -99,3 +109,10 @@ class PauseTasks(ManagerPart):
                 await self._proposer.propose(
                     SetPriority(job=job.id, priority=priority, by_itself=True)
                 )
+
+
+def _may_be_stuck(job: Job) -> bool:
+    """Return whether tasks that have ended without a result may keep a job from its pause."""
+    return (
+        is_schedulable(job) and not job.tally.active and job.tally.failed + job.tally.canceled > 0
+    )

@@ -24,6 +24,7 @@ from flamenco_p2p.farm.ids import (
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag, Worker
+from flamenco_p2p.rules.jobs.approval import PAUSE, EarlyTask, PendingPause, pending_pause
 from flamenco_p2p.rules.jobs.job_status import SCHEDULABLE
 from flamenco_p2p.store.database import last_write_wins, level_of, newest_level, queries
 from flamenco_p2p.store.merge.newcomers import own_jobs_only
@@ -197,9 +198,10 @@ class FarmReads(Reader):
         return {key: row[0] for key in keys for row in db.execute(TASKS["commands"], key)}
 
     @query
-    def has_waiting_task(self, db: sqlite3.Connection, job: JobId, task_type: str) -> bool:
-        """Return whether a job has an unfinished task of a type. This may read all of its tasks."""
-        return bool(db.execute(TASKS["has_waiting"], (job, task_type)).fetchone()[0])
+    def pending_pause(self, db: sqlite3.Connection, job: JobId) -> PendingPause | None:
+        """Return the pause that holds a job's later tasks. Without one, this reads all tasks."""
+        rows = db.execute(TASKS["up_to_pause"], (job, PAUSE))
+        return pending_pause([EarlyTask(*row) for row in rows])
 
     @query
     def workers(self, db: sqlite3.Connection) -> list[Worker]:

@@ -59,8 +59,10 @@ class JobWithFiles(Struct, frozen=True):
     created_ms: int
     scene: str | None  # with its file
     output_path: str | None
+    name: str
     overwrites: bool
     has_work: bool
+    is_canceled: bool
 
 
 class JobResult(Struct, frozen=True):
@@ -247,9 +249,10 @@ class FileReads(ResultReads):
                 ms,
                 scene,
                 path,
+                name,
                 *map(bool, flags),
             )
-            for job, text, ended, ms, scene, path, *flags in rows
+            for job, text, ended, ms, scene, path, name, *flags in rows
         ]
 
     @query

@@ -101,6 +101,11 @@ class ResultReads(Reads):
         return {TaskKey(job, no) for no in _needed_by(db, job, waiting)}
 
     @query
+    def first_paths(self, db: sqlite3.Connection, job: JobId) -> list[str]:
+        """Return the paths of a page of a job's results."""
+        return [path for (path,) in db.execute(FILES["first_paths"], (job, PAGE))]
+
+    @query
     def results_at(self, db: sqlite3.Connection, job: JobId, path: str) -> frozenset[Blob]:
         """Return all that a job has ever made with a path."""
         return frozenset(Blob(*row) for row in db.execute(FILES["results_at"], (job, path)))

@@ -31,6 +31,8 @@ SELECT attempt_id, epoch, worker_id, started_ms FROM attempts
                                        AND results.attempt_id = ?3)
 -- name: results_of_task
 SELECT path, sha, size FROM made WHERE job_id = ? AND task_no = ? AND path > ? ORDER BY path LIMIT ?
+-- name: first_paths
+SELECT path FROM made WHERE job_id = ? AND path NOT GLOB '.ranges/*' LIMIT ?
 -- name: results_at
 -- Also those of earlier attempts.
 SELECT DISTINCT sha, size FROM results WHERE job_id = ? AND path = ?
@@ -109,8 +111,9 @@ SELECT job_id, checkout,
             THEN json_extract(CAST(settings AS TEXT), '$.blendfile', '$.scene') END,
        CASE WHEN json_valid(CAST(settings AS TEXT))
             THEN json_extract(CAST(settings AS TEXT), '$.render_output_path') END,
+       name,
        CASE WHEN json_valid(CAST(settings AS TEXT))
             THEN json_type(CAST(settings AS TEXT), '$.overwrite') = 'true' END,
-       status NOT IN ('completed', 'failed', 'canceled')
+       status NOT IN ('completed', 'failed', 'canceled'), status = 'canceled'
   FROM jobs
  WHERE checkout <> '' AND complete = 1 ORDER BY job_id

@@ -27,8 +27,12 @@ UPDATE tasks SET mod = ?, since = ?, epoch = ?, state = ?, done = ?, lost = ?, s
  WHERE job_id = ? AND task_no = ?
 -- name: commands
 SELECT commands FROM task_commands WHERE job_id = ? AND task_no = ?
--- name: has_waiting
-SELECT EXISTS (SELECT 1 FROM tasks WHERE job_id = ? AND type = ? AND state = 0)
+-- name: up_to_pause
+SELECT task_no, type, priority, state, ready, attempt_id IS NOT NULL, activity FROM tasks
+ WHERE job_id = ?1 AND state <> 3 AND task_no <= (
+       SELECT task_no FROM tasks WHERE job_id = ?1 AND type = ?2 AND state = 0 AND epoch = 1
+        ORDER BY task_no LIMIT 1)
+ ORDER BY task_no
 -- name: untried
 SELECT epoch, commands FROM tasks JOIN task_commands USING (job_id, task_no)
  WHERE job_id = ? AND task_no = ? AND state = 0 AND failed_at = 0 AND before = 0

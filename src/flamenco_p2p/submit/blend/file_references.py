@@ -30,6 +30,8 @@ from flamenco_p2p.submit.blend.simulations import SIMULATION_READERS
 _STRIP_IMAGE, _STRIP_MOVIE = 0, 3
 _STRIP_HAS_VIEWS, _VIEW_FILES, _RENDERS_VIEWS = 1 << 29, 0, 1 << 21
 _LITERAL: Final = re.compile(rb"""([\"'])((?:(?!\1)[^\\\n])+)\1""")
+# Files at the path of frames are earlier results, as are those at the scene's own output path.
+_OUTPUT_PATH: Final = re.compile(rb"""\brender\.filepath\s*=\s*[rf]?(["'])//[^"']*\1""")
 _FRAMES: Final = "render"  # the folder to which jobs save their frames, if none is chosen
 _FOLDER_NAME: Final = re.compile(r"\w[\w -]*(?:/[\w -]+)*")
 _FILE_NAME: Final = re.compile(r"[^:*?<>|]*\.[A-Za-z]\w{0,7}")
@@ -155,7 +157,7 @@ def _script(blend: Blend, text: BlendFileBlock) -> Iterator[Finding]:
     for path in dict.fromkeys(imported_files(b"\n".join(lines))):
         yield FileReference(path, sure=False)
     for line in lines:
-        for match in _LITERAL.finditer(line):
+        for match in _LITERAL.finditer(_OUTPUT_PATH.sub(b"", line)):
             path = match[2].decode(errors="surrogateescape")
             if path.startswith("//") and path.strip("/"):
                 yield FileReference(path, ReferenceKind.BUILT, sure=False)

@@ -61,7 +61,7 @@ class FarmOverview extends Component {
   draw() {
     if (!farm.position) return html`<p class="headline dim">Loading…</p>`;
     if (route.view === 'start' || (!farm.jobs.size && !farm.archivedCount)) return html`<first-steps></first-steps>`;
-    const jobs = [...farm.jobs.values()].sort((a, b) => Date.parse(b.updated) - Date.parse(a.updated));
+    const jobs = [...farm.jobs.values()].sort((a, b) => lastActive(b) - lastActive(a));
     const working = jobs.filter((job) => kindOf(job) === 'works').sort(byPriority);
     const toApprove = jobs.filter(awaitsApproval);
     const toRepair = jobs.filter((job) => kindOf(job) === 'waits' && needsAttention(job));
@@ -114,6 +114,12 @@ function remainingSteps() {
     html`<li>${chip(status, name)}<span class="visually-hidden">: ${statusText(status)}</span></li>`)}</ul></section>` : '';
 }
 
+/** Return when a job last did something. Dismissing a failure changes `updated`, so then its last picture counts. @param {Job} job */
+function lastActive(job) {
+  const isDismissed = job.status === 'failed' && !needsAttention(job);
+  return (isDismissed && farm.thumbnails.get(job.id)?.at) || Date.parse(job.updated);
+}
+
 /** Return what the farm does, and until when or since when. @param {Job[]} recent */
 function headline(recent) {
   const [, rendering = '', rest = farm.headline] = /^(Rendering)(.*)$/.exec(farm.headline) ?? [];
@@ -143,7 +149,7 @@ function tile(job) {
       <strong><span class="ellipsis">${job.name}</span> ${versionOf(job)}</strong>
       <span class="small">${isRendered ? '' : chip(state, state === 'failed' && failures ? '' : undefined)}
         <span class="dim">${shortProgressText(job)}</span></span>
-      <span class="small until">${until || (isRendered ? '' : html`<time-ago at=${job.updated}></time-ago>`)}</span>
+      <span class="small until">${until || (isRendered ? '' : html`<time-ago at=${new Date(lastActive(job)).toISOString()}></time-ago>`)}</span>
     </span>
     ${progress(job)}
   </a>`;

@@ -119,12 +119,14 @@ class JobFiles(Struct, frozen=True, kw_only=True):
 
     `way`: shared: all machines use the same storage; peer: the farm copies the files. `home`: the
     node that gets the results. `folder`: the output folder, shown only to that machine's user.
+    `scripted_folder`: with `folder`, where the frames are if a script has chosen their place.
     `trouble`: why results cannot be delivered, as far as the answering node knows.
     """
 
     way: Literal["shared", "peer"]
     home: Holder | UnsetType = UNSET
     folder: str | UnsetType = UNSET
+    scripted_folder: str | UnsetType = UNSET
     inputs: JobInputs | UnsetType = UNSET
     outputs: JobOutputs | UnsetType = UNSET
     trouble: str | UnsetType = UNSET

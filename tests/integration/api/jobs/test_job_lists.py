@@ -10,9 +10,12 @@ from urllib.parse import urlencode
 
 import pytest
 
+from flamenco_p2p import clock
 from flamenco_p2p.cli.jobs import watch
 from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.jobs.progress_display import LineDisplay
+from flamenco_p2p.cli.jobs.summary import state_phrase
+from flamenco_p2p.cli.output import short_id
 from flamenco_p2p.cli.target import TargetNode
 from tests.integration.api.requests import V3, Farm
 from tests.integration.api.shapes import JOB, TASK_SUMMARY, fits
@@ -165,6 +168,19 @@ def test_a_followed_job_has_the_farms_estimate(own_farm: Farm, tmp_path: Path) -
     own_farm.set_job(job, "paused").says(204)
     asyncio.run(watcher.poll())
     assert followed.left_s is None
+
+
+def test_a_followed_job_has_its_version_and_says_how_to_approve_it(
+    node, own_farm: Farm, tmp_path: Path
+) -> None:
+    own_farm.made_to_measure({})
+    job = own_farm.made_to_measure({"type": "pause"}, {})
+    node.look(clock.now_ms())
+    followed, screen = JobProgress(job, "shot"), LineDisplay()
+    asyncio.run(watch._Watcher(TargetNode(tmp_path, own_farm.url), followed, screen).poll())
+    assert f"flamenco-p2p resume {short_id(job)}" in screen.last_notice
+    assert followed.title == "shot v2"
+    assert state_phrase({"summary": {"state": followed.state}}) == "waiting for approval"
 
 
 def test_an_unknown_job_has_no_tasks(farm: Farm) -> None:

@@ -55,8 +55,11 @@ async def test_a_job_for_gpus_waits_for_a_card_until_people_allow_processors(
 ) -> None:
     job = await farm.job(Task(), device=GPU)
     plain = await machine(farm, "plain", NO_CARD)
+    await farm.manager.worker_sessions.record_status(
+        await machine(farm, "card", SMALL), WorkerStatus.OFFLINE, clock.fresh_request_id()
+    )
     assert await farm.gets(plain) is None
-    assert await waits_for(farm, job) is Code.NO_DEVICE
+    assert await waits_for(farm, job) is Code.NOT_AWAKE
     await farm.manager.job_control.allow_cpu(job, clock.fresh_request_id())
     assert await farm.gets(plain) == TaskKey(job, 1)
 
@@ -70,6 +73,7 @@ async def test_processors_render_if_no_machine_on_or_off_has_a_card(
     await farm.manager.worker_sessions.record_status(
         off, WorkerStatus.OFFLINE, clock.fresh_request_id()
     )
+    assert (await waits_for(farm, job) is Code.SOON) == is_rendered
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.gets(plain) == (TaskKey(job, 1) if is_rendered else None)
 
@@ -128,7 +132,8 @@ async def test_a_machine_that_is_alone_says_twice_that_a_scene_needs_a_card(
         task = await farm.gets(plain)
         assert task is not None
         await lacks(farm, plain, task, GPU)
-    assert await waits_for(farm, job) is Code.NO_DEVICE
+    assert (await farm.shown(job)).spec.device == GPU
+    assert await farm.gets(plain) is None
 
 
 async def test_a_scene_that_did_not_fit_goes_to_a_machine_with_a_larger_card(
@@ -279,9 +284,9 @@ async def test_osl_goes_to_optix_and_to_processors_if_no_machine_has_that(
     job = await farm.job(Task(), device=DeviceNeed(gpu=True, features=("OSL",)))
     amd = await machine(farm, "amd", RenderDevices(cards=(GraphicsCard(type="HIP", name="RX"),)))
     assert await farm.gets(amd) is None
-    _, (reason,) = await farm.manager.job_reports.why_job(job)
-    assert "OptiX" in reason.workers[0].sentence
     other = await machine(farm, "other", SMALL if has_optix else NO_CARD)
+    _, (reason,) = await farm.manager.job_reports.why_job(job)
+    assert any("OptiX" in one.sentence for one in reason.workers) == has_optix
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert (await farm.shown(job)).spec.device.cpu_allowed != has_optix
     assert await farm.gets(other) == TaskKey(job, 1)

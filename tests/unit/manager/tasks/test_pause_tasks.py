@@ -7,8 +7,9 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import TEST_FRAMES_READY
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_reports import JobState
-from flamenco_p2p.farm.statuses import DesiredState, JobStatus
+from flamenco_p2p.farm.job_reports import Code, JobState
+from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus
+from flamenco_p2p.manager.dispatch.job_queue import WINDOW
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOUR_MS = 3_600_000
@@ -33,12 +34,58 @@ async def test_a_job_pauses_after_its_test_frames_and_continues_when_resumed(
     assert await farm.gets(anna) is None
     _, (why,) = await farm.manager.job_reports.why_job(job)
     assert "approval of its test frames" in why.sentence
+    assert "approval" in (await farm.manager.job_reports.details(job)).eta.why
     await farm.replica.propose(
         jd.SetDesiredState(job=job, desired=DesiredState.ACTIVE, activity="fine")
     )
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.does_all(anna) == [TaskKey(job, 3), TaskKey(job, 4)]
     assert (await farm.shown(job)).status is JobStatus.COMPLETED
+
+
+async def test_no_other_frame_starts_before_the_approval(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), Task("pause", after=[1]), *[Task()] * (WINDOW + 1), priority=51)
+    anna, ben = await farm.worker("anna"), await farm.worker("ben")
+    test = await farm.gets(anna)
+    assert await farm.gets(ben) is None
+    assert await farm.manager.dispatch.reserve_next(anna, test, 10) is None
+    _, reasons = await farm.manager.job_reports.why_job(job)
+    assert [one.code for one in reasons] == [Code.RUNNING, Code.DEPENDENCIES]
+    *_, (reason,) = await farm.manager.job_reports.why_task(TaskKey(job, 3))
+    assert "approval" in reason.sentence
+    await farm.completes(anna, test)
+    assert await farm.gets(anna) is None  # although the job has not paused yet
+    other = await farm.job(Task())
+    assert await farm.gets(ben) == TaskKey(other, 1)
+
+
+async def test_a_failed_test_frame_fails_the_job_and_a_requeue_repeats_the_test(
+    farm: SmallFarm,
+) -> None:
+    job, anna = await farm.job(Task(), Task("pause", after=[1]), Task()), await farm.worker()
+    while task := await farm.gets(anna):
+        assert task.no == 1
+        await farm.fails(anna, task)
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert (await farm.shown(job)).status is JobStatus.FAILED
+    assert (await farm.shown(job)).activity.startswith("A test frame has failed: ")
+    await farm.manager.job_control.requeue(job, "again", clock.fresh_request_id())
+    assert await farm.does_all(anna) == [TaskKey(job, 1)]
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert (await farm.shown(job)).activity == TEST_FRAMES_READY
+
+
+async def test_a_job_does_not_wait_for_a_canceled_test_frame(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), Task("pause", after=[1]), Task())
+    await farm.replica.propose(
+        jd.SetTaskOutcome(job=job, task=1, epoch=1, outcome=AttemptOutcome.CANCELED, activity="")
+    )
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert (await farm.shown(job)).activity == TEST_FRAMES_READY
+    await farm.replica.propose(
+        jd.SetDesiredState(job=job, desired=DesiredState.ACTIVE, activity="fine")
+    )
+    assert await farm.does_all(await farm.worker()) == [TaskKey(job, 3)]
 
 
 async def test_re_rendering_a_test_frame_does_not_pause_the_job(farm: SmallFarm) -> None:

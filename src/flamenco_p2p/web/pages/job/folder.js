@@ -20,7 +20,7 @@ class JobFolder extends Component {
   draw() {
     const job = farm.jobs.get(route.id);
     if (!job) return '';
-    const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}/folder`);
+    const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}/folder`, job.tally.done); // a script may choose another one
     const folder = data?.folder || sharedFolder(job);
     if (!data && !folder) return ''; // its place stays free
     if (!folder) return job.storage?.files ? html`<span class="dim">Frames</span> ${elsewhere(job)}` : '';

@@ -1,0 +1,53 @@
+"""Keep the tasks after a task of the type `pause` from starting before the job is approved.
+
+They cannot depend on it instead: re-rendering a test frame would then repeat the whole job, and
+tasks with dependencies form no batches.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from flamenco_p2p.farm.job_reports import Code, Reason
+from flamenco_p2p.farm.statuses import TaskState
+
+PAUSE: Final = "pause"
+NOT_APPROVED: Final = Reason(
+    code=Code.DEPENDENCIES, sentence="The other frames wait for the approval of the test frames."
+)
+
+
+class EarlyTask(NamedTuple):
+    """A job's next pause, or a task before it that is not done."""
+
+    no: int
+    type: str
+    priority: int
+    state: int
+    is_ready: bool
+    is_active: bool
+    activity: str
+
+
+class PendingPause(NamedTuple):
+    """A pause that a job has not passed. `tasks`: in order, so the pause is the last one."""
+
+    tasks: Sequence[EarlyTask]
+
+    @property
+    def no(self) -> int:
+        """The number of the pause; no task with a greater one may start."""
+        return self.tasks[-1].no
+
+    @property
+    def is_stuck(self) -> bool:
+        """Whether none of its tasks runs or can start."""
+        return not any(one.is_ready or one.is_active for one in self.tasks)
+
+
+def pending_pause(tasks: Sequence[EarlyTask]) -> PendingPause | None:
+    """Return the pause that holds later tasks; None if there is none, or if it depends on them."""
+    pause = PendingPause(tasks)
+    is_open = pause.is_stuck and all(one.state == TaskState.WAITING for one in tasks)
+    return None if is_open else pause
