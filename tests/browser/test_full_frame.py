@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import io
 import json
+import re
 import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -33,6 +34,10 @@ scene.render.resolution_x, scene.render.resolution_y = {SIZE}
 scene.render.resolution_percentage, scene.render.fps, scene.render.dither_intensity = 100, 10, 0
 scene.view_settings.view_transform, scene.view_settings.exposure = 'Standard', 1
 scene.view_layers[0].use_pass_z = True
+scene.view_layers.new('Empty').use_solid = False
+scene.view_settings.use_curve_mapping = True
+scene.view_settings.curve_mapping.curves[2].points.new(0.1, 0.6)
+scene.view_settings.curve_mapping.update()
 """
 
 
@@ -163,14 +168,57 @@ def test_an_exr_has_the_scenes_colours_and_a_choice_of_exposure_and_pass(shots, 
     viewer.get_by_label("Exposure").fill("-2")
     assert difference(on_screen(page), rgb(shots.file("dark"))) <= 1
     viewer.get_by_label("Pass", exact=True).select_option("ViewLayer.Depth")
-    expect(viewer).to_contain_text("EXR · Raw")
+    expect(viewer).to_contain_text(re.compile(r"EXR · [\d.]+ \(dark\) to [\d.]+ \(bright\)"))
 
 
-def test_the_oldest_blender_converts_an_exr_too(shots):
+def test_an_override_colours_the_exrs_that_are_rendered_after_it(shots, farm):
+    job = shots.jobs["passes"]
+    before = first_picture(farm, job)
+    overrides = {"overrides": {"view_settings.exposure": -1}}
+    farm.ask("PUT", f"/api/p2p/v1/jobs/{job}/overrides", overrides)
+    assert first_picture(farm, job) == before
+    farm.ask("POST", f"/api/p2p/v1/jobs/{job}/frames", {"frames": "1"})
+    eventually(lambda: farm.job(job)["status"] == "completed")
+    with urllib.request.urlopen(farm.url + first_picture(farm, job)["url"]) as png:  # noqa: S310
+        assert difference(rgb(png), rgb(shots.file("dark"))) <= 1
+
+
+def first_picture(farm, job):
+    task = farm.ask("GET", f"/api/v3/jobs/{job}/tasks")["tasks"][-1]
+    return farm.ask("GET", f"/api/p2p/v1/tasks/{task['id']}/pictures?frame=1")["pictures"][0]
+
+
+def test_a_shared_file_that_the_next_job_replaces_at_once_is_marked(shots, farm):
+    settings = farm.job(shots.jobs["shared"])["settings"]
+    later = farm.submit(
+        "later", "1", pretty=True, **{n: settings[n] for n in ("blendfile", "folder")}
+    )
+    eventually(lambda: farm.job(later)["status"] == "completed")
+    assert first_picture(farm, shots.jobs["shared"])["changed"]
+    assert not first_picture(farm, later)["changed"]
+
+
+def test_back_closes_the_full_size_and_an_early_wheel_does_nothing(shots, page, intercept):
+    intercept(page, "*/pictures*", lambda _: None)
+    viewer = open_frame(page, shots.jobs["film"])
+    viewer.hover(position={"x": 100, "y": 100})
+    page.mouse.wheel(0, -300)
+    viewer.press("ArrowRight")
+    expect(viewer).to_contain_text("Frame 2")
+    expect(viewer).to_contain_text("100 %")
+    page.go_back()
+    expect(viewer).to_have_count(0)
+    expect(page).to_have_url(re.compile(rf"{shots.jobs['film']}\?frame=2"))
+
+
+def test_the_oldest_blender_converts_an_exr_too(shots, farm):
+    view = json.loads(farm.job(shots.jobs["passes"])["settings"]["view_settings"])
     blender = min(in_thread(asyncio.run, find_blenders()).blenders, key=lambda one: one.version)
-    wanted = Conversion(shots.file("passes", "*.exr"), "1.exr", "", 1, "Standard|Unknown look")
+    wanted = Conversion(shots.file("passes", "*.exr"), "1.exr", "", 0, view | {"look": "Unknown"})
     png, answer = in_thread(asyncio.run, convert(blender, wanted))
     assert "ViewLayer.Depth" in json.loads(answer)["passes"]
+    assert json.loads(answer)["note"].endswith("Not taken from the scene: look.")
+    assert Image.open(io.BytesIO(png)).mode == "RGB"  # alpha would hide fire
     assert difference(rgb(io.BytesIO(png)), rgb(shots.file("film"))) <= 1
 
 
@@ -200,12 +248,26 @@ def test_the_video_plays_and_the_player_holds_frames_over_gaps(shots, page):
     follow_link(page, f"/jobs/{shots.jobs['film']}?frame=1")
     page.get_by_role("button", name="Video", exact=True).click()
     eventually(lambda: page.locator("video").evaluate("(video) => video.played.length"))
+    expect(page.locator("job-task h2")).to_contain_text("video")
+    expect(page.locator("job-video")).to_contain_text("shorter than Play")
     page.evaluate("() => { window.time = 0; performance.now = () => time; }")
     page.get_by_role("button", name="Play").press("Enter")
     for time_ms, frame in ((50, 1), (850, 2), (950, 10), (1050, 1), (1150, 2)):
         page.evaluate(f"time = {time_ms}; new Promise(requestAnimationFrame)")
         page.evaluate("new Promise(requestAnimationFrame)")
         assert page.locator(".frame-number").inner_text() == f"Frame {frame}"
+
+
+def test_a_video_that_the_farm_cannot_deliver_gives_the_reason(shots, page, intercept):
+    unseen = {"name": "film.mp4", "url": "/api/pictures/film.mp4"}  # the tab keeps what it played
+    intercept(page, "*/pictures", lambda one: one.answer({"pictures": [unseen]}))
+    intercept(page, "*/pictures/*", lambda one: one.answer({"message": "Anna is off."}, 503))
+    follow_link(page, f"/jobs/{shots.jobs['film']}?frame=2")
+    video = page.get_by_role("button", name="Video", exact=True)
+    video.press("Enter")
+    expect(page.locator("job-video")).to_have_text("Anna is off.")
+    video.press("Enter")
+    expect(page.locator("job-task h2")).to_have_text("Frame 2")
 
 
 def test_pictures_that_are_not_known_yet_are_loading(shots, page, intercept):

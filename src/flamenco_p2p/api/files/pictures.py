@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import zlib
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
@@ -15,7 +16,7 @@ from typing import Final, NamedTuple
 from urllib.parse import quote, urlencode
 
 from aiohttp import hdrs, web
-from msgspec import json
+from msgspec import DecodeError, json
 
 from flamenco_p2p.api.cluster.other_nodes import first_success
 from flamenco_p2p.api.files.outputs import CONTENT_TYPES, ensure_local, frame_number
@@ -31,8 +32,10 @@ from flamenco_p2p.api.streaming import FileResponse
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task, render_commands_of_task
 from flamenco_p2p.rules.frames.output_paths import expected_image_paths, is_image, is_video
+from flamenco_p2p.rules.frames.overrides import view_overrides
 from flamenco_p2p.rules.frames.video_inputs import VIDEO_COMMAND
 from flamenco_p2p.wire.files.thumbnails import Picture, Pictures
 from flamenco_p2p.worker.blender.picture_conversion import Conversion, convert
@@ -48,26 +51,27 @@ class _File(NamedTuple):
     name: str
     version: str
     place: Blob | Path
-    changed: bool = False
+    late_ms: int = 0  # how long after its task it was written
 
 
 async def fetch_pictures(request: web.Request) -> Pictures | web.StreamResponse:
     """GET /api/p2p/v1/tasks/{task_id}/pictures?frame=…"""
     task, job = await request.app[FARM].manager.job_control.task(task_in_path_or_404(request))
     if not (files := await _files(request, task, job)):
-        return await _ask_others(request, task, _not_found(job))
+        return await _ask_others(request, task, _not_found(task, job))
+    view = await _view(request.app[FARM], task, job)
 
-    def describe(file: _File) -> Picture:
-        query = urlencode({"frame": request.query.get("frame", ""), "version": file.version})
+    async def describe(file: _File) -> Picture:
+        query = urlencode({"frame": request.query.get("frame", ""), "version": _tag(file, view)})
         return Picture(
             name=file.name,
             url=f"{request.path}/{quote(file.name, safe='')}?{query}",
             version=file.version,
             converted=_needs_blender(file.name),
-            changed=file.changed,
+            changed=await _is_changed(request, task, file),
         )
 
-    return Pictures(pictures=[describe(file) for file in files])
+    return Pictures(pictures=[await describe(file) for file in files])
 
 
 async def fetch_picture(request: web.Request) -> web.StreamResponse:
@@ -76,8 +80,9 @@ async def fetch_picture(request: web.Request) -> web.StreamResponse:
     task, job = await farm.manager.job_control.task(task_in_path_or_404(request))
     file = next((one for one in await _files(request, task, job) if one.name == name), None)
     if file is None:
-        return await _ask_others(request, task, _not_found(job))
-    stays = request.query.get("version") == file.version
+        return await _ask_others(request, task, _not_found(task, job))
+    view = await _view(farm, task, job)
+    stays = request.query.get("version") == _tag(file, view)
     headers = {
         "Cache-Control": "private, max-age=604800, immutable" if stays else "no-cache",
         "X-Content-Type-Options": "nosniff",
@@ -90,7 +95,6 @@ async def fetch_picture(request: web.Request) -> web.StreamResponse:
             f"Only Blender can show “{name}”.", remedy="Start a machine that has it."
         )
         return await _ask_others(request, task, no_blender)
-    view = str(json.decode(job.spec.settings).get("view_settings", ""))
     wanted = Conversion(
         await _path(farm, file), name, request.query.get("pass", ""), exposure, view
     )
@@ -99,6 +103,22 @@ async def fetch_picture(request: web.Request) -> web.StreamResponse:
             return web.Response(status=204)
         png, headers["X-Picture"] = await convert(blender, wanted)
     return web.Response(body=png, content_type="image/png", headers=headers)
+
+
+async def _view(farm: Farm, task: Task, job: Job) -> dict[str, object]:
+    """Return the colour management with which a task was rendered."""
+    view: dict[str, object] = {}
+    with suppress(DecodeError):
+        setting = str(json.decode(job.spec.settings).get("view_settings"))
+        view = json.decode(setting, type=dict[str, object])
+    if await farm.reads.precedes_overrides(task.key):
+        return view
+    return {**view, **view_overrides(job.spec.overrides)}
+
+
+def _tag(file: _File, view: dict[str, object]) -> str:
+    """Return a text that changes with the picture, which browsers keep."""
+    return f"{file.version}-{zlib.crc32(json.encode(view))}"
 
 
 def _needs_blender(name: str) -> bool:
@@ -112,7 +132,10 @@ def _exposure(request: web.Request) -> float:
     raise Refused(f"`exposure` must be a number from -{_MAX_STOPS} to {_MAX_STOPS}.")
 
 
-def _not_found(job: Job) -> Unknown:
+def _not_found(task: Task, job: Job) -> Unknown:
+    if task.state is TaskState.WAITING:
+        again = " again" if task.epoch > 1 else ""
+        return Unknown(f"The file comes once its task is rendered{again}.")
     if job.spec.checkout is None:
         return Unknown("The file was not found in the job's output folder.")
     return Unknown("The farm has no such file yet.")
@@ -146,13 +169,30 @@ async def _ask_others(request: web.Request, task: Task, error: FarmError) -> web
     return response
 
 
-async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
-    """Return the images of the query's frame, its own before those of nodes; else the videos."""
-    farm, text = request.app[FARM], request.query.get("frame", "")
+def _frame(request: web.Request) -> int | None:
+    text = request.query.get("frame", "")
     frame = parse_number(text) if text else None
     if text and frame is None:
         raise Refused("`frame` must be a number.")
-    stems = list(_expected_stems(task, frame))
+    return frame
+
+
+async def _is_changed(request: web.Request, task: Task, file: _File) -> bool:
+    """A file that is a little late is put down to clocks, unless another job wrote there then."""
+    if not 0 < file.late_ms <= _CLOCKS_DIFFER_MS:
+        return file.late_ms > 0
+    frame, until_ms = _frame(request), task.updated_ms + 2 * _CLOCKS_DIFFER_MS
+    own = {*_expected_stems(task.commands, frame)}
+    others = await request.app[FARM].reads.commands_of_others(
+        task.key.job, task.updated_ms, until_ms
+    )
+    return await asyncio.to_thread(any, (own & {*_expected_stems(one, frame)} for one in others))
+
+
+async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
+    """Return the images of the query's frame, its own before those of nodes; else the videos."""
+    farm, frame = request.app[FARM], _frame(request)
+    stems = list(_expected_stems(task.commands, frame))
     frames = frames_of_task(task.commands)
     files = [
         _File(one.path, one.sha, one.blob)
@@ -169,14 +209,14 @@ async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
     return sorted(fitting, key=lambda one: (not one.name.startswith(own), one.name))
 
 
-def _expected_stems(task: Task, frame: int | None) -> Iterator[str]:
+def _expected_stems(commands: bytes, frame: int | None) -> Iterator[str]:
     """Yield where a task saves a frame or else its video, without the extension."""
     if frame is None:
-        for command in json.decode(task.commands):
+        for command in json.decode(commands):
             if command["name"] == VIDEO_COMMAND:
                 yield str(command["parameters"].get("outputFile")).rpartition(".")[0]
         return
-    for command, *_ in render_commands_of_task(task.commands):
+    for command, *_ in render_commands_of_task(commands):
         if frame in command.frames and (pattern := command.options.get("output")):
             yield expected_image_paths(pattern, [frame])[frame]
 
@@ -188,7 +228,7 @@ def _shared_files(stem: Path, task: Task) -> list[_File]:
         for path in stem.parent.iterdir() if stem.is_absolute() else ():
             if name.fullmatch(path.name) and path.is_file() and not path.is_symlink():
                 status = path.stat()
-                changed = status.st_mtime * 1000 > task.updated_ms + _CLOCKS_DIFFER_MS
+                late_ms = status.st_mtime_ns // 1_000_000 - task.updated_ms
                 version = f"{status.st_mtime_ns}-{status.st_size}"
-                files.append(_File(path.name, version, path, changed))
+                files.append(_File(path.name, version, path, late_ms))
     return files

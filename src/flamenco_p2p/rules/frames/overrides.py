@@ -149,6 +149,12 @@ def input_paths(overrides: Mapping[str, object]) -> dict[str, tuple[str, bool]]:
     return paths
 
 
+def view_overrides(overrides: Overrides) -> Overrides:
+    """Return the overrides of colour management, by their paths in `view_settings`."""
+    paths = ((_in_scene(name).partition("."), value) for name, value in overrides.items())
+    return {path: value for (owner, _, path), value in paths if owner == "view_settings"}
+
+
 def _in_scene(name: str) -> str:
     return _SCENE.sub("", name.strip())
 

@@ -125,6 +125,18 @@ class FarmReads(Reader):
         """Return whether a job uses this checkout, apart from jobs that are being deleted."""
         return bool(db.execute(READS["uses_of"], (place,)).fetchone())
 
+    @query
+    def commands_of_others(
+        self, db: sqlite3.Connection, job: JobId, from_ms: int, until_ms: int
+    ) -> list[bytes]:
+        """Return the commands of the tasks of other jobs that ran in this time."""
+        return [one for (one,) in db.execute(READS["commands_of_others"], (job, from_ms, until_ms))]
+
+    @query
+    def precedes_overrides(self, db: sqlite3.Connection, key: TaskKey) -> bool:
+        """Return whether a task was completed before its job got its present overrides."""
+        return bool(db.execute(READS["precedes_overrides"], key).fetchone())
+
     # --- the farm itself
 
     @query

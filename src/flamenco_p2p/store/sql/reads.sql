@@ -37,3 +37,11 @@ SELECT failures.task_no, tasks.state FROM failures INDEXED BY failures_by_worker
 -- name: blocks_of_job
 SELECT worker_id, task_type FROM blocks
  WHERE job_id = ? AND epoch >= ? AND blocked = 1 ORDER BY worker_id, task_type
+-- name: commands_of_others
+SELECT commands FROM jobs CROSS JOIN attempts USING (job_id)
+ CROSS JOIN task_commands USING (job_id, task_no)
+ WHERE job_id <> ?1 AND updated_ms >= ?2 AND created_ms <= ?3
+   AND coalesce(ended_ms, ?2) >= ?2 AND started_ms <= ?3
+-- name: precedes_overrides
+SELECT 1 FROM tasks JOIN jobs USING (job_id)
+ WHERE job_id = ? AND task_no = ? AND done < overrides_stamp

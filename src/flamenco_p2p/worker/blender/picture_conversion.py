@@ -29,11 +29,11 @@ class Conversion(NamedTuple):
     name: str
     render_pass: str
     exposure: float
-    view: str
+    view: dict[str, object]
 
 
 async def convert(blender: BlenderProgram, wanted: Conversion) -> tuple[bytes, str]:
-    """Return the PNG, and as JSON its `pass` and `view`, and the image's `passes`.
+    """Return the PNG, and as JSON its `pass`, `view` and `note`, and the image's `passes`.
 
     Raises `Refused` if the image is at fault, else `TemporarilyUnavailable`.
     """
@@ -73,7 +73,7 @@ def _write_request(folder: Path, wanted: Conversion) -> None:
         "size": _exr_size(wanted.path),
         "pass": wanted.render_pass,
         "exposure": wanted.exposure,
-        "view": wanted.view.split("|"),
+        "view": wanted.view,
         "is_linear": wanted.name.lower().endswith(_LINEAR),
     }
     (folder / "request.json").write_bytes(json.encode(request))

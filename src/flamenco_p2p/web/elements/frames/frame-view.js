@@ -15,7 +15,7 @@ import { otherVersions } from '../../lib/jobs/jobs.js';
 import { frameText, runningWork, workOn } from '../../lib/machines/machines.js';
 import { Component } from '../../lib/component.js';
 import { route } from '../../lib/browser/route.js';
-import { stepWithKeys, shownFrame, showFrame } from '../../lib/jobs/shown-frame.js';
+import { stepWithKeys, shownFrame, showFrame, showTask } from '../../lib/jobs/shown-frame.js';
 import { NAME, NO, STATUS, taskId } from '../../lib/jobs/tasks.js';
 import { titleOf } from '../../lib/jobs/summary.js';
 import { formatTime } from '../../lib/format.js';
@@ -27,8 +27,10 @@ const AHEAD = 12; // pictures that are loaded in advance
 
 class FrameView extends Component {
   #playing = 0;
-  /** The frame in whose place the video plays, as from `place`. */
+  /** The task whose video plays, as from `place`. */
   #videoAt = '';
+  /** @type {number | null} */
+  #frameBeforeVideo = null;
   #isComparing = false;
   #comparedWith = ''; // the id of a job; "": the last one before that has the frame
   #split = 50; // percent
@@ -59,7 +61,7 @@ class FrameView extends Component {
     const versions = job ? otherVersions(job) : [];
     const { other, source = null, note = '' } = this.#isComparing && own ? this.#compared(versions, own.frame) : {};
     const many = (farm.tasks?.thumbnails.size ?? 0) > 1;
-    const video = farm.tasks?.rows.findLast((row) => row[NAME].endsWith('video') && row[STATUS] === 'completed');
+    const video = videoTask();
     if (!video || this.#videoAt !== place()) this.#videoAt = '';
     const opens = own !== null && !this.#videoAt;
     const comparison = html`<button class="quiet" ?hidden=${!versions.length || !opens} aria-pressed=${String(this.#isComparing)} title="Compare with another job of the same file"
@@ -115,6 +117,11 @@ class FrameView extends Component {
 
   #toggleVideo() {
     this.#stop();
+    const [video, { frame, followsNewest }] = [videoTask(), shownFrame()];
+    if (video && !this.#videoAt) {
+      this.#frameBeforeVideo = followsNewest ? null : frame;
+      showTask(video[NO]);
+    } else showFrame(this.#frameBeforeVideo);
     this.#videoAt = this.#videoAt ? '' : place();
     this.redraw();
   }
@@ -173,7 +180,8 @@ class FrameView extends Component {
   }
 }
 
-const place = () => `${route.id}/${shownFrame().followsNewest || shownFrame().frame}`;
+const place = () => `${route.id}/${shownFrame().task}`;
+const videoTask = () => farm.tasks?.rows.findLast((row) => row[NAME].endsWith('video') && row[STATUS] === 'completed');
 
 /** Return the point of the picture that was clicked, from 0 to 1. @param {MouseEvent} event */
 function pointIn({ target, offsetX, offsetY }) {
@@ -207,6 +215,7 @@ function whyNoPicture(frame) {
   const { tasks } = farm;
   if (!tasks?.isComplete || !tasks.areThumbnailsKnown) return 'Loading…';
   if (frame === null) {
+    if (tasks.thumbnails.size && !shownFrame().followsNewest) return 'This task renders no frame.';
     if (tasks.thumbnails.size) return 'Loading…'; // which of them is the newest
     return firstProgress() || (farm.jobs.get(route.id)?.tally.done ? 'There are no pictures of these frames.' : 'No frame rendered yet.');
   }

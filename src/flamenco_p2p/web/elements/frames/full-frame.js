@@ -2,10 +2,11 @@
 /** The shown frame from its own file, over the whole window. `frame-view` says what to show. */
 
 import './zoom-canvas.js';
+import { route } from '../../lib/browser/route.js';
 import { Component } from '../../lib/component.js';
 import { html } from '../../lib/html.js';
-import { FullPicture, kindOf } from '../../lib/jobs/full-picture.js';
-import { stepWithKeys } from '../../lib/jobs/shown-frame.js';
+import { FullPicture, kindOf, shortName } from '../../lib/jobs/full-picture.js';
+import { showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
 
 /**
  * @typedef {import('../../lib/jobs/full-picture.js').Source} Source
@@ -28,17 +29,32 @@ export class FullFrame extends Component {
   #split = 50; // percent
   /** Where to begin, as `centre` of the canvas; null while it is closed. @type {number[] | null} */
   #openedAt = null;
+  #job = '';
 
   /** @param {Subject} subject */
   update(subject) {
     this.#subject = subject;
-    if (this.#openedAt) this.redraw();
+    if (!this.#openedAt) return;
+    if (route.id === this.#job) this.redraw();
+    else this.#close();
   }
 
   /** @param {number[]} centre */
   open(centre) {
-    this.#openedAt = centre;
+    if (!this.#openedAt) history.pushState(null, ''); // for Back, which closes it
+    if (route.id !== this.#job) [this.#choice, this.#exposure] = [{ file: '', pass: '', exposure: 0 }, 0];
+    [this.#openedAt, this.#job] = [centre, route.id];
     this.redraw();
+  }
+
+  connectedCallback() {
+    super.connectedCallback();
+    this.listen(window, 'popstate', () => {
+      if (!this.#openedAt) return;
+      const frame = this.#subject?.frame ?? null;
+      if (route.id === this.#job && frame !== shownFrame().frame) showFrame(frame);
+      this.#close();
+    });
   }
 
   disconnectedCallback() {
@@ -60,18 +76,18 @@ export class FullFrame extends Component {
     if (!this.#openedAt || !this.#subject) return '';
     const { name, frame, own, other, note, comparison } = this.#subject;
     this.#own.show(own, this.#choice);
-    this.#other.show(other, this.#choice);
-    const { bitmap, file, view } = this.#own.loaded;
+    const { bitmap, file, view, pass = '' } = this.#own.loaded;
+    this.#other.show(other, { ...this.#choice, pass: this.#choice.pass || pass });
     const isLoading = this.#own.isLoading || this.#other.isLoading;
     const facts = [name, file && `${bitmap?.width} × ${bitmap?.height}`, file?.name.split('.').at(-1)?.toUpperCase(), view];
-    return html`<dialog class="full-frame" aria-label="Frame in full size" aria-busy=${String(isLoading)} @close=${() => this.#close()}
+    return html`<dialog class="full-frame" aria-label="Frame in full size" aria-busy=${String(isLoading)} @close=${() => this.#openedAt && history.back()}
         @keydown=${(/** @type {KeyboardEvent} */ event) => this.#onKey(event)}>
       <div class="viewport" style:--wiped=${`${this.#split}%`}>
         <zoom-canvas role="img" tabindex="0" aria-label=${`Frame ${frame}: + and - zoom, arrow keys step, and pan with Shift`} @zoom=${() => this.redraw()}></zoom-canvas>
         ${other ? html`<input class="wipe" type="range" step="any" aria-label="Border between the jobs" .value=${String(this.#split)}
           @input=${(/** @type {Input} */ { target }) => this.#moveSplit(target.valueAsNumber)}>
           <span class="job-label">Other job</span><span class="job-label own">This job</span>` : ''}
-        <p role="status" ?hidden=${!isLoading && !note && !this.#warning()}>${isLoading ? 'Loading…' : note || this.#warning()}</p>
+        <p role="status" ?hidden=${!isLoading && !note && !this.#warning()}>${isLoading ? 'Loading…' : `${note} ${this.#warning()}`}</p>
       </div>
       <div class="toolbar">
         <div class="subject"><strong>Frame ${frame}</strong><span class="small dim ellipsis">${facts.filter(Boolean).join(' · ')}</span></div>
@@ -101,6 +117,7 @@ export class FullFrame extends Component {
     if (other.error) return `The other job shows only its preview. ${other.error}`;
     if (own.file?.changed) return 'The file was changed after this job, perhaps by a later one.';
     if (other.file?.changed) return 'The other job’s file was changed later, perhaps by this one.';
+    if (own.note || other.note) return own.note || `The other job: ${other.note}`;
     if (!other.file) return '';
     if (own.file?.version === other.file.version) return 'Both jobs have the same file.';
     if (own.pass !== other.pass) return `The other job shows ${other.pass ?? 'its image as it was saved'}.`;
@@ -111,7 +128,7 @@ export class FullFrame extends Component {
     const { files, file, passes, pass } = this.#own.loaded;
     const chosen = this.#own.isLoading ? this.#choice : null;
     return html`${files.length > 1 ? html`<select aria-label="File" @change=${(/** @type {Input} */ { target }) => this.#choose({ file: target.value })}>
-        ${files.map((one) => html`<option value=${kindOf(one)} .selected=${kindOf(one) === (chosen?.file || kindOf(file ?? files[0]))}>${one.name.split('/').slice(-2).join('/')}</option>`)}</select>` : ''}
+        ${files.map((one) => html`<option value=${kindOf(one)} .selected=${kindOf(one) === (chosen?.file || kindOf(file ?? files[0]))}>${shortName(one, files)}</option>`)}</select>` : ''}
       ${passes ? html`<select aria-label="Pass" @change=${(/** @type {Input} */ { target }) => this.#choose({ pass: target.value })}>
         ${passes.map((one) => html`<option value=${one} .selected=${one === (chosen?.pass || pass)}>${one}</option>`)}</select>
         <label class="small">Exposure <input type="range" min="-8" max="8" step="0.5" .value=${String(this.#exposure)}

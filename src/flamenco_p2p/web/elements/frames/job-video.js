@@ -2,23 +2,37 @@
 /** Plays the video of the task whose id is the attribute `task`. */
 
 import { Component } from '../../lib/component.js';
+import { getFile } from '../../lib/farm/api.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
+import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../lib/html.js';
 
 class JobVideo extends Component {
   #openedAt = Date.now();
-  #hasFailed = false;
+  /** @type {unknown} */
+  #failure = null;
 
   draw() {
     const { data, error, loading } = cachedGet(`/api/p2p/v1/tasks/${this.getAttribute('task')}/pictures`, this.#openedAt, 500);
     if (loading || error || !data) return html`<p class="dim">${error || 'Loading…'}</p>`;
-    const [{ url, name }] = data.pictures;
-    if (this.#hasFailed) return html`<p class="dim">The video cannot be played here. <a href=${url} download=${name.split('/').at(-1)}>Download it</a></p>`;
-    return html`<video src=${url} aria-label="Video of the job" controls autoplay loop playsinline @error=${() => this.#fail()}></video>`;
+    if (this.#failure) return html`<p class="dim">${this.#failure}</p>`;
+    const [{ url, name, changed }] = data.pictures;
+    const frames = farm.tasks?.frames.frames ?? [];
+    const hasGaps = frames[frames.length - 1] - frames[0] >= frames.length;
+    const note = changed ? 'The video was changed after this job, perhaps by a later one.'
+      : hasGaps ? 'The video skips the frames that the job leaves out, so it is shorter than Play.' : '';
+    return html`<video src=${url} aria-label="Video of the job" controls autoplay loop playsinline @error=${() => this.#fail(url, name)}></video>
+      <p class="small dim" ?hidden=${!note}>${note}</p>`;
   }
 
-  #fail() {
-    this.#hasFailed = true;
+  /** A video does not tell whether the farm or its format is at fault. @param {string} url @param {string} name */
+  async #fail(url, name) {
+    const request = new AbortController();
+    this.#failure = await getFile(url, request.signal).then(
+      () => html`The video cannot be played here. <a href=${url} download=${name.split('/').at(-1)}>Download it</a>`,
+      (error) => error.message,
+    );
+    request.abort();
     this.redraw();
   }
 

@@ -55,6 +55,7 @@ export class ZoomCanvas extends Component {
 
   /** @param {number} zoom @param {MouseEvent} [pointer] the point that stays in its place */
   zoomTo(zoom, pointer) {
+    if (!this.#shown.own?.width) return;
     const [x, y] = pointer ? [pointer.offsetX - this.clientWidth / 2, pointer.offsetY - this.clientHeight / 2] : [0, 0];
     this.pan(-x, -y);
     this.zoom = Math.min(MAX_ZOOM, Math.max(zoom, Math.min(1, this.fittingZoom)));
@@ -64,6 +65,7 @@ export class ZoomCanvas extends Component {
 
   /** Move the picture by pixels of CSS. @param {number[]} by */
   pan(...by) {
+    if (!this.#shown.own?.width) return;
     this.centre = this.#pictureSize.map((length, axis) => this.centre[axis] - (by[axis] * devicePixelRatio) / (length * this.zoom));
     this.redraw();
   }

@@ -8,11 +8,18 @@ import { taskId } from './tasks.js';
  * @typedef {{job: string, task: number, frame: number, at: number, preview: string}} Source
  * @typedef {{file: string, pass: string, exposure: number}} Choice
  * @typedef {{name: string, url: string, version: string, converted: boolean, changed: boolean}} PictureFile
- * @typedef {{bitmap?: ImageBitmap, files: PictureFile[], file?: PictureFile, passes?: string[], pass?: string, view?: string, error?: string}} Loaded
+ * @typedef {{bitmap?: ImageBitmap, files: PictureFile[], file?: PictureFile, passes?: string[], pass?: string, view?: string, note?: string, error?: string}} Loaded
  */
 
 /** Return what a file's name has in common with that of the next frame or job. @param {PictureFile} file */
 export const kindOf = ({ name }) => name.replace(/\d{4}-\d\d-\d\d_\d+|\d+(?=\D*$)/g, '#');
+
+/** Return a file's name without the folders that all files share. @param {PictureFile} file @param {PictureFile[]} files */
+export function shortName({ name }, files) {
+  const parts = name.split('/');
+  const text = parts.slice(parts.findIndex((part, at) => files.some((one) => one.name.split('/')[at] !== part))).join('/');
+  return text.length > 30 ? `${text.slice(0, 14)}…${text.slice(-15)}` : text; // the end names the eye
+}
 
 /** @param {Response} response */
 const decode = async (response) => createImageBitmap(await response.blob(), { colorSpaceConversion: 'none' });

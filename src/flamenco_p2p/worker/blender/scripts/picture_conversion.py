@@ -8,15 +8,15 @@ from __future__ import annotations
 import json
 import re
 import sys
-from contextlib import suppress
+from array import array
 from pathlib import Path
 from typing import Any
 
 import bpy
 
 _FIRST = ("Composite.Combined", "Composite.Image", "Combined", "Image")
-_VIEW_SETTINGS = ("view_transform", "look", "exposure", "gamma")
 _UNLIMITED = ("Depth", "IndexOB", "IndexMA", "Object Index", "Material Index")
+_BACKGROUND = 10_000  # Normalize ignores what is beyond
 
 
 def _compositor(scene: Any) -> tuple[Any, Any]:
@@ -30,9 +30,9 @@ def _compositor(scene: Any) -> tuple[Any, Any]:
     return scene.node_tree, scene.node_tree.nodes.new("CompositorNodeComposite").inputs[0]
 
 
-def _layers(node: Any) -> list[str]:
+def _choices(node: Any, name: str) -> list[str]:
     try:
-        node.layer = "\n"
+        setattr(node, name, "\n")
     except TypeError as error:  # nothing else lists them
         return re.findall(r"'(.*?)'(?=, '|,?\)$)", str(error).partition(" not found in ")[2])
     return []
@@ -45,43 +45,107 @@ def _outputs(node: Any, layer: str) -> dict[str, Any]:
     return {f"{layer}.{one.name}".lstrip("."): one for one in node.outputs if one.enabled}
 
 
-def _set_view(scene: Any, wanted: list[str]) -> None:
-    view = scene.view_settings
-    for name, value in zip(_VIEW_SETTINGS, wanted):  # noqa: B905 - older Blenders lack `strict`
-        with suppress(TypeError, ValueError):  # this Blender does not know it
-            setattr(view, name, type(getattr(view, name))(value))
+def _choose_pass(node: Any, wanted: str, scene_layers: list[str]) -> tuple[list[str], str, Any]:
+    """Return all passes, and name and output of the wanted one, or else of that in the preview."""
+    ranks = {name: rank for rank, name in enumerate(scene_layers)}
+    layers = sorted(_choices(node, "layer"), key=lambda one: ranks.get(one, len(ranks)))
+    if not layers and not node.image.size[0]:
+        raise ValueError("it is damaged, or its format is unknown")
+    eyes = [one for one in _choices(node, "view") if one != "ALL"]
+    passes = {
+        f"{name} ({eye})" if eye else name: (name, layer, eye)
+        for layer in layers or [""]
+        for name in _outputs(node, layer)
+        for eye in (eyes if len(eyes) > 1 else [""])
+    }
+    if wanted not in passes:
+        wanted = next(
+            one for end in (*_FIRST, "") for one in passes if passes[one][0].endswith(end)
+        )
+    name, layer, eye = passes[wanted]
+    if eye:
+        node.view = eye
+    return [*passes], wanted, _outputs(node, layer)[name]
+
+
+def _set_curves(mapping: Any, values: list[Any]) -> None:
+    mapping.black_level, mapping.white_level, mapping.tone, mapping.extend, curves = values
+    mapping.use_clip = False
+    for index, points in enumerate(curves):
+        own = mapping.curves[index].points
+        for _ in points[2:]:
+            own.new(0, 0)
+        for at, (x, y, handle) in enumerate(points):
+            own[at].location, own[at].handle_type = (x, y), handle
+    mapping.update()
+
+
+def _set_view(view: Any, wanted: dict[str, Any]) -> str:
+    """Set the scene's colour management; return a sentence about what is missing."""
+    needed = ["view_transform", "curves"] if wanted.get("use_curve_mapping") else ["view_transform"]
+    missing = [name for name in needed if name not in wanted]
+    for name, value in wanted.items():
+        try:
+            if name == "curves":
+                if view.use_curve_mapping:
+                    _set_curves(view.curve_mapping, value)
+            else:
+                setattr(view, name, value)
+        except (AttributeError, LookupError, TypeError, ValueError):  # as in an older Blender
+            if "white_balance" not in name or wanted.get("use_white_balance"):
+                missing.append(name)
+    names = ", ".join(missing).replace("_", " ")
+    return names and f"The colours may be wrong. Not taken from the scene: {names}."
+
+
+def _save(render: Any, path: Path, file_format: str, depth: str) -> str:
+    render.image_settings.file_format, render.image_settings.color_depth = file_format, depth
+    render.filepath = str(path)
+    bpy.ops.render.render(write_still=True)
+    return str(path)
+
+
+def _range(render: Any, folder: Path) -> str:
+    """Return the range of the compositor's result, whose pixels only a file reveals."""
+    image = bpy.data.images.load(_save(render, folder / "values.exr", "OPEN_EXR", "32"))
+    pixels = array("f", [0]) * len(image.pixels)
+    image.pixels.foreach_get(pixels)
+    values = array("f", (one for one in pixels[:: image.channels] if abs(one) <= _BACKGROUND))
+    return f"{min(values):.4g} (dark) to {max(values):.4g} (bright)" if values else "empty"
 
 
 def convert(folder: Path) -> None:
     """Write `picture.png` and `answer.json`."""
     request = json.loads((folder / "request.json").read_bytes())
-    scene, render = bpy.context.scene, bpy.context.scene.render
+    scene = bpy.context.scene
+    render, view = scene.render, scene.view_settings
     tree, result = _compositor(scene)
     node = tree.nodes.new("CompositorNodeImage")
-    node.image = image = bpy.data.images.load(request["path"])
-    size = request["size"] or image.size[:]
-    layers = _layers(node)
-    if not layers and not image.size[0]:
-        raise ValueError("it is damaged, or its format is unknown")
-    passes = {name: layer for layer in layers or [""] for name in _outputs(node, layer)}
-    usual = next(name for end in (*_FIRST, "") for name in passes if name.endswith(end))
-    name = request["pass"] if request["pass"] in passes else usual
-    output = _outputs(node, passes[name])[name]
-    if output.type != "RGBA":
-        _set_view(scene, ["Raw"])
+    node.image = bpy.data.images.load(request["path"])
+    passes, name, output = _choose_pass(node, request["pass"], request["view"].pop("layers", []))
+    tree.links.new(output, result)
+    render.resolution_x, render.resolution_y = request["size"] or node.image.size
+    render.engine = "CYCLES"  # the others need a graphics card, even with nothing to render
+    render.dither_intensity, note = 0, ""
+    if request["is_linear"]:
+        render.image_settings.color_mode = "RGB"  # a PNG with alpha loses light that covers nothing
+    if re.fullmatch(r"Crypto\w+\d\d", output.name):
+        label = view.view_transform = "Raw"
+        note = "Cryptomatte is no picture: green is coverage, red and blue are IDs."
+    elif output.type != "RGBA":
+        label = view.view_transform = "Raw"
+    elif request["is_linear"]:
+        note, label = _set_view(view, request["view"]), view.view_transform
     else:
-        _set_view(scene, request["view"] if request["is_linear"] else ["Standard"])
+        label, view.view_transform = "colours as saved", "Standard"
     if output.name in _UNLIMITED:
+        label = _range(render, folder)
         normalize = tree.nodes.new("CompositorNodeNormalize")
         tree.links.new(output, normalize.inputs[0])
-        output = normalize.outputs[0]
-    tree.links.new(output, result)
-    scene.view_settings.exposure += request["exposure"]
-    render.resolution_x, render.resolution_y = size
-    render.engine = "CYCLES"  # the others need a graphics card, even with nothing to render
-    render.dither_intensity, render.filepath = 0, str(folder / "picture.png")
-    bpy.ops.render.render(write_still=True)
-    answer = {"passes": [*passes], "pass": name, "view": scene.view_settings.view_transform}
+        tree.links.new(normalize.outputs[0], result)
+    view.exposure += request["exposure"]
+    _save(render, folder / "picture.png", "PNG", "8")
+    answer = {"passes": passes, "pass": name, "view": label, "note": note}
     (folder / "answer.json").write_text(json.dumps(answer), encoding="ascii")
 
 
