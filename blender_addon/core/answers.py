@@ -11,6 +11,7 @@ from .picture import Picture
 ENDED = frozenset({"completed", "failed", "canceled"})
 TEST_TASK_PREFIX = "test-"  # tasks with such names render test frames
 PAUSE_TASK_TYPE = "pause"  # the task that waits for approval
+NO_CONNECTION = "no connection"  # the state of unfinished jobs while no node answers
 _TO_APPROVE = "to approve"  # the state of a job whose test frames are there
 _TO_APPROVE_IN_0_1_0 = "Its test frames are there"  # how the activity of such a job begins
 _STATES = {"active": "rendering", "queued": "waiting", "completed": "done"}

@@ -16,6 +16,16 @@ class NodeUnreachable(FarmError):
     """There is no node at the address, or it does not answer."""
 
 
+class NodeNotResponding(NodeUnreachable):
+    """This machine's node accepts connections, but sends nothing."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            "This machine's node is running, but does not respond.",
+            "If that lasts, force flamenco-p2p to quit, then start it again.",
+        )
+
+
 class RequestRefused(FarmError):
     """The node has refused a request; `status` is the HTTP status."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from .answers import Job, Submission, Worker
+from .answers import NO_CONNECTION, Job, Submission, Worker
 
 MAX_NAMES = 3
 MAX_WITH_CARDS = 2  # more names leave no room for graphics cards
@@ -65,6 +65,8 @@ def time_text(seconds: float) -> str:
 
 def job_text(job: Job) -> str:
     """Return a job's state and progress: "Rendering, 102 of 120 frames, 2 failed"."""
+    if job.state == NO_CONNECTION:
+        return f"No connection, last seen at {progress_text(job)}"
     return f"{job.state.capitalize()}, {progress_text(job)}"
 
 
@@ -93,7 +95,7 @@ def current_job(jobs: Sequence[Job], submitted: str) -> Job | None:
 
     After its end, only the job stays that was `submitted` last in this Blender.
     """
-    rendering = [job for job in jobs if job.state == "rendering"]
+    rendering = [job for job in jobs if job.state in ("rendering", NO_CONNECTION)]
     job = next(iter((*rendering, *jobs)), None)
     if job is None or (job.has_ended and (job.id != submitted or job.dismissed)):
         return None
@@ -116,6 +118,8 @@ def short_job_text(job: Job) -> str:
     """Return a job's progress in a word or two: "102 of 120", "2 failed", "Done"."""
     if job.has_ended and job.failures:
         return job.failures
+    if job.state == NO_CONNECTION:
+        return job.state.capitalize()
     is_counting = job.state == "rendering" or (job.done and not job.has_ended)
     return f"{job.done:,} of {job.total:,}" if is_counting else job.state.capitalize()
 

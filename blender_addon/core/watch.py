@@ -14,9 +14,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from .answers import Job, Tag, Worker
+from .answers import NO_CONNECTION, Job, Tag, Worker
 from .background import start_thread
-from .errors import FarmError, NodeUnreachable
+from .errors import FarmError, NodeNotResponding, NodeUnreachable
 from .farm_client import FarmClient
 from .find_node import Node, origin, own_node
 from .job_type_cache import load_job_types, save_job_types
@@ -43,7 +43,8 @@ class View:
 
     `node`: the node that answers, or None. `looking`: no request was sent yet. `problem`,
     `remedy`: why there is no answer. `can_start`: the program is installed here.
-    `nearby_farms`: farms that people can choose if there is no node here.
+    `nearby_farms`: farms that people can choose if there is no node here. `is_frozen`: the node
+    here does not respond, and no other can start. `disconnected`: says that there is no network.
     """
 
     node: Node | None = None
@@ -59,6 +60,8 @@ class View:
     cards: Mapping[str, str] = field(default_factory=dict)
     can_start: bool = False
     nearby_farms: tuple[Farm, ...] = ()
+    is_frozen: bool = False
+    disconnected: str = ""
 
     def job_type(self, name: str) -> JobType | None:
         """Return a job type by its name."""
@@ -192,6 +195,7 @@ class Watch:
             jobs=jobs,
             cards=cards,
             can_start=known.can_start,
+            disconnected=str(cluster.get("disconnected") or ""),
         )
 
     def _connect(self) -> tuple[FarmClient, Mapping[str, Any]]:
@@ -199,7 +203,7 @@ class Watch:
 
         Raises `FarmError`.
         """
-        failure = NodeUnreachable("No node is running on this machine.")
+        failure: NodeUnreachable | None = None
         elsewhere = self.fallback_address or origin().get("url")
         for node in (self._find(), Node(elsewhere) if elsewhere else None):
             if node is None:
@@ -208,9 +212,11 @@ class Watch:
             try:
                 return client, client.cluster()
             except NodeUnreachable as error:
-                if not node.is_here:  # a node here that does not answer was killed
-                    failure = error
-        raise failure
+                if not node.is_here:
+                    failure = failure or error
+                elif isinstance(error.__cause__, TimeoutError):  # else it was killed
+                    failure = NodeNotResponding()
+        raise failure or NodeUnreachable("No node is running on this machine.")
 
     def _offline_view(self, error: FarmError) -> View:
         """Return the view for when no node answers."""
@@ -224,7 +230,11 @@ class Watch:
             remedy=error.remedy,
             job_types=self.view.job_types,
             tags=self.view.tags,
-            jobs=self.view.jobs,
+            jobs=tuple(
+                job if job.has_ended else replace(job, state=NO_CONNECTION, why="", repair=None)
+                for job in self.view.jobs
+            ),
+            is_frozen=isinstance(error, NodeNotResponding),
             can_start=bool(find_programs()),
             nearby_farms=nearby_farms,
         )

@@ -15,6 +15,8 @@ BUTTON = 26  # pixels
 def draw(layout, width, view):
     """Draw who would render, or why there is no connection."""
     if view.node is not None:
+        if view.disconnected:
+            draw_text(layout.column(align=True), width, view.disconnected, "ERROR")
         busy = sum(one.busy for one in view.workers)
         row = layout.row()
         text = workers_text(view.workers) + (f", {busy} rendering" if busy else "")
@@ -34,9 +36,9 @@ def draw(layout, width, view):
     draw_text(box, width, view.remedy, "BLANK1")
     if session().starting is not None:
         box.label(text="Starting the node", icon="SORTTIME")
-    elif view.can_start:
+    elif view.can_start and not view.is_frozen:
         box.operator("flamenco_p2p.start_node", icon="PLAY")
-    else:
+    elif not view.is_frozen:
         draw_text(box, width, INSTALL_HINT, "BLANK1")
     for farm in view.nearby_farms:
         text = f"Use “{farm.name}” at {farm.url.partition('://')[2]}"

@@ -147,7 +147,9 @@ def _draw_button(layout, width, scene):
 
 def _job_below_button():
     """Return the newest job while it matters: the list is often below the edge of the window."""
-    return current_job(session().watch.view.jobs[:1], session().job_of_file)
+    view = session().watch.view
+    has_button = view.node is not None and view.job_types
+    return current_job(view.jobs[:1], session().job_of_file) if has_button else None
 
 
 def _listed_jobs():

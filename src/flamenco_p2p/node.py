@@ -48,6 +48,7 @@ from flamenco_p2p.manager.files.artifact_replication import connected_members
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager
+from flamenco_p2p.manager.missing_nodes import MissingNodes
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.networks import Networks, host_names, url_for_others
 from flamenco_p2p.software.context import SoftwareContext
@@ -279,7 +280,10 @@ class _Node:
         """Answer requests, and tell this machine's commands where."""
         config, cluster = self.config, self.cluster
         checks = cluster.data_loss, cluster.consistency_check
-        watched = (*checks, *self.integrations.parts, self.transfers)
+        self.missing_nodes = MissingNodes(
+            cluster.status.other_nodes, self.reads, self.manager.files, config.host
+        )
+        watched = (*checks, *self.integrations.parts, self.transfers, self.missing_nodes)
         farm = Farm(
             manager=self.manager,
             reads=self.reads,
@@ -305,6 +309,7 @@ class _Node:
             stop=self.stop_requested.set,
             worker=lambda: self.worker,
             problems=lambda: tuple(line for one in watched for line in one.problem.splitlines()),
+            why_disconnected=lambda: self.missing_nodes.disconnected,
             notification_tests=self.integrations.notification_tests,
             submissions=self.submissions,
             transfers=self.transfers,
@@ -334,7 +339,7 @@ class _Node:
         )
         parts = (
             manager, self.artifact_sync, *self.integrations.parts, integrity_check,
-            self.submissions, transfers, self.software,
+            self.submissions, transfers, self.software, self.missing_nodes,
         )  # fmt: skip
         copied = await self.software.copies.load()
         group = await self.stack.enter_async_context(background(*(one.run() for one in parts)))

@@ -19,6 +19,7 @@ from playwright.sync_api import BrowserContext, Page, expect
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import Node
 from blender_addon.core.formatting import absence_lines
+from blender_addon.core.watch import Watch
 from tests.browser.conftest import OpenTab
 from tests.browser.test_same_everywhere import in_terminal
 from tests.integration.desktops import write_authority, x_server
@@ -31,6 +32,7 @@ TIMEOUT_S = 40
 MOVES = r"; “sleep” moves to another machine in \d+ s"
 SILENT = "not responding"
 WAKES = "(; the farm tries to wake it when needed)?"
+NO_NETWORK = "This machine is not connected to a network"
 ENDED = "off: flamenco-p2p has ended there"
 
 
@@ -109,7 +111,8 @@ class Onlooker:
         assert re.search(text, workers)
         why = in_terminal(self.url, "why", "shot")
         assert re.search(rf"bert(: It)? is {text}\.", why)
-        assert "It runs on anna." in why
+        assert f"{'The job' if MOVES in text else 'It'} runs on anna." in why
+        assert NO_NETWORK not in status
         row = self.page.locator(".machine-list li", has_text="bert").locator(".dim")
         expect(row).to_have_text(re.compile(f"^{text}( since .*)?$"), timeout=4000)
         expect(self.page.locator("h1")).to_have_text(headline, timeout=4000)
@@ -173,4 +176,14 @@ def test_all_agree_however_a_machine_goes(
 
         studio.lan.link(bert.number, up=False)
         look.reads(SILENT, SILENT + MOVES, SILENT + WAKES)
+
+        studio.lan.link(anna.number, up=False)
+        look.time.sleep(5)
+        expect(look.page.locator("farm-banner")).to_contain_text(NO_NETWORK)
+        for command in (["status"], ["workers"], ["why", "shot"]):
+            assert in_terminal(url, *command).startswith(NO_NETWORK)
+        panel = Watch(
+            submitter="", cache_file=tmp_path / "types", software="", find=lambda: Node(url)
+        )
+        assert panel.refresh().disconnected.startswith(NO_NETWORK)
         look.page.goto("about:blank")

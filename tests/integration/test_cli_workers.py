@@ -23,8 +23,12 @@ def worker(farm: Farm) -> dict[str, Any]:
 
 def test_a_worker_is_put_to_sleep_woken_and_deleted(started: Farm) -> None:
     eventually(lambda: worker(started)["status"] == "awake")
+    eventually(lambda: "anna" in started.run("workers", "--status", "ready,error").stdout)
     assert "asleep" in started.run("worker", "anna", "sleep").stdout  # or will be
     eventually(lambda: worker(started)["status"] == "asleep")
+    assert "no such machines" in started.run("workers", "--status", "ready").stdout
+    assert "anna" in started.run("workers", "--status", "in use,asleep").stdout
+    started.run("workers", "--status", "ready,tired", expect=2)
     output = started.answer("worker", "anna", "wake")
     assert output.get("status_change", output)["status"] == "awake"  # unless it is awake already
     eventually(lambda: worker(started)["status"] == "awake")

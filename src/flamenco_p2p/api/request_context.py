@@ -103,6 +103,7 @@ class Farm(Struct, frozen=True, kw_only=True):
     url: Callable[[], str]
     hand_over: Callable[[], Awaitable[None]]
     software: SoftwareService
+    why_disconnected: Callable[[], str]
 
     @property
     def name(self) -> str:

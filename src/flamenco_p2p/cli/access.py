@@ -320,9 +320,9 @@ def _state_of(one: AnyJson) -> str:
     if one["outdated"]:
         return "must be updated first"
     if one["replaced"]:
-        return "off, replaced: the next lock leaves it out"
+        return "not connected, replaced: the next lock leaves it out"
     kinds = filter(one.get, ("outside", "temporary"))
-    return ", ".join(("on" if one["online"] else "off", *kinds))
+    return ", ".join(("on" if one["online"] else "not connected", *kinds))
 
 
 def _print_machines(state: AnyJson) -> None:

@@ -21,7 +21,7 @@ from flamenco_p2p.cli.jobs.summary import (
 from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
 from flamenco_p2p.cli.lookup import AnyJson, label
 from flamenco_p2p.cli.output import age_text, print_json, print_line
-from flamenco_p2p.cli.workers.presence import presence_line, state_of
+from flamenco_p2p.cli.workers.presence import presence_line, print_if_disconnected, state_of
 from flamenco_p2p.cli.workers.trouble import trouble_line
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState
@@ -87,6 +87,7 @@ def status(*, as_json: bool) -> None:
     if as_json:
         print_json(farm_state)
         return
+    print_if_disconnected(farm_state["cluster"])
     farm_name = farm_state["cluster"]["farm"]
     print_line(f"{farm_name}: {farm_state['headline'] or farm_state['status']}")
     ended = {word: farm_state["jobs"].get(status, 0) for status, word in _ENDED.items()}

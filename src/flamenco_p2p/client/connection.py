@@ -15,7 +15,7 @@ from msgspec import Struct
 from yarl import URL
 
 from flamenco_p2p import __version__
-from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
+from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.rules.errors.certificate_errors import certificate_problem
@@ -178,7 +178,7 @@ class Connection:
             ) as response:
                 yield response
         except TimeoutError as error:
-            raise FarmUnreachable(self.url, "it takes too long") from error
+            raise FarmUnreachable(self.url, TOO_SLOW) from error
         except aiohttp.ClientConnectorCertificateError as error:
             reason = getattr(error.certificate_error, "verify_message", "") or str(error)
             why, remedy = certificate_problem(reason, "this machine")

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from flamenco_p2p.farm.errors import FarmError, InternalError, TemporarilyUnavailable
+
+TOO_SLOW: Final = "it takes too long"
 
 
 class FarmUnreachable(TemporarilyUnavailable):

@@ -11,10 +11,17 @@ from flamenco_p2p.background import background
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.library.target import Connectable
 
-NO_NODE_NOTICE: Final = "No node answers; waiting for the farm to come back. The job will continue."
+NO_NODE_NOTICE: Final = "No connection; waiting for the farm to come back. The job will continue."
 FINAL_STATUSES: Final = frozenset({"completed", "failed", "canceled", "deleted"})
 
 _RETRY_S: Final = 0.5
+_MAX_POLLING_SHARE: Final = 0.05  # of the time, so that large answers are requested less often
+_MAX_PAUSE_S: Final = 10.0  # a request also takes long if its node or this process was frozen
+
+
+def polling_pause_s(usual_s: float, took_s: float) -> float:
+    """Return the pause after a poll that took this long."""
+    return max(usual_s, min(took_s / _MAX_POLLING_SHARE, _MAX_PAUSE_S))
 
 
 class Event(NamedTuple):

@@ -7,11 +7,11 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 from flamenco_p2p.client.base_client import AnyJson
-from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
+from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused, WrongNode
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.library.target import NodeNotRunning, TargetNode
+from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
 
 _LISTED_BY: Final = {"task": "tasks JOB", "machine": "workers"}
 _CANDIDATES_SHOWN: Final = 8
@@ -19,13 +19,15 @@ _CANDIDATES_SHOWN: Final = 8
 
 @asynccontextmanager
 async def connected_node(target: TargetNode) -> AsyncIterator[FarmClient]:
-    """Yield a client of a node that answers. Raises `Refused` if no node runs on this machine."""
+    """Yield a client of a node that answers. Raises `Refused` if this machine's does not."""
     async with target.connect() as farm:
         try:
             await farm.version()
-        except (FarmUnreachable, StrangeAnswer):
+        except (FarmUnreachable, StrangeAnswer) as error:
             if target.manager is not None:
                 raise
+            if isinstance(error, FarmUnreachable) and error.why == TOO_SLOW:
+                raise NodeNotResponding from None
             raise Refused(
                 "No node is running on this machine.",
                 remedy="Start one with `flamenco-p2p`, or use another machine's: --manager URL.",

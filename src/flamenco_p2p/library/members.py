@@ -9,12 +9,12 @@ from contextlib import asynccontextmanager, suppress
 from typing import Final, TypeVar
 
 from flamenco_p2p import clock
-from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
+from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.access import link_in
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown, WrongNode
 from flamenco_p2p.library.lookup import connected_node
-from flamenco_p2p.library.target import NodeNotRunning, TargetNode
+from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
 
 _LIST_AGE_S: Final = 10.0
 _PROBE_LIMIT_S: Final = 5.0
@@ -27,28 +27,28 @@ class Members:
     """The nodes that a script has named, and the other members that these have listed.
 
     `patience_s`: for how long a request is repeated while no node answers. `is_lost`: none did
-    at the last try.
+    at the last try. `current`: the one that answered last.
     """
 
     def __init__(self, named: Sequence[TargetNode], patience_s: float) -> None:
         self.named = tuple(named)
         self.is_lost = False
         self._patience_s = patience_s
-        self._current = named[0]
+        self.current = named[0]
         self._others: tuple[TargetNode, ...] = ()
         self._listed_s = -math.inf
 
     async def answering(self, *, named_first: bool = False) -> TargetNode:
         """Return a node that answers: the last one, if it still does. Raises `FarmError`."""
-        first = self.named if named_first else (self._current, *self.named)
+        first = self.named if named_first else (self.current, *self.named)
         errors: dict[TargetNode, FarmError] = {}
-        for target in dict.fromkeys((*first, self._current, *self._others)):
+        for target in dict.fromkeys((*first, self.current, *self._others)):
             try:
                 await self.probe(target)
             except FarmError as error:
                 errors[target] = error
             else:
-                self._current, self.is_lost = target, False
+                self.current, self.is_lost = target, False
                 return target
         self.is_lost = True
         if self._listed_s == -math.inf:  # the address may be wrong, so waiting would not help
@@ -66,8 +66,9 @@ class Members:
                         self._others = tuple(await self._listed(farm))
                     self._listed_s = clock.steady_s()
         except TimeoutError:
-            url = await asyncio.to_thread(target.url)
-            raise FarmUnreachable(url, "it takes too long") from None
+            if target.manager is None:
+                raise NodeNotResponding from None
+            raise FarmUnreachable(target.manager, TOO_SLOW) from None
         except FarmSaid as error:
             if error.answered != Unknown.status or target.manager is None:
                 raise
@@ -125,4 +126,4 @@ class Members:
 def _is_temporary(error: FarmError) -> bool:
     if isinstance(error, FarmSaid):
         return error.answered in (TemporarilyUnavailable.status, WrongNode.status)
-    return isinstance(error, TemporarilyUnavailable | NodeNotRunning)
+    return isinstance(error, TemporarilyUnavailable | NodeNotRunning | NodeNotResponding)

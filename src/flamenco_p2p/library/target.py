@@ -84,6 +84,17 @@ class NodeNotRunning(Refused):
         )
 
 
+class NodeNotResponding(Refused):
+    """This machine's node keeps its port and its data folder, so no other one can start."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            "This machine's node is running, but does not respond.",
+            remedy="If that lasts, force flamenco-p2p to quit (`kill -9`, or in the task manager), "
+            "then start it again.",
+        )
+
+
 def local_node_token(target: TargetNode) -> str | None:
     """Return the token of the target node if it is this machine's own; None otherwise. Blocks."""
     address = read_address(target.data_dir)

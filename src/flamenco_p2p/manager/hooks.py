@@ -100,7 +100,7 @@ class Hooks(ManagerPart):
             if hook.node and node is None:
                 trouble = "Its machine has left the farm. Add it again, on another one."
             elif node is not None and not node.online:
-                trouble = f"{node.name} is off."
+                trouble = f"{node.name} cannot be reached."
             shown.append(
                 ShownHook(
                     name=name, events=hook.events, host=urlsplit(hook.address).hostname or "",

@@ -113,6 +113,7 @@ class Cluster(Struct, frozen=True, kw_only=True):
     one. `provisional`: nodes are missing, and with them the changes that only they have. `now`:
     this node's clock. `notes`: what is missing and why, in sentences. `unreachable`: why no other
     machine can join through the answering node, and which setting changes that; "" if they can.
+    `disconnected`: says that the others are missing as this machine has no network; else "".
     `locked`: only admitted machines and links may use the farm.
     `has_provider`: the farm asks for machines when tasks wait.
     """
@@ -131,6 +132,7 @@ class Cluster(Struct, frozen=True, kw_only=True):
     strangers: tuple[StrangeFarm, ...] = ()
     notes: tuple[str, ...] = ()
     unreachable: str = ""
+    disconnected: str = ""
     locked: bool = False
     has_provider: bool = False
     now: Timestamp

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import socket
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -159,3 +160,25 @@ def test_job_types_are_cached(watch: Watch, node: str, tmp_path: Path) -> None:
     view = offline.refresh()
     assert view.job_types == known
     assert view.problem == "No node is running on this machine."
+
+
+def test_without_its_node_the_panel_claims_no_progress(
+    farm: Farm, node: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    farm.submit(name="shot", submitter=ME)
+    farm.worker().gets()
+    url = farm.url
+    watch = Watch(
+        submitter=ME, cache_file=tmp_path / "types.json", software="test",
+        find=lambda: Node(url, "token" * (url != farm.url)), search=tuple,
+    )  # fmt: skip
+    assert "Rendering" in status_bar_text(watch.refresh().jobs[0])
+    with socket.create_server(("127.0.0.1", 0)) as frozen, monkeypatch.context() as patch:
+        patch.setitem(FarmClient._json.__kwdefaults__, "timeout_s", 0.05)
+        url = f"http://127.0.0.1:{frozen.getsockname()[1]}"
+        assert "is running, but does not respond" in watch.refresh().problem
+        assert watch.view.is_frozen
+    assert not watch.refresh().is_frozen
+    assert status_bar_text(watch.view.jobs[0]) == "shot: No connection, last seen at 0 of 3 tasks"
+    url = farm.url
+    assert "Rendering" in status_bar_text(watch.refresh().jobs[0])

@@ -16,4 +16,4 @@ ANNA = {
     ("task", "when"), [({"status": "active"}, "after its frame"), ({"status": "completed"}, "now")]
 )
 def test_only_a_busy_machine_first_finishes_its_task(task: dict[str, str], when: str) -> None:
-    assert _request_text(ANNA | {"task": task}).endswith(f"will be asleep {when}.")
+    assert _request_text(ANNA | {"task": task}).endswith(f"falls asleep {when}.")

@@ -136,6 +136,7 @@ class _StateStream:
             nodes,
             cluster.voters,
             cluster.notes,
+            cluster.disconnected,
             strangers,
             cluster.has_provider,
             cluster.locked,

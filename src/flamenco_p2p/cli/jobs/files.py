@@ -85,7 +85,7 @@ def _location_lines(job_files: AnyJson) -> Iterator[str]:
         return
     inputs, outputs = job_files["inputs"], job_files["outputs"]
     known = (one for one in inputs["holders"] if one["name"])  # the others were removed
-    holders = [one["name"] + ("" if one["online"] else " (off)") for one in known]
+    holders = [one["name"] + ("" if one["online"] else " (not connected)") for one in known]
     yield (
         f"The job has {count_text(inputs['files'], 'file')}, {size_text(inputs['size_bytes'])}. "
         f"Copies are on: {', '.join(holders) or 'no machine'}."

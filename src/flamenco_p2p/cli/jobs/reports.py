@@ -14,6 +14,7 @@ from flamenco_p2p.cli.lookup import AnyJson, NoMatch, find_job, find_task, label
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, short_id
 from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import coloured, print_table
+from flamenco_p2p.cli.workers.presence import print_if_disconnected
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.rules.files.undelivered import delivery_trouble
@@ -52,6 +53,7 @@ def why(*, what: str, as_json: bool) -> None:
     if as_json:
         print_json(answer)
         return
+    print_if_disconnected(call_farm(FarmClient.cluster))
     print_line(first_line)
     first_reason = answer["reasons"][0]["sentence"]
     for reason in answer["reasons"]:

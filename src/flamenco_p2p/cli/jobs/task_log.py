@@ -21,13 +21,12 @@ from flamenco_p2p.cli.target import TargetNode, target_node
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.library.events import NO_NODE_NOTICE
+from flamenco_p2p.library.events import NO_NODE_NOTICE, polling_pause_s
 from flamenco_p2p.library.results import read_log
 
 _STATUS_PREFERENCE: Final = ("failed", "soft-failed", "active", "completed", "canceled")
 _UNFINISHED: Final = frozenset({"active", "queued", "soft-failed", "paused"})
 _POLL_INTERVAL_S: Final = 1.0
-_MAX_POLLING_SHARE: Final = 0.05  # of the time, so that a long log is fetched less often
 
 
 @click.command()
@@ -145,7 +144,7 @@ async def _follow_log(target: TargetNode, tail: _Tail) -> None:
         except FarmError:
             print_note(NO_NODE_NOTICE)
         cost_s = clock.steady_s() - started_s
-        await asyncio.sleep(max(_POLL_INTERVAL_S, cost_s / _MAX_POLLING_SHARE))
+        await asyncio.sleep(polling_pause_s(_POLL_INTERVAL_S, cost_s))
 
 
 class LineFilter:

@@ -15,14 +15,14 @@ from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, JobProgress, Task
 from flamenco_p2p.cli.jobs.progress_display import Display, TaskFailure
 from flamenco_p2p.cli.jobs.summary import offers_speed_up, speed_up_lines
 from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
-from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.library.events import NO_NODE_NOTICE, Event, event_queue
+from flamenco_p2p.library.events import NO_NODE_NOTICE, Event, event_queue, polling_pause_s
+from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.rules.errors.groups import cause_in
 
 MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are followed
@@ -30,13 +30,12 @@ MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are 
 _REDRAW_INTERVAL_S: Final = 0.25
 _MIDWAY_POLL_S: Final = 0.05
 _POLL_INTERVAL_S: Final = 2.0
-_MAX_POLLING_SHARE: Final = 0.05  # of the time, so that a large job is polled less often
 _WAIT_NOTICE_AFTER_S: Final = 5.0  # most jobs start sooner, and need no explanation
 _LOG_LINES: Final = 12
 _MAX_FAILURES_READ: Final = 30  # most failures of a job have the same cause
 
 
-async def follow(target: TargetNode, job: JobProgress, display: Display) -> None:
+async def follow(target: Connectable, job: JobProgress, display: Display) -> None:
     """Keep a job's progress up to date, and display it, until the job ends."""
     watcher = _Watcher(target, job, display)
     async with event_queue(target, ["/jobs", f"/jobs/{job.id}"]) as queue:
@@ -53,7 +52,7 @@ async def wait_until_midway(job: JobProgress, is_enough: Callable[[int, int], bo
 class _Watcher:
     """The state of `follow` between polls."""
 
-    def __init__(self, target: TargetNode, job: JobProgress, display: Display) -> None:
+    def __init__(self, target: Connectable, job: JobProgress, display: Display) -> None:
         self.job = job
         self._target = target
         self._display = display
@@ -86,8 +85,7 @@ class _Watcher:
         except FarmError:
             self._display.notice(NO_NODE_NOTICE)
         now_s = clock.steady_s()
-        pause_s = max(_POLL_INTERVAL_S, (now_s - before_s) / _MAX_POLLING_SHARE)
-        self._next_poll_s = now_s + pause_s
+        self._next_poll_s = now_s + polling_pause_s(_POLL_INTERVAL_S, now_s - before_s)
         self._show()
         return self.job.is_finished
 

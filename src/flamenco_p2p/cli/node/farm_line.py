@@ -31,7 +31,7 @@ def farm_line(
             f"part of it: flamenco-p2p accept {format_id(other.farm)[:8]}"
         )
     if others:
-        return f"“{view.farm}”, whose other machines are off"
+        return f"“{view.farm}”, whose other machines cannot be reached"
     if join:
         return f"“{view.farm}”, alone: no node answers at {', '.join(join)}, so it keeps trying"
     if why := why_unreachable(host):

@@ -42,6 +42,7 @@ from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.farm.errors import Conflict, FarmError, NodeRestarting, Refused
 from flamenco_p2p.farm.software import UpdateOrder
 from flamenco_p2p.installation import installation, program_command
+from flamenco_p2p.library.target import NodeNotResponding
 from flamenco_p2p.node_search import read_address
 from flamenco_p2p.rules.cluster.temporary_nodes import distinct_name, why_alone
 from flamenco_p2p.rules.durations import describe_duration, parse_duration
@@ -58,6 +59,7 @@ EXIT_NO_FARM = 69  # `EX_UNAVAILABLE`: a temporary node could not work for the f
 STABLE_AFTER_S = 10 * 60.0
 _FARM_WAIT_S = 15.0
 _OTHER_START_S = 60.0
+_ANSWER_S = 12.0  # a node that starts may hold a request for ten seconds
 
 
 class RestartLimit:
@@ -129,9 +131,10 @@ def run(
                 if autostarted:  # its user was faster
                     print_line(conflict.problem)
                     return 0
+                url = _responding_url(data_dir)
                 if not open_page or clock.steady_s() > until_s:
                     raise
-            if (url := read_address(data_dir)) is not None and _is_listening(url):
+            if url is not None:
                 print_line(f"This machine's node is running already. Its page: {url}")
                 return click.launch(url)
             time.sleep(0.25)  # the other node starts or ends just now
@@ -139,13 +142,20 @@ def run(
                 return 0
 
 
-def _is_listening(url: str) -> bool:
+def _responding_url(data_dir: Path) -> str | None:
+    """Return the address of a folder's node; None if it has none. Raises `NodeNotResponding`."""
+    if (url := read_address(data_dir)) is None:
+        return None
     address = urlsplit(url)
     try:
-        socket.create_connection((address.hostname, address.port or 80), timeout=1).close()
+        with socket.create_connection((address.hostname, address.port or 80), _ANSWER_S) as node:
+            # The system also accepts connections for a frozen process.
+            node.sendall(f"GET /api/v3/version HTTP/1.0\r\nHost: {address.netloc}\r\n\r\n".encode())
+            return url if node.recv(4096) else None
+    except TimeoutError:
+        raise NodeNotResponding from None
     except OSError:
-        return False
-    return True
+        return None
 
 
 class _Update(NamedTuple):

@@ -277,7 +277,7 @@ def _report(
     from flamenco_p2p.cli.submission import outcome  # first, so that Ctrl+C then gets an answer
 
     confirm_submission(target, submitted, sent, wait=True, quiet=as_json)
-    status = outcome.wait_until_finished(target, submitted, quiet=as_json)
+    status, target = outcome.wait_until_finished(target, submitted, quiet=as_json)
     if as_json:
         print_json(submitted.with_local_paths(outcome.current_job(target, submitted.job)))
     if status != "completed":

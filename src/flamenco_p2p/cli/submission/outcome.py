@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from contextlib import suppress
 
 import click
@@ -21,17 +22,23 @@ from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.answers import Job
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.results import result_folder, wait_for_results
 from flamenco_p2p.library.submitted_job import SubmittedJob
 
 
-def wait_until_finished(target: TargetNode, submitted: SubmittedJob, *, quiet: bool) -> str:
-    """Show the job's progress until its results are delivered; return its final status."""
+def wait_until_finished(
+    target: TargetNode, submitted: SubmittedJob, *, quiet: bool
+) -> tuple[str, TargetNode]:
+    """Show the job's progress until its results are delivered.
+
+    Return its final status, and the node that answered last: `target` may be gone by then.
+    """
     job = submitted.job
     started_s = clock.steady_s()
     try:
         with display(quiet=quiet) as screen:
-            final = asyncio.run(_follow(target, submitted, screen))
+            final, target = asyncio.run(_follow(target, submitted, screen))
     except KeyboardInterrupt:
         print_note(f"The job continues. Cancel it with `flamenco-p2p cancel {short_id(job.id)}`.")
         click.get_current_context().exit(EXIT_INTERRUPTED)
@@ -41,14 +48,18 @@ def wait_until_finished(target: TargetNode, submitted: SubmittedJob, *, quiet: b
         print_line(_outcome_text(final, job, folder, took_s))
         for sentence in asyncio.run(_remarks(target, final)):
             print_note(sentence)
-    return final.status
+    return final.status, target
 
 
-async def _follow(target: TargetNode, submitted: SubmittedJob, screen: Display) -> JobProgress:
+async def _follow(
+    target: TargetNode, submitted: SubmittedJob, screen: Display
+) -> tuple[JobProgress, TargetNode]:
     job = JobProgress(submitted.job.id, submitted.job.name)
-    await follow(target, job, screen)
-    await wait_for_results(target, job.id, submitted.output, screen.notice, print_note)
-    return job
+    members = Members([target], math.inf)
+    await follow(members, job, screen)
+    members.current = target  # only that node knows why it cannot deliver
+    await wait_for_results(members, job.id, submitted.output, screen.notice, print_note)
+    return job, members.current
 
 
 async def _remarks(target: TargetNode, final: JobProgress) -> list[str]:

@@ -13,10 +13,11 @@ from flamenco_p2p.cli.lookup import AnyJson, find_tag, find_worker, label, worke
 from flamenco_p2p.cli.output import ago, confirm, print_json, print_line, print_result, short_id
 from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.tables import coloured, print_table
-from flamenco_p2p.cli.workers.presence import presence_line, state_of
+from flamenco_p2p.cli.workers.presence import presence_line, print_if_disconnected, state_of
 from flamenco_p2p.cli.workers.trouble import trouble_line
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import RenderDevices
+from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.rules.workers.render_devices import PROCESSOR, describe_cycles
 
@@ -27,10 +28,20 @@ STATUS_BY_ACTION: Final = {
     "stop": "offline",
 }
 DELETE: Final = "delete"
+_CHANGES: Final = {
+    "asleep": "falls asleep",
+    "awake": "wakes up",
+    "restart": "restarts",
+    "offline": "stops",
+}
 
 
 @click.command()
-@click.option("--status", metavar="STATUS,…", help="Show only machines with one of these statuses.")
+@click.option(
+    "--status",
+    metavar="STATUS,…",
+    help=f"Show only machines with one of these statuses: {', '.join(MachineState)}.",
+)
 @click.option("--tag", metavar="TAG", help="Show only machines with this tag.")
 @click.option(
     "--search", metavar="TEXT", help="Show only machines with this text in their name or address."
@@ -41,7 +52,7 @@ def workers(*, tag: str | None, as_json: bool, **filters: str | None) -> None:
     query: dict[str, str | int] = {key: text for key, text in filters.items() if text is not None}
     if tag is not None:
         query["tag"] = call_farm(find_tag, tag)["id"]
-    matches = call_farm(worker_details, query)
+    matches = call_farm(_matching_workers, query)
     if as_json:
         print_json({"workers": matches})
         return
@@ -72,10 +83,23 @@ def workers(*, tag: str | None, as_json: bool, **filters: str | None) -> None:
         "seen",
     )
     no_workers = "There are no such machines." if query else "No machine renders yet."
+    if any(state_of(one) == MachineState.NOT_RESPONDING for one in matches):
+        print_if_disconnected(call_farm(FarmClient.cluster))
     print_table(columns, rows, no_workers)
     detailed = (one for one in matches if one.get("presence", {}).get("text") != state_of(one))
     for line in (*filter(None, map(presence_line, detailed)), *troubles):
         print_line(line)
+
+
+async def _matching_workers(farm: FarmClient, query: dict[str, str | int]) -> list[AnyJson]:
+    """Return the workers of a query. Its `status` may have the table's words beside the API's."""
+    words = {word.strip() for word in str(query.get("status", "")).split(",")}
+    if not (states := words & set(MachineState) - set(WorkerStatus)):
+        return await worker_details(farm, query)
+    statuses = ",".join(filter(None, words - states))
+    by_status = {one["id"] for one in await farm.workers({"status": statuses})} if statuses else ()
+    found = await worker_details(farm, {key: query[key] for key in query.keys() - {"status"}})
+    return [one for one in found if state_of(one) in states or one["id"] in by_status]
 
 
 def _seen_text(worker: AnyJson) -> str:
@@ -146,13 +170,13 @@ def worker(*, name: str, action: str, now: bool, yes: bool, as_json: bool) -> No
 
 def _request_text(worker: AnyJson) -> str:
     if (change := worker.get("status_change")) is None:
-        return f"{label(worker)} is {worker['status']}; no change is requested."
+        return f"{label(worker)} is {state_of(worker)}; no change is requested."
     is_busy = (worker.get("task") or {}).get("status") == "active"
     when = "after its frame" if change["is_lazy"] and is_busy else "now"
-    if worker["status"] in ("offline", "error"):
-        when = "when it is back"
-    action = "restart" if change["status"] == "restart" else f"be {change['status']}"
-    return f"{label(worker)} is {worker['status']} and will {action} {when}."
+    action = _CHANGES.get(change["status"], f"becomes {change['status']}")
+    if state_of(worker) in ("offline", "error", MachineState.OFF, MachineState.NOT_RESPONDING):
+        return f"{label(worker)} is {state_of(worker)}; it {action} when it is back."
+    return f"{label(worker)} {action} {when}."
 
 
 def _delete(name: str, *, yes: bool, as_json: bool) -> None:

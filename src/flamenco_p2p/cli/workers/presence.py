@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from flamenco_p2p.cli.lookup import AnyJson
+from flamenco_p2p.cli.output import print_line
 from flamenco_p2p.farm.workers import MachineState
 
 
@@ -16,3 +17,9 @@ def presence_line(worker: AnyJson) -> str:
     if "presence" not in worker or state_of(worker) in (MachineState.RENDERING, MachineState.READY):
         return ""
     return f"{worker['name']} is {worker['presence']['text']}."
+
+
+def print_if_disconnected(cluster: AnyJson) -> None:
+    """Say that this machine has no network, before other lines seem to blame the others."""
+    if sentence := cluster.get("disconnected"):
+        print_line(sentence)

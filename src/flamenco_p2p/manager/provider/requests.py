@@ -246,7 +246,7 @@ class ProviderRequests(ManagerPart):
         if node is None:
             return "The machine that called the provider has left. Set the provider again."
         if not node.online:
-            return f"{node.name}, which calls the provider, is off."
+            return f"{node.name}, which calls the provider, cannot be reached."
         if self._is_provisional():
             return "Nothing is requested while the farm is provisional."
         if self._is_spent(ledger):

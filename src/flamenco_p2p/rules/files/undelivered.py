@@ -1,7 +1,11 @@
 """Words for results that have not reached their output folder."""
 
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from flamenco_p2p.farm.text import list_some
+
+_REMEDY: Final = "They arrive when it is back. To get them here: `flamenco-p2p fetch JOB`."
 
 
 def delivery_trouble(job_files: Mapping[str, Any], *, is_done: bool = True) -> str:
@@ -14,7 +18,10 @@ def delivery_trouble(job_files: Mapping[str, Any], *, is_done: bool = True) -> s
     text = f"{waiting} of its {outputs['files']} results are not delivered yet"
     if home["online"]:
         return f"{text}. If that lasts, `flamenco-p2p status` on {home['name']} says why."
-    return (
-        f"{text}, as {home['name']} (id {home['id']}) is off. Switch it on, or get them here with "
-        "`flamenco-p2p fetch JOB`."
-    )
+    return f"{text}, as {home['name'] or 'their machine'} cannot be reached. {_REMEDY}"
+
+
+def awaited_machine_note(machine: str, jobs: Sequence[str]) -> str:
+    """Return that the results of jobs with these names wait for a machine."""
+    names = list_some([f"“{name}”" for name in dict.fromkeys(jobs)])
+    return f"Results of {names} are not delivered yet, as {machine} cannot be reached. {_REMEDY}"

@@ -244,11 +244,12 @@ def _running_sentence(workers: Sequence[WorkerEligibility], context: FarmContext
         for one in context.workers
         if one.id in gone
     ]
+    subject = "The job" if sentences else "It"  # "It" would be the machine that has gone
     if running := [one.name for one in there if one.code is WorkerCode.RUNNING]:
-        sentences.append(f"It runs on {join_names(running)}.")
+        sentences.append(f"{subject} runs on {join_names(running)}.")
     elif there:
         names = join_names([one.name for one in there])
-        sentences.append(f"It waits on {names}, until nobody needs the machine.")
+        sentences.append(f"{subject} waits on {names}, until nobody needs the machine.")
     return " ".join(sentences) or "It runs on a machine that cannot be reached."
 
 

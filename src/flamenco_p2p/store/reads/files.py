@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+import sys
 from collections.abc import AsyncIterator, Collection, Iterable, Mapping
 
 import msgspec
@@ -173,6 +174,16 @@ class FileReads(ResultReads):
             if len(page) < PAGE:
                 return
             after = page[-1].task
+
+    @query
+    def jobs_to_deliver(self, db: sqlite3.Connection) -> dict[JobId, NodeId | None]:
+        """Return the jobs with undelivered results, each with the node that delivers them."""
+        jobs: dict[JobId, NodeId | None] = {}
+        job, successors = JobId(b""), _successors(db)
+        while rows := db.execute(FILES["away"], (job, sys.maxsize, 1)).fetchall():
+            job = rows[0][0]
+            jobs[job] = _present_checkout(rows[0][3], successors).submitting_node
+        return jobs
 
     @query
     def awaiting_delivery(self, db: sqlite3.Connection, jobs: Iterable[JobId]) -> set[JobId]:

@@ -36,6 +36,7 @@ class FarmBanner extends Component {
     const here = farm.cluster?.nodes.find((node) => node.id === farm.node)?.name ?? 'This machine';
     if (connection.lost && Date.now() - connection.lost > PATIENCE_MS) return nodeUnreachable(here);
     otherNode = null;
+    if (farm.cluster?.disconnected) return bannerLine(farm.cluster.disconnected, true);
     if (hasNoManager()) return bannerLine(`${here} cannot reach a manager. You can view everything, but changes have to wait.`, true, dataAge(farm.dataAge));
     if (farm.cluster && !farm.cluster.manager) return bannerLine('The farm is choosing a new manager. Everything saved so far is safe.');
     if (farm.readOnly && farm.cluster?.locked) return bannerLine('Your link lets you look, but not change anything.');

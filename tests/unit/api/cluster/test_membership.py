@@ -118,6 +118,8 @@ async def node() -> AsyncIterator[Node]:
             token=TOKEN,
             host="0.0.0.0",  # noqa: S104 -- as nodes do by default
             leave=node.leave,
+            why_disconnected=str,
+            url=lambda: "http://127.0.0.1:8080",
             problems=lambda: ("The broker is away.",),
         ),
     )

@@ -11,8 +11,9 @@ def files(delivered: int, *, online: bool, **more: str) -> dict:
 
 
 def test_results_that_wait_name_their_machine_and_the_remedy() -> None:
-    assert "7 of its 9 results are not delivered yet, as desk" in delivery_trouble(
-        files(2, online=False)
+    assert (
+        "7 of its 9 results are not delivered yet, as desk cannot be reached."
+        in delivery_trouble(files(2, online=False))
     )
     assert "status` on desk" in delivery_trouble(files(2, online=True))
     assert delivery_trouble(files(2, online=True, trouble="It is full.")) == "It is full."

@@ -3,6 +3,7 @@
 
 import { followTopic } from '../component.js';
 import { cachedGet, knownAnswer } from '../farm/cached-get.js';
+import { counted } from '../format.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
 
@@ -23,5 +24,9 @@ export function filesOf(job) {
 /** Return why files are missing in the job's folder, and how many, as far as this machine knows. @param {Job} job @returns {{reason: string, missing: number} | null} */
 export function deliveryProblem(job) {
   const { data } = job.storage?.files ? filesOf(job) : {};
-  return data?.trouble && isDelivering(data) ? { reason: data.trouble, missing: data.outputs.files - data.outputs.delivered } : null;
+  if (!isDelivering(data)) return null;
+  const { home, outputs, trouble } = data;
+  const missing = outputs.files - outputs.delivered;
+  const reason = trouble || (home.online ? '' : `${counted(missing, 'file')} not delivered yet: ${home.name || 'the submitting machine'} cannot be reached.`);
+  return reason ? { reason, missing } : null;
 }

@@ -76,7 +76,7 @@ export const recentLoads = () => cachedGet('/api/p2p/v1/machines?past', Math.flo
 
 /** Return what a machine does, in a few words. @param {Machine} machine */
 export function activityText({ worker, node }) {
-  if (!worker) return node?.online ? 'does not render' : 'off';
+  if (!worker) return node?.online ? 'does not render' : 'not connected';
   const work = farm.work.get(worker.id);
   const job = work?.job_id ? farm.jobs.get(work.job_id) : undefined;
   const pending = pendingChange(worker);

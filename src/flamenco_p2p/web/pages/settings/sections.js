@@ -24,7 +24,7 @@ export const SECTIONS = [
     id: 'patience', name: 'Timeouts and retries',
     words: 'How long the farm waits for machines and people, and how often it tries again.',
     settings: { task_fail_after_softfail_count: 'Attempts per frame', task_run_limit: 'Time limit for a frame', pause_limit: 'Approve test frames within' },
-    advanced: { worker_timeout: 'A silent machine is off after', task_timeout: 'A silent task has failed after', task_freeze_factor: 'Stalled task limit', blocklist_threshold: 'Failures until a machine is blocked', database_check_period: 'Check the database every' },
+    advanced: { worker_timeout: 'A silent machine loses its frame after', task_timeout: 'A silent task has failed after', task_freeze_factor: 'Stalled task limit', blocklist_threshold: 'Failures until a machine is blocked', database_check_period: 'Check the database every' },
   },
   {
     id: 'queue', name: 'Queue',

@@ -93,7 +93,7 @@ class FarmAccess extends Component {
 /** @param {any} access */
 const machineList = ({ locked, machines, workers }) => html`<ul class="rows" aria-label="Machines that are let in">
   ${each(machines, (/** @type {any} */ one) => one.node + one.id, (/** @type {any} */ one) => html`<li>
-    <span><strong>${one.name}</strong> <span class="dim"><code>${one.fingerprint}</code> ${one.online ? '' : 'off'} ${one.outside ? 'outside' : ''} ${one.temporary ? 'temporary' : ''} ${one.replaced ? '(replaced: the next lock leaves it out)' : ''}</span>
+    <span><strong>${one.name}</strong> <span class="dim"><code>${one.fingerprint}</code> ${one.online ? '' : 'not connected'} ${one.outside ? 'outside' : ''} ${one.temporary ? 'temporary' : ''} ${one.replaced ? '(replaced: the next lock leaves it out)' : ''}</span>
       ${one.outdated ? html`<span class="fails">must be updated first</span>` : ''}</span>
     ${one.node === farm.node ? html`<p class="dim">serves this page</p>` : locked ? actionButton(removeMachine, [one]) : ''}</li>`)}
   ${each(workers, (/** @type {any} */ one) => one.id, (/** @type {any} */ one) => html`<li>

@@ -1,0 +1,74 @@
+"""Explains missing nodes: whether this machine has no network, and which results wait for them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+from flamenco_p2p import networks
+from flamenco_p2p.background import repeat
+from flamenco_p2p.farm.cluster import Contact, NodeView
+from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces
+from flamenco_p2p.rules.cluster.node_urls import why_unreachable
+from flamenco_p2p.rules.files.undelivered import awaited_machine_note
+from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.files import FileReads
+
+CHECK_INTERVAL_S: Final = 2.0
+_GONE: Final = (Contact.SILENT, Contact.ENDED)
+_NO_NETWORK: Final = (
+    "This machine is not connected to a network, so it cannot see or wake the others. "
+    "Plug in its cable, or join a Wi-Fi network."
+)
+
+
+class MissingNodes:
+    """Runs on every node. `others` returns the other nodes; `host`: where this one listens.
+
+    `disconnected`: a sentence while this machine has no network. `problem`: a line for each node
+    that results wait for.
+    """
+
+    def __init__(
+        self,
+        others: Callable[[], Sequence[NodeView]],
+        reads: FarmReads,
+        files: FileReads,
+        host: str,
+    ) -> None:
+        self._others = others
+        self._reads = reads
+        self._files = files
+        self._host = host
+        self.disconnected = self.problem = ""
+
+    async def run(self) -> None:
+        """Keep the texts up to date until cancelled."""
+        await repeat(self._check, CHECK_INTERVAL_S, "checking for missing nodes")
+
+    async def _check(self) -> None:
+        others = self._others()
+        missing = {node.id: node.name for node in others if node.contact in _GONE}
+        is_alone = missing and not any(node.responds for node in others)
+        self.disconnected = _NO_NETWORK if is_alone and await self._lacks_network() else ""
+        self.problem = await self._waiting_results(missing) if missing else ""
+
+    async def _lacks_network(self) -> bool:
+        if why_unreachable(self._host):  # its whole farm is on this machine
+            return False
+        try:
+            found = await asyncio.to_thread(networks.interfaces)
+        except OSError:
+            return False
+        return all(one.loopback for one in select_interfaces(found, self._host))
+
+    async def _waiting_results(self, missing: Mapping[NodeId, str]) -> str:
+        jobs: dict[str, list[str]] = {}
+        for job_id, node in (await self._files.jobs_to_deliver()).items():
+            if node is None or node not in missing:
+                continue
+            if (job := await self._reads.job(job_id)) and not job.is_deleted:
+                jobs.setdefault(missing[node], []).append(job.spec.name)
+        return "\n".join(awaited_machine_note(*one) for one in jobs.items())
