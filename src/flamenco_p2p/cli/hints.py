@@ -31,7 +31,7 @@ def with_command(text: str, command: str | None = None) -> str:
     """Return a text whose commands begin with `command`; None: with what starts this program."""
     if _NAME not in text:
         return text
-    return "\n".join(_rewritten(line, command or _typed_command()) for line in text.split("\n"))
+    return "\n".join(_rewritten(line, command or typed_command()) for line in text.split("\n"))
 
 
 def _rewritten(line: str, command: str) -> str:
@@ -58,7 +58,8 @@ def started_as() -> dict[str, str]:
 
 
 @functools.cache
-def _typed_command() -> str:
+def typed_command() -> str:
+    """Return what starts this program. The first call blocks."""
     program = _own_program()
     if program is None or shutil.which(_NAME) is not None:
         return _NAME

@@ -12,6 +12,7 @@ import msgspec
 from flamenco_p2p import clock
 from flamenco_p2p.cli import EXIT_INTERRUPTED
 from flamenco_p2p.cli.farm_requests import call_node
+from flamenco_p2p.cli.hints import typed_command
 from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.jobs.progress_display import Display, display
 from flamenco_p2p.cli.jobs.summary import failure_lines, speed_up_lines
@@ -36,6 +37,7 @@ def wait_until_finished(
     """
     job = submitted.job
     started_s = clock.steady_s()
+    typed_command()  # notices need it within the event loop
     try:
         with display(quiet=quiet) as screen:
             final, target = asyncio.run(_follow(target, submitted, screen))

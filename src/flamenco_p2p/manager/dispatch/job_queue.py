@@ -9,7 +9,7 @@ from typing import NamedTuple
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.rules.jobs.approval import PendingPause
+from flamenco_p2p.rules.jobs.approval import PendingPause, holds_later_tasks
 from flamenco_p2p.rules.queue.frame_gate import FrameGate
 from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
 
@@ -180,7 +180,8 @@ class Queue:
             pause = await reads.pending_pause(self.job.id)
             if self._pause and (pause is None or pause.no != self._pause.no):
                 self.try_gates_again(None)
-            self._pause, self._may_pause = pause, pause is not None
+            self._may_pause = pause is not None
+            self._pause = pause if pause and holds_later_tasks(self.job) else None
         return self._pause
 
     def _has_loaded_all(self, window: Window) -> bool:
@@ -254,7 +255,8 @@ class Queue:
 
     async def take_following(self, reads: FarmReads, task_type: str, most: int) -> list[Candidate]:
         """Take out the first tasks of a type, unless the job is doubted or not approved yet."""
-        if await self.pending_pause(reads):
+        await self.pending_pause(reads)
+        if self._may_pause:  # a batch would hurry past the approval
             return []
         window, taken = self.window(task_type), list[Candidate]()
         if window.is_empty and not window.is_complete:

@@ -16,7 +16,7 @@ from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.rules.jobs.approval import PAUSE
+from flamenco_p2p.rules.jobs.approval import PAUSE, holds_later_tasks
 from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 
@@ -113,6 +113,5 @@ class PauseTasks(ManagerPart):
 
 def _may_be_stuck(job: Job) -> bool:
     """Return whether tasks that have ended without a result may keep a job from its pause."""
-    return (
-        is_schedulable(job) and not job.tally.active and job.tally.failed + job.tally.canceled > 0
-    )
+    has_gaps = not job.tally.active and job.tally.failed + job.tally.canceled > 0
+    return has_gaps and is_schedulable(job) and holds_later_tasks(job)

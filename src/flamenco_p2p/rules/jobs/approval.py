@@ -1,7 +1,7 @@
-"""Keep the tasks after a task of the type `pause` from starting before the job is approved.
+"""Keep a job from replacing files before its test frames are approved.
 
-They cannot depend on it instead: re-rendering a test frame would then repeat the whole job, and
-tasks with dependencies form no batches.
+The tasks after its task of the type `pause` are held. They cannot depend on it instead:
+re-rendering a test frame would then repeat the whole job, and such tasks form no batches.
 """
 
 from __future__ import annotations
@@ -9,13 +9,21 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from msgspec import json
+
 from flamenco_p2p.farm.job_reports import Code, Reason
+from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskState
 
 PAUSE: Final = "pause"
 NOT_APPROVED: Final = Reason(
     code=Code.DEPENDENCIES, sentence="The other frames wait for the approval of the test frames."
 )
+
+
+def holds_later_tasks(job: Job) -> bool:
+    """Return whether a job replaces files. In others, free machines may work ahead."""
+    return bool(json.decode(job.spec.settings).get("overwrite"))
 
 
 class EarlyTask(NamedTuple):

@@ -11,6 +11,7 @@ from urllib.parse import urlencode
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.cli.hints import typed_command
 from flamenco_p2p.cli.jobs import watch
 from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.jobs.progress_display import LineDisplay
@@ -176,6 +177,7 @@ def test_a_followed_job_has_its_version_and_says_how_to_approve_it(
     own_farm.made_to_measure({})
     job = own_farm.made_to_measure({"type": "pause"}, {})
     node.look(clock.now_ms())
+    typed_command()
     followed, screen = JobProgress(job, "shot"), LineDisplay()
     asyncio.run(watch._Watcher(TargetNode(tmp_path, own_farm.url), followed, screen).poll())
     assert f"flamenco-p2p resume {short_id(job)}" in screen.last_notice

@@ -13,6 +13,7 @@ from flamenco_p2p.manager.dispatch.job_queue import WINDOW
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOUR_MS = 3_600_000
+OVERWRITES = b'{"overwrite":true}'
 
 
 async def after_its_test(farm: SmallFarm) -> tuple[JobId, WorkerId]:
@@ -43,8 +44,16 @@ async def test_a_job_pauses_after_its_test_frames_and_continues_when_resumed(
     assert (await farm.shown(job)).status is JobStatus.COMPLETED
 
 
-async def test_no_other_frame_starts_before_the_approval(farm: SmallFarm) -> None:
-    job = await farm.job(Task(), Task("pause", after=[1]), *[Task()] * (WINDOW + 1), priority=51)
+async def test_free_machines_work_ahead_during_a_test(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), Task("pause", after=[1]), Task())
+    await farm.gets(await farm.worker("anna"))
+    assert await farm.gets(await farm.worker("ben")) == TaskKey(job, 3)
+
+
+async def test_no_frame_replaces_a_file_before_the_approval(farm: SmallFarm) -> None:
+    job = await farm.job(
+        Task(), Task("pause", after=[1]), *[Task()] * (WINDOW + 1), priority=51, settings=OVERWRITES
+    )
     anna, ben = await farm.worker("anna"), await farm.worker("ben")
     test = await farm.gets(anna)
     assert await farm.gets(ben) is None
@@ -62,7 +71,8 @@ async def test_no_other_frame_starts_before_the_approval(farm: SmallFarm) -> Non
 async def test_a_failed_test_frame_fails_the_job_and_a_requeue_repeats_the_test(
     farm: SmallFarm,
 ) -> None:
-    job, anna = await farm.job(Task(), Task("pause", after=[1]), Task()), await farm.worker()
+    job = await farm.job(Task(), Task("pause", after=[1]), Task(), settings=OVERWRITES)
+    anna = await farm.worker()
     while task := await farm.gets(anna):
         assert task.no == 1
         await farm.fails(anna, task)
@@ -76,7 +86,7 @@ async def test_a_failed_test_frame_fails_the_job_and_a_requeue_repeats_the_test(
 
 
 async def test_a_job_does_not_wait_for_a_canceled_test_frame(farm: SmallFarm) -> None:
-    job = await farm.job(Task(), Task("pause", after=[1]), Task())
+    job = await farm.job(Task(), Task("pause", after=[1]), Task(), settings=OVERWRITES)
     await farm.replica.propose(
         jd.SetTaskOutcome(job=job, task=1, epoch=1, outcome=AttemptOutcome.CANCELED, activity="")
     )
