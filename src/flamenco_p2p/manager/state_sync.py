@@ -59,7 +59,7 @@ class StateSync(ManagerPart):
         if job is not None:
             cells = await self._task_summaries.page(job, since=index, limit=MAX_TASK_SUMMARIES + 1)
             followed = self._followed_job(job, cells)
-        renumbered = self._live_state.versions.renumbered(0, clock.now_ms())
+        renumbered = self._live_state.versions.renumbered_by({*changed, *gone})
         jobs = await self._lists.jobs(list({*changed, *running, *renumbered}))
         gone += [job.id for job in jobs if job.deleted_ms is not None]
         return structs.replace(

@@ -165,7 +165,7 @@ def test_job_types_are_cached(watch: Watch, node: str, tmp_path: Path) -> None:
 def test_without_its_node_the_panel_claims_no_progress(
     farm: Farm, node: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    farm.submit(name="shot", submitter=ME)
+    farm.submit(name="lost", submitter=ME)
     farm.worker().gets()
     url = farm.url
     watch = Watch(
@@ -179,6 +179,6 @@ def test_without_its_node_the_panel_claims_no_progress(
         assert "is running, but does not respond" in watch.refresh().problem
         assert watch.view.is_frozen
     assert not watch.refresh().is_frozen
-    assert status_bar_text(watch.view.jobs[0]) == "shot: No connection, last seen at 0 of 3 tasks"
+    assert status_bar_text(watch.view.jobs[0]) == "lost: No connection, last seen at 0 of 3 tasks"
     url = farm.url
     assert "Rendering" in status_bar_text(watch.refresh().jobs[0])

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from typing import Final
 
 from flamenco_p2p import clock
@@ -25,7 +25,7 @@ class JobVersions:
     def __init__(self, jobs: Iterable[tuple[JobId, str, str, int]] = ()) -> None:
         self._series: dict[tuple[str, str], list[_Place]] = {}
         self._places: dict[JobId, tuple[tuple[str, str], _Place]] = {}
-        self._renumbered = deque[tuple[int, JobId]](maxlen=MAX_RENUMBERED)
+        self._renumbered = deque[tuple[int, JobId, JobId]](maxlen=MAX_RENUMBERED)
         for job in jobs:
             self.add(*job)
         self._renumbered.clear()
@@ -40,7 +40,11 @@ class JobVersions:
 
     def renumbered(self, from_ms: int, until_ms: int) -> set[JobId]:
         """Return the jobs whose number another job changed in this time; they have no event."""
-        return {job for at_ms, job in self._renumbered if from_ms <= at_ms <= until_ms}
+        return {job for at_ms, job, _ in self._renumbered if from_ms <= at_ms <= until_ms}
+
+    def renumbered_by(self, others: Set[JobId]) -> set[JobId]:
+        """Return the jobs whose number one of these has changed."""
+        return {job for _, job, other in self._renumbered if other in others}
 
     def add(self, job: JobId, name: str, project: str, created_ms: int) -> None:
         """Note a job, which may be known already."""
@@ -51,7 +55,7 @@ class JobVersions:
         self._places[job] = key, place
         series = self._series.setdefault(key, [])
         at = bisect_left(series, place)
-        self._note_shift(series, at)
+        self._note_shift(series, at, job)
         series.insert(at, place)
 
     def remove(self, job: JobId) -> None:
@@ -62,11 +66,11 @@ class JobVersions:
         series = self._series[key]
         at = bisect_left(series, place)
         del series[at]
-        self._note_shift(series, at)
+        self._note_shift(series, at, job)
         if not series:
             del self._series[key]
 
-    def _note_shift(self, others: list[_Place], at: int) -> None:
+    def _note_shift(self, others: list[_Place], at: int, by: JobId) -> None:
         first = 0 if len(others) == 1 else max(at, len(others) - MAX_RENUMBERED)
         now_ms = clock.now_ms()
-        self._renumbered.extend((now_ms, job) for _, job in others[first:])
+        self._renumbered.extend((now_ms, job, by) for _, job in others[first:])

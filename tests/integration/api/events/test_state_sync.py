@@ -109,10 +109,12 @@ def test_the_tasks_of_one_job_can_be_followed(farm: Farm) -> None:
 
 def test_a_client_that_reconnects_gets_only_the_changes(farm: Farm) -> None:
     worker = farm.worker()
-    quiet, busy, gone = (farm.submit()["id"] for _ in range(3))
+    names = ("quiet", "quiet", "busy", "gone", "first")
+    quiet, _, busy, gone, first = (farm.submit(name=name)["id"] for name in names)
     with following(farm) as follower:
         follower.next()
         last = follower.last
+    farm.submit(name="first")
     farm.set_job(gone, "canceled")
     farm.ask("DELETE", f"{V3}/jobs/{gone}").says(204)
     farm.ask("POST", f"{V3}/jobs/{busy}/setpriority", {"priority": 90}).says(204)
@@ -123,6 +125,7 @@ def test_a_client_that_reconnects_gets_only_the_changes(farm: Farm) -> None:
             assert "anew" not in news
             assert busy in jobs(news)
             assert quiet not in jobs(news)
+            assert jobs(news)[first]["summary"]["version"] == 1
             if "job" in news:
                 assert "completed" in news["job"]["cells"][0]
     with following(farm, f"since={last}") as follower:
