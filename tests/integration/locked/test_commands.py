@@ -36,7 +36,9 @@ async def test_they_point_out_equal_names_and_addresses_that_will_not_do(tmp_pat
         await studio.stop("ben")
         studio.folder = tmp_path / "set up anew"
         assert "is let in already" in await admit_ben()
-        await until(lambda: run("remove", "ben"), lambda said: ", off" in said and ", on)" in said)
+        await until(
+            lambda: run("remove", "ben"), lambda said: ", not connected" in said and ", on)" in said
+        )
 
 
 async def test_admit_finds_a_machine_that_has_asked_the_former_manager(tmp_path: Path) -> None:
