@@ -118,6 +118,7 @@ class Job:
     is_failing: bool = False
     warnings: tuple[str, ...] = ()
     version: int = 0  # among the jobs of its name; 0: it is the only one
+    is_test: bool = False  # its test frames are being rendered
 
     @property
     def title(self) -> str:
@@ -297,6 +298,7 @@ def read_job(raw: Json) -> Job:
         holds_up=str(summary.get("holds_up") or ""),
         speed_up=float((summary.get("speed_up") or {}).get("factor") or 0),
         version=int(summary.get("version") or 0),
+        is_test=bool(summary.get("is_test")),
         is_failing=bool(eta.get("is_failing")),
         warnings=tuple(map(str, raw.get("remarks") or ())),
     )

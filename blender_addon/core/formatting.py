@@ -67,7 +67,7 @@ def job_text(job: Job) -> str:
     """Return a job's state and progress: "Rendering, 102 of 120 frames, 2 failed"."""
     if job.state == NO_CONNECTION:
         return f"No connection, last seen at {progress_text(job)}"
-    return f"{job.state.capitalize()}, {progress_text(job)}"
+    return f"{job.state.capitalize()}{' (test)' if job.is_test else ''}, {progress_text(job)}"
 
 
 def progress_text(job: Job) -> str:
@@ -120,6 +120,8 @@ def short_job_text(job: Job) -> str:
         return job.failures
     if job.state == NO_CONNECTION:
         return job.state.capitalize()
+    if job.is_test and job.state == "rendering":
+        return "Testing"
     is_counting = job.state == "rendering" or (job.done and not job.has_ended)
     return f"{job.done:,} of {job.total:,}" if is_counting else job.state.capitalize()
 

@@ -152,7 +152,10 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
     def description(cls, _context, properties):
         """Return the description of the button for a test or for all frames."""
         if properties.test:
-            return "Render the first, the middle and the last frame, then wait for your approval"
+            return (
+                "Render the first, the middle and the last frame, then wait for your approval. "
+                "Free machines work ahead meanwhile, so a short job may finish without it"
+            )
         return cls.__doc__
 
     def invoke(self, context, _event):

@@ -28,6 +28,8 @@ ME = "ana@studio"
 SOON_MS = 4_000
 FAILED = "Nothing to render, but one failed job needs attention."
 IDLE = "and no machine is rendering."
+TO_APPROVE = "One job waits for approval. A: to approve,"
+AHEAD = "bert begins; " + "anna begins; anna finishes; " * 3 + "bert finishes"
 FARMS = {
     "": "Nothing to render.",
     "submit A": f"One job is waiting, {IDLE} A: waiting, 0 of 120 frames",
@@ -81,7 +83,19 @@ FARMS = {
     "A: done, 30 frames",
     "submit A 1-30; anna spoils preview-video": f"{FAILED} "
     "A: failed, 30 of 30 frames, 1 step failed",
-    "test A; anna begins; anna finishes": f"One job is waiting, {IDLE} A: waiting, 1 of 120 frames",
+    "test A; anna begins; anna finishes": f"One job is waiting, {IDLE} "
+    "A: waiting (test), 1 of 120 frames",
+    f"test A; {AHEAD}": f"{TO_APPROVE} 13 of 120 frames",
+    f"test A; {AHEAD}; A frames 61; anna begins": "Rendering one job on one machine. "
+    "A: rendering (test), 12 of 120 frames",
+    f"test A; {AHEAD}; A frames 61; anna begins; anna finishes": f"{TO_APPROVE} 13 of 120 frames",
+    f"test A; {AHEAD}; A frames 2-11": f"{TO_APPROVE} 3 of 120 frames",
+    f"test A; {AHEAD}; A queued; A frames 61": f"One job is waiting, {IDLE} "
+    "A: waiting, 12 of 120 frames",
+    f"small A 1,3,5,7; {AHEAD}; A frames 5; anna begins": "Rendering one job on one machine. "
+    "A: rendering (test), 1 of 4 frames",
+    f"small A 1,3,5,7; {AHEAD}; A frames 5; anna begins; anna finishes": f"{TO_APPROVE} "
+    "1 of 4 frames",
     "test A; anna works": "One job waits for approval. A: to approve, 3 of 120 frames",
     "test A; anna works; A queued; anna begins": "Rendering one job on one machine. "
     "A: rendering, 3 of 120 frames",
@@ -144,6 +158,8 @@ class Events:
             "frames": frames, "chunk_size": 10, "blendfile": "/film/a.blend", "fps": 24,
             "format": "PNG", "image_file_extension": ".png", "render_output_path": "/film/######",
         }  # fmt: skip
+        if "," in frames:
+            settings["chunk_size"] = 1
         if how != "submit":
             settings |= {"test_first": True, "test_percentage": 100 if how == "test" else 25}
         job = self._farm.submit(
@@ -154,6 +170,8 @@ class Events:
     def _change_job(self, job: str, what: str, *more: str) -> None:
         if what == "deleted":
             self._farm.ask("POST", f"/api/p2p/v1/jobs/{job}/bin").says(204)
+        elif what == "frames":
+            self._farm.ask("POST", f"/api/p2p/v1/jobs/{job}/frames", {"frames": more[0]}).says(200)
         elif what == "priority":
             body = {"priority": int(more[0])}
             self._farm.ask("POST", f"/api/v3/jobs/{job}/setpriority", body).says(204)
@@ -229,6 +247,33 @@ def test_page_terminal_and_add_on_say_the_same(
     assert wrong == []
 
 
+def test_a_small_test_frame_is_shown_repeated_and_approved(
+    open_tab: OpenTab, desk: BrowserContext, node: NodeInAThread
+) -> None:
+    farm = Farm(node.url)
+    history = Events(node, farm)
+    history.happen("small Fern 1,3,5,7; anna works")
+    page = open_tab(desk, allowed="Failed to load resource")  # its frames have no pictures
+    page.goto(node.url)
+    page.locator(".attention").get_by_role("link", name="Fern").click()
+    page.locator("job-test").get_by_role("button", name="Frame 5").click()
+    expect(page.locator("job-task")).to_contain_text("Test frame 5 done", use_inner_text=True)
+    page.get_by_role("button", name="Re-render frame 5").click()
+    expect(page.locator(".lead")).to_contain_text("waiting")
+    history.happen("anna works")
+    assert "Fern, to approve." in in_terminal(node.url, "tasks", "Fern")
+    assert "resumed “Fern”" not in in_terminal(node.url, "journal")
+    page.get_by_role("button", name="Render all").click()
+    expect(page.locator(".lead")).to_contain_text("waiting")
+    history.happen("anna works; Fern frames 7")
+    assert "Frame 7 was requested" in in_terminal(node.url, "jobs", "--json")
+    history.happen("anna works")
+    assert in_terminal(node.url, "tasks", "Fern").startswith("Fern, done.\n")
+    history.happen("Fern frames 7; Fern failed")
+    assert ") has failed." in in_terminal(node.url, "why", "Fern")
+    clear(node, farm)
+
+
 def say_the_same(said: str, home: Page, jobs: Page, url: str, watch: Watch) -> None:
     headline, _, rows = said.partition(". ")
     headline = headline.removesuffix(".") + "."
@@ -237,7 +282,8 @@ def say_the_same(said: str, home: Page, jobs: Page, url: str, watch: Watch) -> N
         expect(home.locator("h1")).to_have_text(headline, timeout=SOON_MS)
     expect(jobs.locator(".job-row")).to_have_count(len(lines), timeout=SOON_MS)
     table = in_terminal(url, "jobs")
-    for number, (name, state) in enumerate(lines):
+    for number, (name, in_panel) in enumerate(lines):
+        state = in_panel.replace(" (test)", "")
         row = jobs.locator(".job-row").nth(number)
         expect(row.locator("strong")).to_have_text(name, timeout=SOON_MS)
         expect(row.locator(".state")).to_have_text(state.partition(", ")[0], timeout=SOON_MS)

@@ -12,6 +12,8 @@ from typing import Final
 from flamenco_p2p.farm.patterns import lazy_pattern
 
 TEST_FRAMES_READY: Final = "Its test frames are there: look at them, then let it go on"
+TEST_REPEATED: Final = "Test frames are rendered again"
+"""Also the activity of the pause that follows them."""
 AWAITED_JOB_DELETED: Final = "Paused, as a job that it waited for was deleted permanently"
 FAILED: Final = "Failed: "
 """How the activity of a failed task begins, and that of a job whose tasks have ended with it."""

@@ -117,3 +117,8 @@ def list_some(names: Sequence[str]) -> str:
 def end_sentence(text: str) -> str:
     """Return a text with a full stop, unless it has an end already or is empty."""
     return text if not text or text.endswith((".", "!", "?", "…")) else f"{text}."
+
+
+def is_or_has(state: str) -> str:
+    """Return a state with its verb: "is paused", "has failed"."""
+    return f"{'has' if state.endswith('failed') else 'is'} {state}"

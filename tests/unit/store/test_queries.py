@@ -83,6 +83,7 @@ WHOLE_JOBS_ALLOWED = {
     "files.count_": "counts all results, when a person asks",
     "files.finished_at": "for a task with dependencies, or a job with re-rendered frames",
     "files.first_paths": "stops after a page",
+    "tasks.before_last_pause": "only when people requeue tasks of a job that waits for approval",
     "tasks.up_to_pause": "stops at the pause after test frames; else once for a job",
     "files.waiting": "only for a job of which delivered results are missing here",
     "files.results_at": "only for a name that an unknown file in the output folder has",

@@ -24,6 +24,7 @@ from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.lookup import connected_node
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.farm.errors import InternalError
+from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.submission import prepare_job
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
@@ -96,7 +97,7 @@ def demo(*, keep: Path, frames: str, as_json: bool) -> None:
     if as_json:
         print_json(asdict(result))
     if status != "completed":
-        print_note(f"The demo's job is {status}.")
+        print_note(f"The demo's job {is_or_has(status)}.")
         click.get_current_context().exit(1)
     if missing := _missing_output(result, count_frames(frames)):
         raise InternalError(

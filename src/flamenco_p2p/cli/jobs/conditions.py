@@ -16,7 +16,7 @@ from flamenco_p2p.cli.lookup import AnyJson, find_job, label
 from flamenco_p2p.cli.output import print_json, print_line, short_id
 from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.text import list_some
+from flamenco_p2p.farm.text import is_or_has, list_some
 from flamenco_p2p.library.conditions import TypedConditions
 from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.waiting import time_text
@@ -61,7 +61,7 @@ def _print(job_id: str, *, as_json: bool) -> None:
     if as_json:
         print_json(job.get("conditions", {}))
         return
-    print_line(f"{label(job)} is {state_phrase(job)}.")
+    print_line(f"{label(job)} {is_or_has(state_phrase(job))}.")
     for line in [*condition_lines(job)] or ["It has no conditions."]:
         print_line(line)
 

@@ -24,7 +24,7 @@ from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.text import list_some
+from flamenco_p2p.farm.text import is_or_has, list_some
 from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
 
 _REASON: Final = "asked for in a terminal"
@@ -258,8 +258,9 @@ def _outcome_text(old: AnyJson, new: AnyJson | None) -> str:
     if new["priority"] != old["priority"]:
         return f"{label(new)} has priority {new['priority']} (was {old['priority']})."
     if state_phrase(new) == state_phrase(old):
-        return f"{label(new)} is {state_phrase(new)}, as before."
-    return f"{label(new)} is {state_phrase(new)} (was {state_phrase(old)})."
+        return f"{label(new)} {is_or_has(state_phrase(new))}, as before."
+    before = "had failed" if old["status"] == "failed" else f"was {state_phrase(old)}"
+    return f"{label(new)} {is_or_has(state_phrase(new))} ({before})."
 
 
 def _set_task_statuses(tasks: tuple[str, ...], status: str, *, as_json: bool) -> None:

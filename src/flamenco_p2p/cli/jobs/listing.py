@@ -11,6 +11,7 @@ from flamenco_p2p.cli.farm_requests import call_farm, farm_options
 from flamenco_p2p.cli.jobs.conditions import condition_lines
 from flamenco_p2p.cli.jobs.summary import (
     StateFilter,
+    activity_text,
     failure_lines,
     progress_text,
     speed_up_lines,
@@ -151,7 +152,7 @@ def output_path(job: AnyJson, folder: str) -> str:
 
 def detail_lines(job: AnyJson) -> Iterator[str]:
     """Yield the details of a job as lines."""
-    activity = "" if job["status"] == "failed" and "summary" in job else job["activity"]
+    activity = "" if job["status"] == "failed" and "summary" in job else activity_text(job)
     yield f"{label(job)}, {state_text(job)}, {progress_text(job)}. {activity}".rstrip()
     if job.get("summary", {}).get("noun") != "frame":
         counted = ", ".join(f"{number} {status}" for status, number in job["tasks"].items())

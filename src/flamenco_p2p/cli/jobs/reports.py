@@ -17,6 +17,7 @@ from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.cli.workers.presence import print_if_disconnected
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.rules.files.undelivered import delivery_trouble
 
 _LACKS_PROGRAM: Final = ("no-type", "no-blender", "no-device")
@@ -37,7 +38,7 @@ def why(*, what: str, as_json: bool) -> None:
         except NoMatch:
             task, job = await find_task(farm, what)
             answer = await farm.why_task(task["id"])
-            return f"{task['name']} of {label(job)} is {answer['status']}.", answer, ""
+            return f"{task['name']} of {label(job)} {is_or_has(answer['status'])}.", answer, ""
         is_done = job["status"] == "completed"
         trouble = delivery_trouble(await farm.job_files(job["id"])) if is_done else ""
         answer = await farm.why_job(job["id"])
@@ -47,7 +48,7 @@ def why(*, what: str, as_json: bool) -> None:
                 said = " ".join(w["sentence"] for one in answer["reasons"] for w in one["workers"])
                 notes = (note for one in machines for note in one["notes"] if note not in said)
                 trouble = "\n".join(notes)
-        return f"{label(job)} is {state_phrase(job)}.", answer, trouble
+        return f"{label(job)} {is_or_has(state_phrase(job))}.", answer, trouble
 
     first_line, answer, trouble = call_farm(request)
     if as_json:

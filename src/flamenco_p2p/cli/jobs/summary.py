@@ -38,6 +38,11 @@ def state_phrase(job: AnyJson) -> str:
     return "waiting for approval" if state == JobState.APPROVAL else state
 
 
+def activity_text(job: AnyJson) -> str:
+    """Return what last happened to a job; "" once it is done, as that is over then."""
+    return "" if job["status"] == JobStatus.COMPLETED else str(job["activity"])
+
+
 def progress_text(job: AnyJson) -> str:
     """Return `102 of 120 frames, 2 failed`, or `120 frames` when the job is done."""
     if (summary := job.get("summary")) is None:

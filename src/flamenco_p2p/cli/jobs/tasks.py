@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options
-from flamenco_p2p.cli.jobs.summary import state_text
+from flamenco_p2p.cli.jobs.summary import activity_text, state_text
 from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
 from flamenco_p2p.cli.lookup import find_job, task_id, title
 from flamenco_p2p.cli.output import ago, print_json, print_line, print_note
@@ -45,7 +45,9 @@ def tasks(*, job: str, statuses: tuple[str, ...], after: int, as_json: bool) -> 
         print_json({"tasks": job_tasks})
         return
     why = call_farm(why_waiting, job_data["id"]) if job_data["status"] == "queued" else ""
-    print_line(f"{title(job_data)}, {state_text(job_data)}. {why or job_data['activity']}".rstrip())
+    print_line(
+        f"{title(job_data)}, {state_text(job_data)}. {why or activity_text(job_data)}".rstrip()
+    )
     rows = [
         (
             str(task["index_in_job"]),

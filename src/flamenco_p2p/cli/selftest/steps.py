@@ -39,7 +39,7 @@ from flamenco_p2p.farm.errors import (
     name_error,
 )
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.farm.text import count_noun, is_or_has
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.output_folder import find_delivered
 from flamenco_p2p.hardware import hardware
@@ -237,7 +237,7 @@ class SelfTest:
         """Return whether the job is completed. Raises `InternalError` if it ended otherwise."""
         if self._job.is_finished and self._job.status != "completed":
             why = "".join(one.headline() for one in self._display.task_failures[-1:])
-            raise InternalError(f"The job is {self._job.status}. {why}".rstrip())
+            raise InternalError(f"The job {is_or_has(self._job.status)}. {why}".rstrip())
         return self._job.is_finished
 
 

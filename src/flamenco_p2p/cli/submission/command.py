@@ -79,7 +79,10 @@ class _OutputFolder(click.Path):
     help="Render one image on all machines together: the scene's current frame, or --frames.",
 )
 @click.option(
-    "--test", is_flag=True, help="Render three test frames, then wait for approval with `resume`."
+    "--test",
+    is_flag=True,
+    help="Render three test frames, then wait for approval with `resume`. "
+    "Free machines work ahead meanwhile, so a short job may finish without it.",
 )
 @click.option(
     "--override",

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.rules.jobs.approval import PendingPause, holds_later_tasks
+from flamenco_p2p.rules.jobs.approval import PendingPause
 from flamenco_p2p.rules.queue.frame_gate import FrameGate
 from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
 
@@ -181,7 +181,7 @@ class Queue:
             if self._pause and (pause is None or pause.no != self._pause.no):
                 self.try_gates_again(None)
             self._may_pause = pause is not None
-            self._pause = pause if pause and holds_later_tasks(self.job) else None
+            self._pause = pause if pause and pause.holds(self.job) else None
         return self._pause
 
     def _has_loaded_all(self, window: Window) -> bool:

@@ -12,6 +12,7 @@ from contextlib import suppress
 
 import msgspec
 
+from flamenco_p2p.farm.activity import TEST_REPEATED
 from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AnyDecision
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
@@ -36,6 +37,7 @@ from flamenco_p2p.farm.job_decisions import (
 from flamenco_p2p.farm.jobs import Job, Overrides, Task
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.jobs.repeated_tests import resume_for_test
 from flamenco_p2p.manager.lookup import find_job, find_task
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.overrides import check_changed_overrides
@@ -46,6 +48,7 @@ from flamenco_p2p.rules.jobs.actions import (
     job_action,
     task_action,
 )
+from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.store.database import DEVICE_NEEDS, OVERRIDES
 from flamenco_p2p.store.reads.farm import FarmReads
 
@@ -341,6 +344,11 @@ class JobControl(ManagerPart):
         confirms: bool = False,
     ) -> None:
         async with self._requeue_lock:  # each requeue needs its own epoch
+            pauses: set[int] = set()
+            if is_in_review(await self.job(job_id)):
+                tests = await self._reads.reviewed_tasks(job_id)
+                if pauses := {one.pause for one in tests if one.no in tasks}:
+                    tasks, reason = (*tasks, *pauses), TEST_REPEATED
             for _ in range(MAX_ATTEMPTS):
                 epoch = (await self.job(job_id)).epoch + 1
                 decision = RequeueTasks(
@@ -355,6 +363,8 @@ class JobControl(ManagerPart):
                     # to this request id, so the next try needs another one, always the same.
                     request = derive_request_id(request)
                 else:
+                    if pauses:
+                        await resume_for_test(self._proposer, job_id, request)
                     return
         raise Conflict("The job keeps changing.", remedy="Try again in a moment.")
 

@@ -17,16 +17,20 @@ from msgspec import structs
 
 from flamenco_p2p.compiler.errors import UnknownJobType
 from flamenco_p2p.compiler.job_compiler import JobCompiler
+from flamenco_p2p.farm.activity import TEST_REPEATED
 from flamenco_p2p.farm.errors import Conflict, Refused, TooLarge
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.jobs.repeated_tests import resume_for_test
 from flamenco_p2p.manager.jobs.submission import compile_request
 from flamenco_p2p.manager.lookup import find_job
 from flamenco_p2p.manager.request_ids import derive_request_id
+from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
+from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.rerendering import (
     CompiledTask,
     PackedTask,
@@ -76,16 +80,37 @@ class Rerendering(ManagerPart):
             digest = hashlib.sha256(request).digest()
             first = first_task_number(digest, tasks, await self._tasks.added_tasks(job_id))
             plan = plan_rerender(tasks, {task.name for task in other_tasks}, existing, first)
+            job = await find_job(self._reads, job_id)  # it may have been approved meanwhile
+            tests: set[int] = set()
+            if is_in_review(job):
+                tests = await self._tests_of(job_id, set(wanted), plan.requeued)
+                activity = TEST_REPEATED if tests else job.activity
+            elif len(wanted) == 1:
+                activity = f"Frame {text} was requested"
+            else:
+                activity = f"Frames {text} were requested"
             for number, batch in enumerate(plan.batches):
-                requeued = () if number else plan.requeued
+                requeued = () if number else tuple(sorted({*plan.requeued, *tests}))
                 part_request = derive_request_id(request, number.to_bytes(4, "big"))
-                await self._extend(
-                    job_id, batch, requeued, f"Frames {text} were requested", part_request
-                )
+                await self._extend(job_id, batch, requeued, activity, part_request)
+            if tests:
+                await resume_for_test(self._proposer, job_id, request)
             return RerenderResult(
                 requeued=tuple(TaskKey(job_id, no) for no in plan.requeued),
                 added=tuple(TaskKey(job_id, no) for no in plan.added),
             )
+
+    async def _tests_of(self, job_id: JobId, frames: set[int], requeued: Sequence[int]) -> set[int]:
+        """Return the tasks that test any of these frames, and their pause.
+
+        A plan lacks small test frames: the script creates them only at the submission.
+        """
+        numbers: set[int] = set()
+        for task in await self._reads.reviewed_tasks(job_id):
+            tested = frames_of_task(task.commands)
+            if task.no in requeued or (tested and frames.intersection(parse_frames(tested))):
+                numbers |= {task.no, task.pause}
+        return numbers
 
     async def _job_settings(self, job: Job) -> dict[str, Any]:
         try:

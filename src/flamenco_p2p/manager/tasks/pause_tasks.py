@@ -1,14 +1,14 @@
 """Tasks of the type `pause`: a job pauses there until somebody has reviewed its test frames.
 
 The manager completes these tasks itself; no worker gets them. The job type decides which frames
-come first, by the task's dependencies. Only the first round pauses: re-rendered frames do not.
+come first, by the task's dependencies. Frames re-rendered after the approval do not pause it.
 """
 
 from __future__ import annotations
 
 import msgspec
 
-from flamenco_p2p.farm.activity import TEST_FRAMES_READY, failure_message
+from flamenco_p2p.farm.activity import TEST_FRAMES_READY, TEST_REPEATED, failure_message
 from flamenco_p2p.farm.events import JobChanged, TasksReady
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_decisions import FailJob, SetDesiredState, SetPriority, SetTaskOutcome
@@ -69,7 +69,7 @@ class PauseTasks(ManagerPart):
             return
         reached = [no for _, no in await self._reads.ready_tasks(job_id, PAUSE, None, 1)]
         pause = await self._reads.pending_pause(job_id) if _may_be_stuck(job) else None
-        if pause and pause.is_stuck:
+        if pause and pause.is_stuck and pause.holds(job):
             if failed := [one.activity for one in pause.tasks if one.state == TaskState.FAILED]:
                 activity = f"A test frame has failed: {failure_message(failed[0])}"
                 await self._proposer.propose(
@@ -83,6 +83,8 @@ class PauseTasks(ManagerPart):
             task = task_and_job[0]
             if task.epoch == 1 and job.desired is DesiredState.ACTIVE:
                 await self._lower_priority(job, task)  # first: a paused job is skipped
+            is_test = task.epoch == 1 or task.activity == TEST_REPEATED
+            if is_test and _can_wait(self._live_state.jobs.get(job_id, job)):
                 await self._proposer.propose(
                     SetDesiredState(
                         job=job_id,
@@ -111,7 +113,13 @@ class PauseTasks(ManagerPart):
                 )
 
 
+def _can_wait(job: Job) -> bool:
+    """Return whether a job runs, and has a task beside its pause that no machine has begun."""
+    left = job.tally.total - job.tally.done - job.tally.active
+    return job.desired is DesiredState.ACTIVE and left > 1
+
+
 def _may_be_stuck(job: Job) -> bool:
     """Return whether tasks that have ended without a result may keep a job from its pause."""
     has_gaps = not job.tally.active and job.tally.failed + job.tally.canceled > 0
-    return has_gaps and is_schedulable(job) and holds_later_tasks(job)
+    return has_gaps and is_schedulable(job) and (job.epoch > 1 or holds_later_tasks(job))

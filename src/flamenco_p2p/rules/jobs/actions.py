@@ -9,6 +9,7 @@ from enum import Enum, auto
 
 from flamenco_p2p.farm.errors import Refused, Unfitting
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
+from flamenco_p2p.farm.text import is_or_has
 
 
 class JobAction(Enum):
@@ -102,7 +103,7 @@ def job_action(requested: JobStatus, now: JobStatus) -> JobAction | None:
         now is JobStatus.COMPLETED and action is not JobAction.REQUEUE
     ):
         raise Unfitting(
-            f"The job is {now}; there is nothing left to {action.name.lower()}.",
+            f"The job {is_or_has(now)}; there is nothing left to {action.name.lower()}.",
             remedy="Requeue it to render it again.",
         )
     return action

@@ -2,6 +2,7 @@
 
 The tasks after its task of the type `pause` are held. They cannot depend on it instead:
 re-rendering a test frame would then repeat the whole job, and such tasks form no batches.
+While test frames are repeated, the later tasks of any job are held.
 """
 
 from __future__ import annotations
@@ -11,9 +12,11 @@ from typing import Final, NamedTuple
 
 from msgspec import json
 
+from flamenco_p2p.farm.activity import TEST_REPEATED, Cause
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.statuses import TaskState
+from flamenco_p2p.farm.statuses import DesiredState, TaskState
+from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 
 PAUSE: Final = "pause"
 NOT_APPROVED: Final = Reason(
@@ -24,6 +27,20 @@ NOT_APPROVED: Final = Reason(
 def holds_later_tasks(job: Job) -> bool:
     """Return whether a job replaces files. In others, free machines may work ahead."""
     return bool(json.decode(job.spec.settings).get("overwrite"))
+
+
+def is_in_review(job: Job) -> bool:
+    """Return whether a job waits for approval, or repeats test frames for it."""
+    waits = job.cause is Cause.TEST_FRAMES and job.desired is DesiredState.PAUSED
+    return (waits or job.activity == TEST_REPEATED) and job.status not in ENDED_STATUSES
+
+
+class ReviewedTask(NamedTuple):
+    """A task that renders test frames, and the number of the pause that depends on it."""
+
+    no: int
+    pause: int
+    commands: bytes
 
 
 class EarlyTask(NamedTuple):
@@ -47,6 +64,10 @@ class PendingPause(NamedTuple):
     def no(self) -> int:
         """The number of the pause; no task with a greater one may start."""
         return self.tasks[-1].no
+
+    def holds(self, job: Job) -> bool:
+        """Return whether its job's later tasks wait for it."""
+        return self.tasks[-1].activity == TEST_REPEATED or holds_later_tasks(job)
 
     @property
     def is_stuck(self) -> bool:

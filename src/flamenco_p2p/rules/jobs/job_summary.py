@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from flamenco_p2p.farm.activity import Cause, failure_message, stop_text
+from flamenco_p2p.farm.activity import TEST_REPEATED, Cause, failure_message, stop_text
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
@@ -19,7 +19,7 @@ from flamenco_p2p.rules.errors.groups import normalize_message
 from flamenco_p2p.rules.errors.remedies import needs_new_file, remedy_for
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
-from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
+from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES, SCHEDULABLE
 from flamenco_p2p.rules.jobs.repairs import Obstacle, first_sentence, repair_of_failure
 
 _STATES: Final = {
@@ -44,16 +44,28 @@ class _Frames(NamedTuple):
 
     number: int
     test: str
+    has_video: bool = False
 
-    def done_after(self, steps: int) -> int:
-        """Return how many frames are done after this number of steps.
+    def lacks_test_frame(self, job: Job) -> bool:
+        """Return whether the pause waits for a frame; only it and the video depend on tasks."""
+        tally = job.tally
+        ended = tally.done + tally.failed + tally.canceled
+        waiting = tally.total - ended - tally.ready - tally.active
+        return bool(self.test) and waiting == self.has_video + 1
+
+    def done_after(self, steps: int, job: Job) -> int:
+        """Return how many frames of a job are done after this number of steps.
 
         The pause after the test frames is a step, too, and frames of a small test do not count.
         """
+        is_repeated, lacks_frame = job.activity == TEST_REPEATED, self.lacks_test_frame(job)
+        pause = 0 if is_repeated or lacks_frame else 1
         if self.test == "small":
-            steps -= _TEST_FRAMES + 1
+            steps -= _TEST_FRAMES + pause
+            if is_repeated and lacks_frame:  # at most two of the finished tasks are small
+                steps = max(steps, job.tally.done - _TEST_FRAMES + 1)
         elif self.test and steps > _TEST_FRAMES:
-            steps -= 1
+            steps -= pause
         return max(0, min(steps, self.number))
 
 
@@ -70,7 +82,7 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
     # A job that does several things with each frame is not half done when it has rendered them.
     if frames.number and frames.number <= job.steps_total < 2 * frames.number + _TEST_FRAMES + 2:
         is_done = job.status is JobStatus.COMPLETED
-        done = frames.number if is_done else frames.done_after(job.steps_done - before)
+        done = frames.number if is_done else frames.done_after(job.steps_done - before, job)
         total, noun = frames.number, "frame"
     if job.spec.type == IMAGE_JOB_TYPE and noun == "task":
         noun = "part"
@@ -86,12 +98,14 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         names_error = is_stopped or job.cause is Cause.FAILED_TASK  # else it may be an old one
         error = failure_message(job.activity) if names_error else ""
         failure, repair = end_sentence(first_sentence(error)), repair_of_failure(error, job)
+    is_first_test = job.epoch == _FIRST_EPOCH and frames.lacks_test_frame(job)
     return JobSummary(
         state=job_state(job, machines), done=done, total=total, noun=noun, machines=machines,
         failures=_failures(job, total - done if noun == "frame" else None, frames.test),
         reason=_stop_reason(job.activity) if is_stopped else "",
         can_retry=(is_stopped or job.tally.failed > 0) and not is_final,
         failure=failure, repair=repair,
+        is_test=job.status in SCHEDULABLE and (is_first_test or job.activity == TEST_REPEATED),
         needs_attention=obstacle is not None
         or (job.status is JobStatus.FAILED and not job.dismissed),
     )  # fmt: skip
@@ -171,7 +185,7 @@ def _read_frames(settings: bytes, steps: int) -> _Frames:
     if count <= _TEST_FRAMES or values.get("test_first") is None or more < 1:
         return _Frames(count, "")
     is_small = isinstance(size, int | float) and 0 < size < 100 and more > _TEST_FRAMES
-    return _Frames(count, "small" if is_small else "full")
+    return _Frames(count, "small" if is_small else "full", bool(values.get("fps", True)))
 
 
 @lru_cache(4096)

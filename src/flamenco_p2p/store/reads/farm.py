@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from enum import Enum, auto
 from typing import TypeVar
 
+from flamenco_p2p.farm.activity import TEST_REPEATED
 from flamenco_p2p.farm.events import TaskLeaseChanged
 from flamenco_p2p.farm.ids import (
     AttemptId,
@@ -24,7 +25,13 @@ from flamenco_p2p.farm.ids import (
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag, Worker
-from flamenco_p2p.rules.jobs.approval import PAUSE, EarlyTask, PendingPause, pending_pause
+from flamenco_p2p.rules.jobs.approval import (
+    PAUSE,
+    EarlyTask,
+    PendingPause,
+    ReviewedTask,
+    pending_pause,
+)
 from flamenco_p2p.rules.jobs.job_status import SCHEDULABLE
 from flamenco_p2p.store.database import last_write_wins, level_of, newest_level, queries
 from flamenco_p2p.store.merge.newcomers import own_jobs_only
@@ -212,8 +219,14 @@ class FarmReads(Reader):
     @query
     def pending_pause(self, db: sqlite3.Connection, job: JobId) -> PendingPause | None:
         """Return the pause that holds a job's later tasks. Without one, this reads all tasks."""
-        rows = db.execute(TASKS["up_to_pause"], (job, PAUSE))
+        rows = db.execute(TASKS["up_to_pause"], (job, PAUSE, TEST_REPEATED))
         return pending_pause([EarlyTask(*row) for row in rows])
+
+    @query
+    def reviewed_tasks(self, db: sqlite3.Connection, job: JobId) -> list[ReviewedTask]:
+        """Return the test frames of the last pause that a job has reached. This reads all tasks."""
+        rows = db.execute(TASKS["before_last_pause"], (job, PAUSE, TEST_REPEATED))
+        return [ReviewedTask(*row) for row in rows]
 
     @query
     def workers(self, db: sqlite3.Connection) -> list[Worker]:

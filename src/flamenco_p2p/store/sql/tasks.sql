@@ -30,9 +30,16 @@ SELECT commands FROM task_commands WHERE job_id = ? AND task_no = ?
 -- name: up_to_pause
 SELECT task_no, type, priority, state, ready, attempt_id IS NOT NULL, activity FROM tasks
  WHERE job_id = ?1 AND state <> 3 AND task_no <= (
-       SELECT task_no FROM tasks WHERE job_id = ?1 AND type = ?2 AND state = 0 AND epoch = 1
+       SELECT task_no FROM tasks WHERE job_id = ?1 AND type = ?2 AND state = 0
+          AND (epoch = 1 OR activity = ?3)
         ORDER BY task_no LIMIT 1)
  ORDER BY task_no
+-- name: before_last_pause
+SELECT d.before_no, d.task_no, c.commands FROM dependencies d
+  JOIN task_commands c ON c.job_id = d.job_id AND c.task_no = d.before_no
+ WHERE d.job_id = ?1 AND d.task_no = (
+       SELECT max(task_no) FROM tasks
+        WHERE job_id = ?1 AND type = ?2 AND (state = 3 OR ready OR activity = ?3))
 -- name: untried
 SELECT epoch, commands FROM tasks JOIN task_commands USING (job_id, task_no)
  WHERE job_id = ? AND task_no = ? AND state = 0 AND failed_at = 0 AND before = 0

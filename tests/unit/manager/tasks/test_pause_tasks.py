@@ -8,7 +8,7 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import TEST_FRAMES_READY
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, JobState
-from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus
+from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.manager.dispatch.job_queue import WINDOW
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -109,6 +109,34 @@ async def test_re_rendering_a_test_frame_does_not_pause_the_job(farm: SmallFarm)
     await farm.completes(anna, TaskKey(job, 1))
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.does_all(anna) == [TaskKey(job, 3), TaskKey(job, 4)]
+    assert (await farm.shown(job)).status is JobStatus.COMPLETED
+
+
+async def test_a_repeated_test_frame_that_fails_does_not_approve_the_job(farm: SmallFarm) -> None:
+    job, anna = await after_its_test(farm)
+    control, test = farm.manager.job_control, TaskKey(job, 1)
+    await control.set_task_status(test, TaskStatus.QUEUED, "again", clock.fresh_request_id())
+    for status in (JobStatus.PAUSED, JobStatus.QUEUED):
+        await control.set_job_status(job, status, "lunch", clock.fresh_request_id())
+    while task := await farm.gets(anna):
+        assert task == test
+        await farm.fails(anna, task)
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert (await farm.shown(job)).status is JobStatus.FAILED
+    await control.requeue(job, "again", clock.fresh_request_id())
+    assert await farm.does_all(anna) == [test]
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert (await farm.shown(job)).activity == TEST_FRAMES_READY
+
+
+async def test_a_job_asks_for_no_approval_if_all_its_tasks_have_begun(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), Task("pause", after=[1]), Task())
+    anna = await farm.worker()
+    await farm.completes(anna, await farm.gets(anna))
+    last = await farm.gets(anna)
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert (await farm.shown(job)).status is JobStatus.ACTIVE
+    await farm.completes(anna, last)
     assert (await farm.shown(job)).status is JobStatus.COMPLETED
 
 

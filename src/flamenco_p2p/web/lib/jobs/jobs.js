@@ -9,7 +9,7 @@ import { isOnNodesMachine } from '../browser/route.js';
 import { lossToConfirm, runningWork } from '../machines/machines.js';
 import { refetchJob } from './archived-jobs.js';
 import { confirmWaiting } from './conditions.js';
-import { ENDED_KINDS, summaryOf, titleOf } from './summary.js';
+import { ENDED_KINDS, awaitsApproval, summaryOf, titleOf } from './summary.js';
 import { counted } from '../format.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
@@ -91,6 +91,7 @@ const ACTION = {
   },
   resume: {
     name: 'Resume',
+    label: (job) => (awaitsApproval(job) ? 'Render all' : 'Resume'),
     fits: ({ status }) => status === 'paused' || status === 'pause-requested',
     act: (all) => runAction(all, resume, said('has resumed.', 'have resumed.'), pause),
   },

@@ -10,7 +10,8 @@
 import { farm } from '../farm/farm.js';
 import { navigate, route, withQuery } from '../browser/route.js';
 import { extendSelection, selectFrames, toggleFrame } from './frame-selection.js';
-import { FRAMES, NO, spansOf } from './tasks.js';
+import { isInTest } from './summary.js';
+import { FRAMES, NO, STATUS, spansOf } from './tasks.js';
 import { publish } from '../farm/topics.js';
 
 /**
@@ -37,7 +38,10 @@ export function shownFrame() {
   const tasks = farm.tasks;
   if (wanted.frame !== null) {
     const at = tasks?.indexOfFrame(Number(wanted.frame)) ?? -1;
-    const task = at < 0 || !tasks ? null : tasks.rows[tasks.frames.rows[at]][NO];
+    const row = at < 0 ? undefined : tasks?.rows[tasks.frames.rows[at]];
+    // A small test frame stands in for the frame in full size.
+    const tests = row?.[STATUS] !== 'completed' && isInTest(farm.jobs.get(route.id)) ? tasks?.tests : [];
+    const task = (tests?.find((one) => one[FRAMES] === wanted.frame) ?? row)?.[NO] ?? null;
     return { ...more, frame: Number(wanted.frame), task };
   }
   if (wanted.task !== null) {

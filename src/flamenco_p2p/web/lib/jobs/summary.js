@@ -8,7 +8,7 @@ import { counted, formatNumber } from '../format.js';
  * `machines`: how many work on it. `failures`: how many parts failed, in words. `reason`: why it was stopped, with a remedy.
  * `can_retry`: what failed may be tried again. `failure`: in a sentence, why the job failed, or what it waits for until somebody acts. `repair`: what removes the cause.
  * `needs_attention`: nobody has dismissed that yet, and no later job of the same file is done.
- * @typedef {{state: string, done: number, total: number, noun: string, machines: number, failures?: string, reason?: string, can_retry?: boolean, failure?: string, repair?: Repair, needs_attention?: boolean, speed_up?: SpeedUp, waits_for?: string, is_held_up?: boolean, version?: number}} Summary
+ * @typedef {{state: string, done: number, total: number, noun: string, machines: number, is_test?: boolean, failures?: string, reason?: string, can_retry?: boolean, failure?: string, repair?: Repair, needs_attention?: boolean, speed_up?: SpeedUp, waits_for?: string, is_held_up?: boolean, version?: number}} Summary
  * @typedef {{factor: number, sentence: string, is_used: boolean}} SpeedUp What Persistent Data gains.
  * @typedef {{kind: string, label: string}} Repair
  */
@@ -66,3 +66,6 @@ export const needsAttention = (job) => (job.summary ? Boolean(job.summary.needs_
 
 /** Whether a job has paused for the approval of its test frames. @param {Job} job */
 export const awaitsApproval = (job) => summaryOf(job).state === 'to approve';
+
+/** Whether a job renders its test frames, or waits for their approval. @param {Job | undefined} job */
+export const isInTest = (job) => Boolean(job && (summaryOf(job).is_test || awaitsApproval(job)));

@@ -94,6 +94,11 @@ export class Tasks {
     return (this.frameIndex ??= buildFrames(this.rows));
   }
 
+  /** The tasks before the job's pause, which render its test frames. */
+  get tests() {
+    return this.rows.slice(0, Math.max(0, this.rows.findIndex((row) => row[TYPE] === 'pause')));
+  }
+
   /** Return the index of a frame; -1 if there is none. @param {number} frame */
   indexOfFrame(frame) {
     const { frames } = this.frames;

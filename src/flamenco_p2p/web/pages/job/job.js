@@ -90,7 +90,7 @@ class JobView extends Component {
     const job = farm.jobs.get(route.id);
     if (!job) return farm.position ? missingJob() : '';
     const tab = TABS.find((one) => one.tab === (route.query.get('tab') ?? '')) ?? TABS[0];
-    const needsApproval = awaitsApproval(job) && !tab.tab && shownFrame().followsNewest; // <job-test> shows Resume and Cancel itself
+    const needsApproval = awaitsApproval(job) && !tab.tab; // <job-test> shows Resume and Cancel itself
     return html`<header>
         <a class="back" href=${`/jobs${queryForOtherJob()}`} aria-label="Back to all jobs">←</a>
         <h1>${titleOf(job)}</h1>
@@ -111,10 +111,11 @@ class JobView extends Component {
         })}
       </nav>
       <section class="tab">
-        ${needsApproval ? html`<job-test></job-test>` : tab.picture ? html`<div class="stage" ?data-small=${tab.picture === 'small'}>
+        ${tab.picture && !(needsApproval && shownFrame().followsNewest) ? html`<div class="stage" ?data-small=${tab.picture === 'small'}>
           <frame-view></frame-view>
           <job-task class="about" role="complementary" aria-label="This frame"></job-task>
         </div>` : ''}
+        ${needsApproval ? html`<job-test></job-test>` : ''}
         ${tab.picture ? html`<frame-strip></frame-strip>` : ''}
         ${tab.render(job)}
       </section>

@@ -12,6 +12,7 @@ import { frameText, lossToConfirm, runningWork, workOn } from '../../lib/machine
 import { Component } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
 import { shownFrame } from '../../lib/jobs/shown-frame.js';
+import { isInTest } from '../../lib/jobs/summary.js';
 import { FRAMES, NAME, SECONDS, STATUS, countFrames, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatDateTime, formatDuration, formatNumber } from '../../lib/format.js';
 
@@ -37,12 +38,13 @@ function taskDetails(job) {
   const frames = countFrames(cell[FRAMES]);
   const at = frame === null ? -1 : (farm.tasks?.indexOfFrame(frame) ?? -1);
   if (at >= 0 && !frames) return html`<h2>Frame ${frame}</h2><p class="dim small">Machines render it together. It gets clearer with each of their parts.</p>`;
-  const status = at < 0 ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
+  const isTest = frames === 1 && isInTest(job) && farm.tasks?.tests.includes(cell);
+  const status = at < 0 || isTest ? cell[STATUS] : /** @type {any} */ (farm.tasks).statusAt(at);
   const attempts = settled ? (cachedGet(`/api/p2p/v1/tasks/${id}/attempts`, cell[STATUS]).data?.attempts ?? []) : [];
   const waits = settled && ['queued', 'soft-failed'].includes(cell[STATUS]);
   const reason = waits ? cachedGet(`/api/p2p/v1/tasks/${id}/why`, job.updated, 5000).data?.reasons?.[0] : null;
   return html`
-    <h2>${frame === null ? cell[NAME] : `Frame ${frame}`}</h2>
+    <h2>${frame === null ? cell[NAME] : `${isTest ? 'Test frame' : 'Frame'} ${frame}`}</h2>
     <p>${chip(status)}${cell[SECONDS] ? html` in ${formatDuration(cell[SECONDS] / Math.max(1, frames))}` : ''} <span>${status === 'active' ? frameText(workOn(id)) : ''}</span></p>
     <p class="dim small" ?hidden=${frames < 2}>${cell[SECONDS] ? `The average of ${counted(frames, 'frame')} that a machine got at once` : `A machine gets ${counted(frames, 'frame')} at once`}</p>
     <p class="small" ?hidden=${!reason}>${reason?.sentence ?? ''} <span class="dim">${reason?.remedy ?? ''}</span></p>

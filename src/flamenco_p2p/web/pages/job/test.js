@@ -1,5 +1,5 @@
 // @ts-check
-/** The test frames of a job that waits for approval, until people select a frame. */
+/** The buttons that approve or cancel a test, below its frames until people select one. */
 
 import { thumbnailUrl } from '../../elements/frames/thumbnail.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
@@ -8,20 +8,20 @@ import { each, html } from '../../lib/html.js';
 import { runJobAction } from '../../lib/jobs/jobs.js';
 import { Component } from '../../lib/component.js';
 import { route } from '../../lib/browser/route.js';
-import { showFrame } from '../../lib/jobs/shown-frame.js';
-import { FRAMES, TYPE, spansOf } from '../../lib/jobs/tasks.js';
+import { showFrame, shownFrame } from '../../lib/jobs/shown-frame.js';
+import { FRAMES, spansOf } from '../../lib/jobs/tasks.js';
 import { durationText } from '../../lib/durations.js';
 
 class JobTest extends Component {
   get topics() {
-    return ['route', 'tasks', 'thumbnails', 'settings'];
+    return ['route', 'shown-frame', 'tasks', 'thumbnails', 'settings'];
   }
 
   draw() {
     const { tasks } = farm;
     const job = farm.jobs.get(route.id);
     if (!tasks || !job) return '';
-    const before = tasks.rows.slice(0, tasks.rows.findIndex((row) => row[TYPE] === 'pause'));
+    const before = shownFrame().followsNewest ? tasks.tests : [];
     const frames = before.flatMap((row) => spansOf(row[FRAMES]).map(([first]) => first)).sort((a, b) => a - b);
     const settings = cachedGet('/api/p2p/v1/settings').data?.settings ?? [];
     const limit = settings.find((/** @type {any} */ one) => one.key === 'pause_limit')?.value ?? '0s';
