@@ -127,6 +127,10 @@ class JobControl(ManagerPart):
         if action is JobAction.REQUEUE:
             await self.requeue(job_id, activity, request)
             return
+        approves = action is JobAction.RUN and job.activity == TEST_REPEATED
+        if approves and (pause := await self._reads.pending_pause(job_id)):
+            key, approval = TaskKey(job_id, pause.no), derive_request_id(request, b"approval")
+            await self.set_task_status(key, TaskStatus.COMPLETED, "", approval)
         if action is JobAction.FAIL:
             decision = FailJob(job=job_id, epoch=job.epoch, activity=activity)
         else:

@@ -129,6 +129,18 @@ async def test_a_repeated_test_frame_that_fails_does_not_approve_the_job(farm: S
     assert (await farm.shown(job)).activity == TEST_FRAMES_READY
 
 
+async def test_resuming_while_a_test_frame_is_repeated_approves_the_job(farm: SmallFarm) -> None:
+    job, anna = await after_its_test(farm)
+    control, test = farm.manager.job_control, TaskKey(job, 1)
+    await control.set_task_status(test, TaskStatus.QUEUED, "again", clock.fresh_request_id())
+    assert await farm.gets(anna) == test
+    await control.set_job_status(job, JobStatus.QUEUED, "fine", clock.fresh_request_id())
+    await farm.completes(anna, test)
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    assert await farm.does_all(anna) == [TaskKey(job, 3), TaskKey(job, 4)]
+    assert (await farm.shown(job)).status is JobStatus.COMPLETED
+
+
 async def test_a_job_asks_for_no_approval_if_all_its_tasks_have_begun(farm: SmallFarm) -> None:
     job = await farm.job(Task(), Task("pause", after=[1]), Task())
     anna = await farm.worker()
