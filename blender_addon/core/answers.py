@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -22,7 +22,8 @@ Json = Mapping[str, Any]
 class Worker:
     """A worker. `here`: on this machine. `busy`: has a task. `card`: its graphics card.
 
-    `state`, `text`: its presence in the farm's words; older nodes tell none.
+    `state`, `text`: its presence in the farm's words; older nodes tell none. `takes_own`: it is
+    in use, but renders the artist's jobs.
     """
 
     name: str
@@ -33,13 +34,16 @@ class Worker:
     card: str = ""
     state: str = ""
     text: str = ""
+    takes_own: bool = False
 
     @property
     def is_ready(self) -> bool:
         """Whether it would render a job that is submitted here."""
         if not self.state:
             return self.status == "awake"
-        return self.state in ("ready", "rendering") or (self.here and self.state == "in use")
+        if self.state == "in use":
+            return self.here or self.takes_own
+        return self.state in ("ready", "rendering")
 
 
 @dataclass(frozen=True)
@@ -207,8 +211,11 @@ class Submission:
         return min(1.0, self.files_done / self.files_total) if self.files_total else 0.0
 
 
-def read_worker(raw: Json, own_name: str, cards: Mapping[str, str]) -> Worker:
-    """Return a worker. `own_name`: this machine's node, or ""; `cards`: by node name."""
+def read_worker(raw: Json, own_name: str, cards: Mapping[str, str], own: Collection[str]) -> Worker:
+    """Return a worker. `own_name`: this machine's node, or ""; `cards`: by node name.
+
+    `own`: ids of the workers that take the artist's jobs for their own person's.
+    """
     task, presence = raw.get("task") or {}, raw.get("presence") or {}
     return Worker(
         name=str(raw.get("name") or ""),
@@ -217,6 +224,7 @@ def read_worker(raw: Json, own_name: str, cards: Mapping[str, str]) -> Worker:
         busy=presence["state"] == "rendering" if presence else task.get("status") == "active",
         state=str(presence.get("state") or ""),
         text=str(presence.get("text") or ""),
+        takes_own=presence.get("state") == "in use" and raw.get("id") in own,
         software=str(raw.get("version") or ""),
         card=cards.get(str(raw.get("name")), ""),
     )

@@ -63,9 +63,10 @@ class JobWatch:
             full = client.job(job.id)
             if full.total <= MAX_TASKS:
                 full = replace(full, tasks=client.tasks(job.id, MAX_TASKS))
+            has_failure = (full.failed or full.status == "failed") and not full.dismissed
             if full.status in _MAY_WAIT:
                 full = replace(full, why=full.why or client.why(job.id))
-            elif full.repair is None and (full.failed or full.status == "failed"):
+            elif full.repair is None and has_failure:
                 why, repair = client.first_error(job.id)
                 full = replace(full, why=full.reason or why, repair=repair)
             elif full.is_failing and not full.why:
@@ -99,12 +100,13 @@ def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | N
 
 
 def _is_unchanged(job: Job, known_job: Job) -> bool:
-    return (job.status, job.steps, job.total, job.speed_up, job.holds_up) == (
+    return (job.status, job.steps, job.total, job.speed_up, job.holds_up, job.dismissed) == (
         known_job.status,
         known_job.steps,
         known_job.total,
         known_job.speed_up,
         known_job.holds_up,
+        known_job.dismissed,
     )
 
 

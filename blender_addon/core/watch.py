@@ -92,6 +92,7 @@ class Watch:
         self._software = software
         self._find = find
         self._search = search
+        self._submitter = submitter
         self._jobs = JobWatch(submitter)
         self._results = Results()
         self._viewed_s = float("-inf")
@@ -189,7 +190,7 @@ class Watch:
             looking=False,
             farm=str(cluster.get("farm") or ""),
             own_name=own_name,
-            workers=client.workers(own_name, MAX_DETAILED_WORKERS, cards),
+            workers=client.workers(own_name, MAX_DETAILED_WORKERS, cards, self._submitter),
             job_types=job_types,
             tags=tags,
             jobs=jobs,

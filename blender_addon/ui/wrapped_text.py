@@ -39,11 +39,15 @@ def wrap(text, width, share=1.0, *, has_icon=True):
 
 
 def _length(text):
-    return blf.dimensions(0, text.rstrip())[0]
+    return blf.dimensions(0, text.rstrip())[0] / _scale()
+
+
+def _scale():
+    return bpy.context.preferences.system.ui_scale or 1.0  # 0 without a window
 
 
 def _set_font_size():
-    """Measure with the size of labels on a screen without scale."""
+    """Measure with the real size of labels: widths of letters do not grow evenly with it."""
     styles = bpy.context.preferences.ui_styles
     points = styles[0].widget.points if len(styles) else 11
-    blf.size(0, points, *((72,) if bpy.app.version < (4, 0) else ()))
+    blf.size(0, points * _scale(), *((72,) if bpy.app.version < (4, 0) else ()))

@@ -24,6 +24,12 @@ class EventStream:
     def __init__(self, limit: int) -> None:
         self._queue: asyncio.Queue[Event | None] = asyncio.Queue(limit)
         self.overflowed = False
+        self._is_closed = False
+
+    @property
+    def is_ending(self) -> bool:
+        """Whether it ends after the queued events, which may not be all that happened."""
+        return self._is_closed or self.overflowed
 
     def put(self, event: Event) -> None:
         """Add an event. If the queue is full, the stream ends instead of slowing down the farm."""
@@ -36,6 +42,7 @@ class EventStream:
 
     def close(self) -> None:
         """End the stream after the queued events."""
+        self._is_closed = True
         self.overflowed = self.overflowed or self._queue.full()
         if not self.overflowed:
             self._queue.put_nowait(None)

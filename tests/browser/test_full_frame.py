@@ -157,7 +157,7 @@ def test_compare_takes_the_newest_job_that_has_the_frame(shots, page):
         viewer.get_by_label("Border between the jobs").press(key)
         assert difference(on_screen(page), rgb(shots.file(job))) == 0
     viewer.press("ArrowRight")
-    expect(viewer).to_contain_text("No other job has a picture of frame 2.")
+    expect(viewer).to_contain_text("No other job of this file has a picture of frame 2.")
     viewer.press("Escape")
     expect(viewer).to_have_count(0)
 
@@ -266,7 +266,7 @@ def test_a_video_that_the_farm_cannot_deliver_gives_the_reason(shots, page, inte
     video = page.get_by_role("button", name="Video", exact=True)
     video.press("Enter")
     expect(page.locator("job-video")).to_have_text("Anna is off.")
-    video.press("Enter")
+    video.click()  # a second key stroke so soon would count as the same one
     expect(page.locator("job-task h2")).to_have_text("Frame 2")
 
 

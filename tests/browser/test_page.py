@@ -121,7 +121,10 @@ def test_a_dismissed_failure_does_not_become_newer(page: Page, farm: Farm) -> No
     failed_at = age.get_attribute("at")
     item.get_by_role("button", name="Dismiss").click()
     expect(item).to_have_count(0)
-    assert age.get_attribute("at") <= failed_at
+    assert age.get_attribute("at") == failed_at
+    age.click()
+    expect(page.locator(".tile")).to_have_count(0)
+    expect(page.locator(f'.until time-ago[at="{failed_at}"]')).to_be_attached()
 
 
 def test_the_files_tab_shows_running_uploads(page: Page, farm: Farm) -> None:

@@ -59,6 +59,7 @@ def test_the_terminal_says_frame_and_machine(node: NodeInAThread) -> None:
     for name in ("rendering", "waiting"):
         render(farm, name)
     anna.gets()
+    assert in_terminal(node.url, "why", "rendering").count("anna: ") == 1
     jobs = ("failed", "stopped", "rendering", "waiting")
     commands = [
         *((name,) for name in ("status", "jobs", "workers", "running", "journal")),
@@ -225,3 +226,18 @@ def test_a_machine_says_which_jobs_need_its_files(page: Page, node: NodeInAThrea
     give(Farm(node.url), PICTURE)
     page.goto(f"{node.url}/machines/{here}")
     expect(page.locator("machine-view")).to_contain_text("No job needs them now")
+
+
+def test_a_command_in_a_note_is_shown_as_code(page: Page, node: NodeInAThread) -> None:
+    page.goto(node.url)
+    shown = page.evaluate("""async () => {
+      const load = (path) => import(document.querySelector(`link[href$="/${path}.js"]`).href);
+      const [{ farm }, { render }, { farmNotes }] = await Promise.all(
+        ['lib/farm/farm', 'lib/html', 'elements/farm-notes'].map(load));
+      const list = document.createElement('ul'), { cluster } = farm;
+      farm.cluster = { notes: ['Run `fetch JOB`.'] };
+      render(farmNotes()[0], list);
+      farm.cluster = cluster;
+      return ['p', 'code'].map((name) => list.querySelector(name)?.textContent);
+    }""")
+    assert shown == ["Run fetch JOB.", "fetch JOB"]

@@ -124,8 +124,9 @@ def _waits_unexplained(job: AnyJson) -> bool:
 
 
 def _is_recent(job: AnyJson) -> bool:
-    """Return whether a job has changed within a day: the page shows failed jobs for as long."""
-    return clock.local_now() - datetime.fromisoformat(job["updated"]) < timedelta(days=1)
+    """Return whether a job has ended within a day: the page shows failed jobs for as long."""
+    ended = datetime.fromisoformat(job.get("ended") or job["updated"])
+    return clock.local_now() - ended < timedelta(days=1)
 
 
 def status_lines(cluster: AnyJson) -> Iterator[str]:

@@ -107,6 +107,7 @@ class Job(Struct, frozen=True, kw_only=True):
     """The present state of a job.
 
     `deleted_ms`: when it was deleted. `dismissed`: its failure needs no attention any more.
+    `ended_ms`: when it was completed, failed or was canceled; `updated_ms` may be later.
     """
 
     id: JobId
@@ -125,6 +126,7 @@ class Job(Struct, frozen=True, kw_only=True):
     complete: bool
     delete_requested_ms: int | None = None
     deleted_ms: int | None = None
+    ended_ms: int | None = None
     dismissed: bool = False
     conditions: Conditions = NO_CONDITIONS
 

@@ -395,7 +395,7 @@ class LiveState:
         if (before := self.jobs.get(job.id)) is not None:
             self._count_state(before, -1)
         if job.status is JobStatus.FAILED and not job.dismissed and not job.is_deleted:
-            self._failed[job.id] = job.updated_ms
+            self._failed[job.id] = job.ended_ms or job.updated_ms
         else:
             self._failed.pop(job.id, None)
         if job.status in ENDED_STATUSES and job.delete_requested_ms is None:

@@ -207,3 +207,8 @@ def describe_requester(asker: Requester) -> str:
     if not name:
         return f"somebody at {place}" if place else "the farm"
     return name if not place or name.endswith(f"@{place}") else f"{name} at {place}"
+
+
+def job_end_id(job: bytes, since: int, action: str) -> bytes:
+    """Return the id of the entry about the end of a job's round; the same in every branch."""
+    return job + since.to_bytes(8, "big") + action.encode()

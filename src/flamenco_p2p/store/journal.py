@@ -16,6 +16,7 @@ from flamenco_p2p.rules.journal import (
     Topic,
     describe_action,
     describe_requester,
+    job_end_id,
     journal_action,
 )
 from flamenco_p2p.rules.secrets import without_quotes
@@ -48,11 +49,6 @@ def write_line(
         action.detail,
     )
     db.execute(JOURNAL["insert"], (stamp, mod, hlc, *texts))
-
-
-def job_end_id(job: bytes, since: int, action: str) -> bytes:
-    """Return the id of the entry about the end of a job's round; the same in every branch."""
-    return job + since.to_bytes(8, "big") + action.encode()
 
 
 def write_job_end(db: sqlite3.Connection, mod: int, hlc: int, job: JobRow) -> None:

@@ -16,14 +16,16 @@ from flamenco_p2p.farm.jobs import Job, JobSpec, Overrides, Tally
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule, StatusRequest, Worker
 from flamenco_p2p.rules.jobs.blender_needs import parse_needs
-from flamenco_p2p.rules.jobs.job_status import job_status
+from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES, job_status
 from flamenco_p2p.rules.jobs.task_status import task_status
+from flamenco_p2p.rules.journal import JOB_END_ACTIONS, job_end_id
 from flamenco_p2p.rules.workers.worker_status import request_after_change
 from flamenco_p2p.store import stamps
 from flamenco_p2p.store.condition_columns import parse_conditions
 from flamenco_p2p.store.database import queries
 
 JOBS = queries("jobs")
+JOURNAL = queries("journal")
 TASKS = queries("tasks")
 WORKERS = queries("workers")
 
@@ -131,7 +133,17 @@ class JobRow:
             ),
         )  # fmt: skip
 
-    def record(self) -> Job:
+    def ended_ms(self, db: sqlite3.Connection) -> int | None:
+        """Return when the job ended, if it has; its last change if nothing else tells the time."""
+        if (action := JOB_END_ACTIONS.get(self.status)) is not None:
+            id_ = job_end_id(self.id, self.since, action)
+            if (entry := db.execute(JOURNAL["place_of"], (id_,)).fetchone()) is not None:
+                return int(entry[0]) >> 16
+        elif self.status is JobStatus.CANCELED and self.desired is DesiredState.CANCELED:
+            return min(stamps.time_of(self.desired_stamp), self.updated_ms)
+        return self.updated_ms if self.status in ENDED_STATUSES else None
+
+    def record(self, db: sqlite3.Connection) -> Job:
         """Return the farm's record of the job."""
         # These values may have changed since the spec was loaded.
         spec = msgspec.structs.replace(
@@ -146,6 +158,7 @@ class JobRow:
             complete=self.complete, delete_requested_ms=self.delete_requested_ms,
             deleted_ms=stamps.time_of(self.deleted_stamp) if self.deleted else None,
             dismissed=self.dismissed >= self.epoch, conditions=self.conditions,
+            ended_ms=self.ended_ms(db),
         )  # fmt: skip
 
 

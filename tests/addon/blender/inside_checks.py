@@ -56,6 +56,20 @@ def test_warnings_are_whole_sentences_at_any_width():
                 assert blf.dimensions(0, line)[0] <= width - text.MARGINS - text.ICON, line
 
 
+def test_lines_fit_on_a_screen_with_a_scale():
+    from unittest.mock import patch
+
+    import blf
+
+    text = module("wrapped_text")
+    for scale in (75 / 72, 1.5, 2):
+        with patch.object(text, "_scale", return_value=scale):  # there is no screen
+            lines = text.wrap("Find what ends Blender: a person, a script. " * 20, 1000)
+        blf.size(0, 11 * scale, *((72,) if bpy.app.version < (4, 0) else ()))
+        for line in lines:
+            assert blf.dimensions(0, line)[0] <= (1000 - text.MARGINS - text.ICON) * scale, line
+
+
 def test_labels_of_settings_fit_into_the_properties_at_their_usual_width():
     import blf
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import socket
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from blender_addon.core.find_node import Node
 from blender_addon.core.formatting import status_bar_text, workers_text
 from blender_addon.core.job_type_cache import load_job_types
 from blender_addon.core.watch import Watch
+from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, eventually
 
 ME = "anna@studio"
@@ -89,6 +91,33 @@ def test_the_newest_picture_has_blenders_pixel_format(watch: Watch, farm: Farm) 
     (red, _, blue, opaque), above = shown.pixels[:4], shown.pixels[-4:]
     assert red < 10 < 240 < blue <= opaque == 255
     assert above[0] > 240 > 10 > above[2]
+
+
+def test_a_failure_that_is_dismissed_elsewhere_leaves_the_panel(watch: Watch, farm: Farm) -> None:
+    worker, job = farm.worker(), farm.submit(submitter=ME)["id"]
+    while farm.job(job)["status"] != "failed":
+        worker.report(worker.gets()["uuid"], taskStatus="failed", activity="No luck").says(204)
+    farm.submit(submitter=ME)
+    assert "No luck" in watch.refresh().jobs[1].why
+    farm.ask("POST", f"/api/p2p/v1/jobs/{job}/dismiss").says(204)
+    shown = watch.refresh().jobs[1]
+    assert (shown.dismissed, shown.why, shown.repair) == (True, "", None)
+
+
+def test_a_machine_in_use_is_named_if_it_would_render_for_the_artist(tmp_path: Path) -> None:
+    def named_to(artist: str) -> str:
+        watch = Watch(
+            submitter=artist, cache_file=tmp_path / "types", software="", find=lambda: Node(own.url)
+        )
+        return workers_text(watch.refresh().workers)
+
+    with NodeInAThread(tmp_path / "node") as own, closing(Farm(own.url)) as farm:
+        in_use = {"takes": "own", "reason": "in use", "person": "ben@box"}
+        proof = farm.worker("box").proof
+        farm.ask("POST", "/api/p2p/v1/worker/availability", in_use, headers=proof).says(204)
+        farm.submit(submitter=ME)
+        assert named_to(ME) == named_to("ben@laptop") == "box"
+        assert named_to("cleo@laptop") == "No machine is ready to render"
 
 
 def test_an_ended_job_is_reported_once(watch: Watch, farm: Farm) -> None:

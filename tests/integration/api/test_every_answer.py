@@ -40,6 +40,7 @@ FIELDS_ELSEWHERE = {
         "can_retry",
         "failure",
         "failures",
+        "is_test",
         "reason",
         "repair",
         "speed_up",
@@ -224,7 +225,7 @@ def comes(day: Witness, tag: str) -> Worker:
     in_use = {"takes": "own", "reason": "in use"}
     day.farm.ask("POST", "/api/p2p/v1/worker/availability", in_use, headers=worker.proof).says(204)
     day.ask("fetchWorkers", 200)
-    day.ask("fetchWorkers", 200, query="?limit=1")
+    day.ask("fetchWorkers", 200, query="?limit=1&submitter=anna@studio")
     day.ask("fetchWorker", 200, **who)
     free = {"takes": "everything"}
     day.farm.ask("POST", "/api/p2p/v1/worker/availability", free, headers=worker.proof).says(204)

@@ -306,7 +306,7 @@ class FarmOnPaper:
         """Return a job from its row."""
         row = JobRow.load(self.reader, job)
         assert row is not None
-        return row.record()
+        return row.record(self.reader)
 
     def worker_record(self, worker: WorkerId) -> Worker:
         """Return a worker from its row."""

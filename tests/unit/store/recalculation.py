@@ -59,7 +59,7 @@ def recalculate(db: sqlite3.Connection, *, joined: bool = False) -> VisibleState
         row = JobRow.load(db, job["job_id"])
         assert row is not None
         if job["complete"]:
-            seen.jobs[row.id] = row.record()
+            seen.jobs[row.id] = row.record(db)
     for (worker_id,) in db.execute("SELECT worker_id FROM workers").fetchall():
         worker = WorkerRow.load(db, worker_id)
         assert worker is not None

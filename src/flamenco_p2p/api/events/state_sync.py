@@ -37,6 +37,7 @@ MANAGER_POLL_S: Final = 0.2  # how soon a new manager is noticed
 CLUSTER_POLL_S: Final = 1.0  # how soon other changes without an event are noticed
 CLUSTER_REFRESH_S: Final = 5.0
 PAGE_SIZE: Final = 1000
+NO_POSITION: Final = "none"  # a client that continues from here gets the full state
 
 
 async def stream_state(request: web.Request) -> web.StreamResponse:
@@ -66,6 +67,7 @@ class _StateStream:
         self._page = page
         self._stream = stream
         self._job = job
+        self._position = NO_POSITION
         self._last_sent: object = None  # the state of the cluster that was last sent
         self._checked_s = self._sent_s = 0.0
         self._looked_ms = clock.now_ms()  # for workers that left a job
@@ -75,13 +77,14 @@ class _StateStream:
         farm = self._farm
         index = farm.cluster.replica.applied_index
         known = parse_log_position(farm.cluster, since)
-        if known is not None and known <= index:
+        self._advance_position()
+        if self._position != NO_POSITION and known is not None and known <= index:
             news = await farm.manager.state_sync.changes_since(known, self._job)
         else:
             news = await farm.manager.state_sync.full_state()
         cluster = self._changed_cluster()
         return self._format_event(
-            structs.replace(news, node=format_id(farm.node_id), page=self._page), cluster, index
+            structs.replace(news, node=format_id(farm.node_id), page=self._page), cluster
         )
 
     async def events(self, first: bytes) -> AsyncIterator[bytes]:
@@ -99,13 +102,13 @@ class _StateStream:
             before_ms, self._looked_ms = self._looked_ms, clock.now_ms()
             changes.worked_on |= live_state.left_by_workers(before_ms, self._looked_ms)
             changes.renumbered |= live_state.versions.renumbered(before_ms, self._looked_ms)
-            index = self._farm.cluster.replica.applied_index  # the stream has all events up to here
             for event in self._stream.drain():
                 changes.add(event)
             cluster = self._changed_cluster()
             if changes.has_changes or cluster is not UNSET:
+                self._advance_position()
                 return self._format_event(
-                    await self._farm.manager.state_sync.render_changes(changes), cluster, index
+                    await self._farm.manager.state_sync.render_changes(changes), cluster
                 )
             try:
                 async with asyncio.timeout(MANAGER_POLL_S):
@@ -115,6 +118,16 @@ class _StateStream:
             if first is None:
                 return None
             changes.add(first)
+
+    def _advance_position(self) -> None:
+        """Move to the end of the applied log, if the stream had all events up to there.
+
+        In a merge, the node changes its generation first, and then its tables, without events. A
+        client that continued from a position of that time would never get the other side's changes.
+        """
+        cluster = self._farm.cluster
+        if cluster.replica.has_own_generation and not self._stream.is_ending:
+            self._position = format_log_position(cluster, cluster.replica.applied_index)
 
     def _changed_cluster(self) -> Cluster | UnsetType:
         """Return the state of the cluster if it has changed, or was last sent a while ago."""
@@ -146,7 +159,7 @@ class _StateStream:
         self._last_sent, self._sent_s = state, now_s
         return cluster
 
-    def _format_event(self, news: News, cluster: Cluster | UnsetType, index: int) -> bytes:
+    def _format_event(self, news: News, cluster: Cluster | UnsetType) -> bytes:
         if cluster is not UNSET:
             manager = self._farm.manager
             news = structs.replace(
@@ -154,8 +167,7 @@ class _StateStream:
                 name=self._farm.name,
                 guest=only_looks(self._request),
             )  # fmt: skip
-        position = format_log_position(self._farm.cluster, index)
-        return b"id: %s\ndata: %s\n" % (position.encode(), encode(news))
+        return b"id: %s\ndata: %s\n" % (self._position.encode(), encode(news))
 
 
 async def fetch_task_summaries(request: web.Request) -> web.StreamResponse:

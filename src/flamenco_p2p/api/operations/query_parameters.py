@@ -44,6 +44,7 @@ WORKER_PARAMETERS: Final = {
     "status": "Only workers with one of these statuses, separated by commas.",
     "tag": "Only workers that have the tag with this id.",
     "search": "Only workers with this text in name or address; case does not matter.",
+    "submitter": "USER@HOST: also return `own`, the workers that render for them while in use.",
     "limit": f"Return at most this many, 1 to {MAX_LIMIT}.",
     "after": "Only workers after the one with this id.",
 }

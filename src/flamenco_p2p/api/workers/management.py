@@ -15,7 +15,7 @@ from flamenco_p2p.api.request_context import (
     suppress_if_resent,
 )
 from flamenco_p2p.farm.errors import Unknown
-from flamenco_p2p.farm.ids import WorkerId
+from flamenco_p2p.farm.ids import WorkerId, format_id
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.wire.workers import workers as wire
 from flamenco_p2p.wire.workers.sleep_schedules import (
@@ -35,9 +35,14 @@ async def fetch_workers(request: web.Request) -> wire.WorkerList:
         return wire.render_workers(workers, live_state.seen_ms)
     matching = [worker for worker in workers if _matches(worker, query)]
     page = [worker for worker in matching if worker.id > query.after][: query.limit]
-    return wire.render_workers(
+    listed = wire.render_workers(
         page, live_state.seen_ms, len(matching), live_state.availability, live_state.presence
     )
+    if not (submitter := request.query.get("submitter")):
+        return listed
+    availability = request.app[FARM].manager.worker_availability
+    own = [format_id(one.id) for one in page if availability.would_be_own(one.id, submitter)]
+    return structs.replace(listed, own=own)
 
 
 def _matches(worker: Worker, query: WorkerQuery) -> bool:

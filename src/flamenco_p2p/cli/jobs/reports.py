@@ -57,9 +57,15 @@ def why(*, what: str, as_json: bool) -> None:
     print_if_disconnected(call_farm(FarmClient.cluster))
     print_line(first_line)
     first_reason = answer["reasons"][0]["sentence"]
+    listed = set()
     for reason in answer["reasons"]:
         print_line(reason_text(reason))
         for worker in reason["workers"]:
+            # Several reasons name the machines that work on the job, each in its own words.
+            fact = (worker["id"], "" if worker["code"] == "running" else worker["sentence"])
+            if fact in listed:
+                continue
+            listed.add(fact)
             if worker["name"] + worker["sentence"].removeprefix("It") not in first_reason:
                 print_line(f"  {worker['name']}: {worker['sentence']}")
     for line in trouble.splitlines():

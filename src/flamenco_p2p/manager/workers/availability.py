@@ -84,6 +84,11 @@ class WorkerAvailability(ManagerPart):
             job.spec.submitter, "" if present is None else present.person, self._submitters
         )
 
+    def would_be_own(self, worker: WorkerId, submitter: str) -> bool:
+        """Return `is_own` for the next job of a submitter, who may be new to the farm."""
+        person = self._live_state.availability.get(worker, Availability()).person
+        return is_own_job(submitter, person, self._submitters | {submitter_name(submitter)})
+
     def renders(self, worker: WorkerId, job: Job) -> bool:
         """Return whether a worker renders this job at the moment."""
         present = self._live_state.availability.get(worker)

@@ -348,12 +348,12 @@ class UnitOfWork:
             # Not for merged rows: the journal entry came with them.
             write_job_end(self.db, self.mod, self.time, job)
         self._unannounced.pop(job.id, None)
-        self.emit(JobChanged(job=job.record(), previous=previous, refresh_tasks=refresh))
+        self.emit(JobChanged(job=job.record(self.db), previous=previous, refresh_tasks=refresh))
 
     def finish_batch(self) -> None:
         """Emit an event for each job that has changed since its last one."""
         for job in self._unannounced.values():
-            self.emit(JobChanged(job=job.record()))
+            self.emit(JobChanged(job=job.record(self.db)))
         self._unannounced.clear()
         self._knows_level = False
         if len(self._jobs) + len(self._workers) > MAX_CACHED:

@@ -13,6 +13,7 @@ from flamenco_p2p.rules.jobs.retry_policy import FailedTry
 from flamenco_p2p.rules.workers.trials import FailureInARow
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.reader import Reads, query
+from flamenco_p2p.store.rows import JobRow
 
 FAILURES = queries("failures")
 
@@ -24,8 +25,9 @@ class FailureReads(Reads):
 
     @query
     def needing_attention(self, db: sqlite3.Connection) -> dict[JobId, int]:
-        """Return the failed jobs that nobody has dismissed, with the time of their last change."""
-        return {JobId(job): ms for job, ms in db.execute(FAILURES["needing_attention"])}
+        """Return the failed jobs that nobody has dismissed, with the time of their end."""
+        rows = (JobRow.load(db, job) for (job,) in db.execute(FAILURES["needing_attention"]))
+        return {row.id: row.ended_ms(db) or row.updated_ms for row in rows if row is not None}
 
     @query
     def tries(self, db: sqlite3.Connection, task: Task) -> tuple[FailedTry, ...]:

@@ -73,7 +73,7 @@ class FarmReads(Reader):
     def job(self, db: sqlite3.Connection, job_id: JobId) -> Job | None:
         """Return a job whose tasks have all arrived, or None."""
         row = JobRow.load(db, job_id)
-        return row.record() if row is not None and row.complete else None
+        return row.record(db) if row is not None and row.complete else None
 
     @query
     def jobs(
@@ -81,13 +81,13 @@ class FarmReads(Reader):
     ) -> list[Job]:
         """Return a page of jobs, oldest first, after a given one."""
         rows = db.execute(JOBS["page"], (after or b"", limit))
-        return [JobRow(JobId(id_), tuple(columns)).record() for id_, *columns in rows]
+        return [JobRow(JobId(id_), tuple(columns)).record(db) for id_, *columns in rows]
 
     @query
     def unfinished_jobs(self, db: sqlite3.Connection) -> list[Job]:
         """Return the jobs that have not ended, are incomplete, or are to be deleted."""
         rows = db.execute(JOBS["unfinished"])
-        return [JobRow(JobId(id_), tuple(columns)).record() for id_, *columns in rows]
+        return [JobRow(JobId(id_), tuple(columns)).record(db) for id_, *columns in rows]
 
     @query
     def newest_settings(self, db: sqlite3.Connection) -> dict[JobId, bytes]:
@@ -117,7 +117,7 @@ class FarmReads(Reader):
             return None
         (commands,) = db.execute(TASKS["commands"], key).fetchone()
         failed = db.execute(READS["failed_by"], (*key, row.epoch)).fetchall()
-        return task_record(row, commands), job.record(), tuple(WorkerId(w) for (w,) in failed)
+        return task_record(row, commands), job.record(db), tuple(WorkerId(w) for (w,) in failed)
 
     @query
     def from_dependency_commands(
@@ -328,7 +328,7 @@ class FarmReads(Reader):
         if key is None or (job := JobRow.load(db, JobId(key[0]))) is None:
             return None
         row = TaskRow.load(db, job, key[1])
-        return None if row is None else (task_record(row), job.record())
+        return None if row is None else (task_record(row), job.record(db))
 
 
 def task_record(row: TaskRow, commands: bytes = b"[]") -> Task:

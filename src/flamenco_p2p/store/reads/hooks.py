@@ -11,9 +11,9 @@ import msgspec
 
 from flamenco_p2p.farm.hooks import PROGRESS_PREFIX, Happening, HookEvent, HookProgress, Position
 from flamenco_p2p.rules.hooks import Lineage, after_index
+from flamenco_p2p.rules.journal import job_end_id
 from flamenco_p2p.store.applied_state import load_metadata, meta_value
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.journal import job_end_id
 
 HOOKS = queries("hooks")
 

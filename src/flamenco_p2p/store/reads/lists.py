@@ -110,7 +110,7 @@ class Lists(Reads):
     def jobs(self, db: sqlite3.Connection, ids: Sequence[JobId]) -> list[Job]:
         """Return those of these jobs that still exist, in this order."""
         rows = (JobRow.load(db, job) for job in ids)
-        return [row.record() for row in rows if row is not None and row.complete]
+        return [row.record(db) for row in rows if row is not None and row.complete]
 
     @query
     def job_names(self, db: sqlite3.Connection) -> list[tuple[JobId, str, str, int]]:

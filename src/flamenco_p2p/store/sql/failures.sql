@@ -1,5 +1,5 @@
 -- name: needing_attention
-SELECT job_id, updated_ms FROM jobs
+SELECT job_id FROM jobs
  WHERE status = 'failed' AND dismissed < epoch AND binned = 0 AND delete_requested_ms IS NULL
 -- name: tries
 SELECT task_no, worker_id, message FROM attempts

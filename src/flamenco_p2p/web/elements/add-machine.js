@@ -5,7 +5,7 @@ import { openMenuBelow } from './menu.js';
 import { isOnNodesMachine } from '../lib/browser/route.js';
 import { cachedGet } from '../lib/farm/cached-get.js';
 import { farm } from '../lib/farm/farm.js';
-import { html } from '../lib/html.js';
+import { html, withCode } from '../lib/html.js';
 
 const NETWORKS_MS = 30_000; // a cable may be plugged in meanwhile
 
@@ -24,7 +24,7 @@ export function addMachineHint() {
   const url = urlForOthers();
   if (url) return html`<p class="dim">To add another machine, open <a href="/get">${url.replace(/\/$/, '')}/get</a> there and install this program. The machine then appears here.</p>`;
   const why = url === undefined ? 'Loading…' : farm.cluster?.unreachable || 'To add another machine, connect this one to a network.';
-  return html`<p class="dim">${why.split('`').map((part, at) => (at % 2 ? html`<code>${part}</code>` : part))}</p>`;
+  return html`<p class="dim">${withCode(why)}</p>`;
 }
 
 export const addMachineButton = () => html`<button @click=${openMenuBelow}>Add a machine</button><div popover class="menu hint">${addMachineHint()}</div>`;

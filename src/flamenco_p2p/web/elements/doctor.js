@@ -2,7 +2,7 @@
 /** A button that runs a machine's doctor, and the problems found, each with its remedy. */
 
 import { request } from '../lib/farm/api.js';
-import { html } from '../lib/html.js';
+import { html, withCode } from '../lib/html.js';
 import { Component } from '../lib/component.js';
 import { counted } from '../lib/format.js';
 import { chip } from './status.js';
@@ -35,7 +35,7 @@ class MachineDoctor extends Component {
         <span class="dim" role="status">${this.#findings ? (problems.length ? '' : `${counted(passed, 'check')} passed.`) : ''}</span></p>
       ${this.#error ? html`<p class="fails" role="alert">${this.#error}</p>` : ''}
       <ul class="findings">${problems.sort((a, b) => a.verdict.localeCompare(b.verdict)).map((one) => html`<li>${chip(MARKS[one.verdict], one.verdict)}
-        <div>${one.finding}<p class="dim">${one.remedy ?? ''}</p></div></li>`)}</ul>`;
+        <div>${withCode(one.finding)}<p class="dim">${withCode(one.remedy)}</p></div></li>`)}</ul>`;
   }
 
   async #check() {

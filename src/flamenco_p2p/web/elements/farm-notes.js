@@ -2,10 +2,10 @@
 /** What the farm says about itself: lost data, a missing copy, a service that does not answer. */
 
 import { farm } from '../lib/farm/farm.js';
-import { html } from '../lib/html.js';
+import { html, withCode } from '../lib/html.js';
 import { chip } from './status.js';
 
 /** Return the farm's notes as items of a list. */
 export function farmNotes() {
-  return (farm.cluster?.notes ?? []).map((note) => html`<li>${chip('soft-failed', '')}<p class="small">${note}</p></li>`);
+  return (farm.cluster?.notes ?? []).map((note) => html`<li>${chip('soft-failed', '')}<p class="small">${withCode(note)}</p></li>`);
 }

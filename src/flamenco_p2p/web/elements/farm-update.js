@@ -6,7 +6,7 @@ import { runAction } from '../lib/farm/actions.js';
 import { request } from '../lib/farm/api.js';
 import { cachedGet, knownAnswer, refetch } from '../lib/farm/cached-get.js';
 import { farm } from '../lib/farm/farm.js';
-import { each, html } from '../lib/html.js';
+import { each, html, withCode } from '../lib/html.js';
 import { Component } from '../lib/component.js';
 
 /** @typedef {{node: string, name: string, version: string, state: string, text: string, notes: string[]}} MachineUpdate */
@@ -52,9 +52,6 @@ class FarmUpdate extends Component {
     </section>`;
   }
 }
-
-/** @param {string} text with commands in backticks */
-const withCode = (text) => text.split('`').map((part, at) => (at % 2 ? html`<code>${part}</code>` : part));
 
 /** @param {any} update @returns {string[]} */
 const notesOf = (update) => update?.machines.flatMap((/** @type {MachineUpdate} */ one) => one.notes) ?? [];

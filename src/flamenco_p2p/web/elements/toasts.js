@@ -2,7 +2,7 @@
 /** Messages about finished actions, also read by screen readers. */
 
 import { dismissToast, toasts } from '../lib/farm/actions.js';
-import { each, html } from '../lib/html.js';
+import { each, html, withCode } from '../lib/html.js';
 import { Component } from '../lib/component.js';
 
 class ToastStack extends Component {
@@ -16,7 +16,7 @@ class ToastStack extends Component {
         toasts,
         (toast) => toast.id,
         (toast) => html`<p ?data-bad=${toast.isError}>
-          <span>${toast.text}</span>
+          <span>${withCode(toast.text)}</span>
           <button class="undo" title="Ctrl Z" ?hidden=${!toast.undo} @click=${() => (toast.undo?.(), dismissToast(toast))}>Undo</button>
           <button class="quiet" @click=${() => dismissToast(toast)} aria-label="Dismiss">×</button>
         </p>`,

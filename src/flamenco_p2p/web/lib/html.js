@@ -253,3 +253,7 @@ class Slot {
     /** @type {ChildNode} */ (this.end).remove();
   }
 }
+
+/** Return a sentence of the farm, with what stands between backticks as code; other values as they are. @param {unknown} text */
+export const withCode = (text) =>
+  typeof text !== 'string' ? text : text.split(/`([^`]+)`/).map((part, at) => (at % 2 ? html`<code>${part}</code>` : part));

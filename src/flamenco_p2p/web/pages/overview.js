@@ -18,7 +18,7 @@ import { isNextInLine, waitingReason, waitingSentence } from '../elements/waitin
 import { farm, now } from '../lib/farm/farm.js';
 import { isFarmPaused, pauseFarm } from '../lib/farm/pause.js';
 import { each, html } from '../lib/html.js';
-import { awaitsApproval, kindOf, needsAttention, progressText, shortProgressText, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
+import { awaitsApproval, kindOf, lastActive, needsAttention, progressText, shortProgressText, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
 import { USE_AGAIN, managerMark, activityText, isGone, presenceText, listMachines, stateOf, statusOf } from '../lib/machines/machines.js';
 import { Component } from '../lib/component.js';
 import { route, withQuery } from '../lib/browser/route.js';
@@ -61,7 +61,7 @@ class FarmOverview extends Component {
   draw() {
     if (!farm.position) return html`<p class="headline dim">Loading…</p>`;
     if (route.view === 'start' || (!farm.jobs.size && !farm.archivedCount)) return html`<first-steps></first-steps>`;
-    const jobs = [...farm.jobs.values()].sort((a, b) => lastActive(b) - lastActive(a));
+    const jobs = [...farm.jobs.values()].sort((a, b) => Date.parse(lastActive(b)) - Date.parse(lastActive(a)));
     const working = jobs.filter((job) => kindOf(job) === 'works').sort(byPriority);
     const toApprove = jobs.filter(awaitsApproval);
     const toRepair = jobs.filter((job) => kindOf(job) === 'waits' && needsAttention(job));
@@ -78,7 +78,7 @@ class FarmOverview extends Component {
     const tiles = [...unfinished, ...recent.filter((job) => isUnfolded || !earlier.has(job))].slice(0, Math.min(MAX_TILES, Math.max(unfinished.length, isUnfolded ? MAX_TILES : MAX_ENDED)));
     const withoutTile = waiting.filter((job) => !tiles.includes(job)).length;
     const reasons = [...waiting.slice(0, MAX_ASKED).filter((job) => !inLine.includes(job)), ...blocked].slice(0, MAX_WAITING).map((job) => ({ job, text: waitingReason(job) })).filter(({ job, text }) => text || kindOf(job) !== 'works');
-    const failedJobs = jobs.filter((job) => kindOf(job) === 'fails' && needsAttention(job) && now() - Date.parse(job.updated) < DAY_MS);
+    const failedJobs = jobs.filter((job) => kindOf(job) === 'fails' && needsAttention(job) && now() - Date.parse(lastActive(job)) < DAY_MS);
     const attention = [
       ...toApprove.map((job) => ({ key: job.id, text: approvalItem(job) })),
       ...runningTasks().filter((task) => task.stuck).slice(0, MAX_STUCK).map((task) => ({ key: task.task_id, text: stuckItem(task) })),
@@ -114,18 +114,12 @@ function remainingSteps() {
     html`<li>${chip(status, name)}<span class="visually-hidden">: ${statusText(status)}</span></li>`)}</ul></section>` : '';
 }
 
-/** Return when a job last did something. Dismissing a failure changes `updated`, so then its last picture counts. @param {Job} job */
-function lastActive(job) {
-  const isDismissed = job.status === 'failed' && !needsAttention(job);
-  return (isDismissed && farm.thumbnails.get(job.id)?.at) || Date.parse(job.updated);
-}
-
 /** Return what the farm does, and until when or since when. @param {Job[]} recent */
 function headline(recent) {
   const [, rendering = '', rest = farm.headline] = /^(Rendering)(.*)$/.exec(farm.headline) ?? [];
   const last = recent.find((job) => kindOf(job) === 'done');
   return html`<h1><span class="works">${rendering}</span>${rest}</h1>${rendering ? html`<p>${queueEstimate()}</p>`
-    : last ? html`<p>The last finished job was <a href=${`/jobs/${last.id}`}>${titleOf(last)}</a>, ${formatTime(Date.parse(last.updated))}.</p>` : ''}`;
+    : last ? html`<p>The last finished job was <a href=${`/jobs/${last.id}`}>${titleOf(last)}</a>, ${formatTime(Date.parse(lastActive(last)))}.</p>` : ''}`;
 }
 
 /** Return when all jobs will be finished; "" unless that is known of each of them. */
@@ -149,7 +143,7 @@ function tile(job) {
       <strong><span class="ellipsis">${job.name}</span> ${versionOf(job)}</strong>
       <span class="small">${isRendered ? '' : chip(state, state === 'failed' && failures ? '' : undefined)}
         <span class="dim">${shortProgressText(job)}</span></span>
-      <span class="small until">${until || (isRendered ? '' : html`<time-ago at=${new Date(lastActive(job)).toISOString()}></time-ago>`)}</span>
+      <span class="small until">${until || (isRendered ? '' : html`<time-ago at=${lastActive(job)}></time-ago>`)}</span>
     </span>
     ${progress(job)}
   </a>`;
@@ -160,7 +154,7 @@ function failedItem(job, namesFrames) {
   const cause = namesFrames ? failureText(job) : summaryOf(job).failure;
   const hasFailed = kindOf(job) === 'fails';
   return html`<li>${chip(hasFailed ? 'failed' : 'soft-failed', '')}<div>
-    <p class="title"><a class="ellipsis" href=${`/jobs/${job.id}${hasFailed ? '?tab=problems' : ''}`}>${titleOf(job)}</a> <time-ago class="small dim" at=${job.updated}></time-ago>
+    <p class="title"><a class="ellipsis" href=${`/jobs/${job.id}${hasFailed ? '?tab=problems' : ''}`}>${titleOf(job)}</a> <time-ago class="small dim" at=${lastActive(job)}></time-ago>
       <button class="quiet" ?hidden=${!hasFailed} title="It needs no attention any more; the job stays failed" @click=${() => dismissFailure(job)}>Dismiss</button></p>
     <p class="small dim">${progressText(job)}.</p><p class="cause small" title=${cause}>${cause}</p>${fixButton(job)}</div></li>`;
 }

@@ -196,6 +196,7 @@ class Job(Struct, frozen=True, kw_only=True, omit_defaults=True):
     storage: JobStorageInfo | UnsetType = UNSET
     worker_tag: str | UnsetType = UNSET
     delete_requested_at: Timestamp | UnsetType = UNSET
+    ended: Timestamp | UnsetType = UNSET
     binned_at: Timestamp | UnsetType = UNSET
     blender: BlenderNeed | UnsetType = UNSET
     device: DeviceNeed | UnsetType = UNSET
@@ -296,6 +297,7 @@ def render_job(job: farm_jobs.Job, summary: JobSummary) -> Job:
         delete_requested_at=(
             UNSET if job.delete_requested_ms is None else rfc3339(job.delete_requested_ms)
         ),
+        ended=UNSET if job.ended_ms is None else rfc3339(job.ended_ms),
         binned_at=UNSET if job.deleted_ms is None else rfc3339(job.deleted_ms),
         blender=UNSET if spec.blender is None else render_need(spec.blender),
         device=UNSET if spec.device == NO_DEVICE_NEED else spec.device,

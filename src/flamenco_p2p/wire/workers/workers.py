@@ -144,10 +144,14 @@ class WorkerSummary(Struct, frozen=True, kw_only=True):
 
 
 class WorkerList(Struct, frozen=True, kw_only=True):
-    """The workers of the farm, or a page of those that match a query. `total`: how many match."""
+    """The workers of the farm, or a page of those that match a query. `total`: how many match.
+
+    `own`: the ids of those that render jobs of the query's `submitter` even while they are in use.
+    """
 
     workers: list[WorkerSummary]
     total: int | UnsetType = UNSET
+    own: list[str] | UnsetType = UNSET
 
 
 class WorkerTask(TaskSummary, frozen=True, kw_only=True):

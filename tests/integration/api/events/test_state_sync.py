@@ -8,8 +8,13 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
+from msgspec import structs
 
-from tests.integration.api.requests import FRESH, V3, Farm
+from flamenco_p2p import clock
+from flamenco_p2p.farm.events import AvailabilityChanged
+from flamenco_p2p.farm.ids import WorkerId
+from tests.integration.api.node_in_a_thread import NodeInAThread
+from tests.integration.api.requests import FRESH, V3, Farm, eventually
 
 P2P = "/api/p2p/v1"
 
@@ -165,3 +170,48 @@ def test_task_summaries_are_paged(farm: Farm) -> None:
     after = farm.tasks(job)[0]["id"]
     page = farm.ask("GET", f"{P2P}/jobs/{job}/cells?limit=1&after={after}").says(200).json()
     assert page["cells"] == cells["cells"][1:2]
+
+
+@pytest.mark.parametrize("status", ["completed", "failed", "canceled"])
+def test_a_later_change_does_not_move_the_end_of_a_job(farm: Farm, status: str) -> None:
+    worker, job = farm.worker(), farm.submit()["id"]
+    if status != "completed":
+        farm.set_job(job, status).says(204)
+    while (before := farm.job(job))["status"] != status:
+        worker.does()
+    ended_ms = clock.now_ms()
+    eventually(lambda: clock.now_ms() > ended_ms)
+    with following(farm) as follower:
+        follower.next()
+        farm.ask("POST", f"{V3}/jobs/{job}/setpriority", {"priority": 7}).says(204)
+        news = follower.until(lambda news: jobs(news).get(job, before)["priority"] == 7)
+    for after in (jobs(news)[job], farm.job(job)):
+        assert after["ended"] == before["updated"] != after["updated"]
+    farm.set_job(job, "requeueing").says(204)
+    assert "ended" not in farm.job(job)
+
+
+@pytest.mark.parametrize("moment", ["before the snapshot", "after the snapshot"])
+def test_a_client_gets_no_position_whose_changes_it_has_missed_in_a_merge(
+    node: NodeInAThread, own_farm: Farm, moment: str
+) -> None:
+    """These moments are too short to meet them in a real merge."""
+    replica, job = node.farm.cluster.replica, own_farm.submit()["id"]
+
+    async def merge() -> None:
+        node.farm.bus.publish([AvailabilityChanged(worker=WorkerId(bytes(16)))])
+        if moment == "before the snapshot":
+            patch.setattr(
+                replica, "status", structs.replace(replica.status, generation_id=b"x" * 16)
+            )
+        else:
+            patch.setattr(replica.tables, "index", replica.tables.index + 100)
+            node.farm.bus.close()
+
+    with following(own_farm) as follower:
+        follower.next()
+        with pytest.MonkeyPatch.context() as patch:
+            node.do(merge())
+            follower.until(lambda news: "work" in news)
+    with following(own_farm, f"since={follower.last}") as follower:
+        assert job not in jobs(follower.next())  # it is a position of the unchanged tables

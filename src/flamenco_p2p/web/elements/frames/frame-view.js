@@ -103,7 +103,7 @@ class FrameView extends Component {
       const [, task, at] = data.stills.find((/** @type {number[]} */ one) => one[0] === frame) ?? [];
       if (at) return { other, source: { job: other.id, task, frame, at, preview: thumbnailUrl(other.id, frame, at) } };
     }
-    return { other: chosen, note: versions.length ? `${chosen ? 'That job has no' : 'No other job has a'} picture of frame ${frame}.` : '' };
+    return { other: chosen, note: versions.length ? `${chosen ? 'That job has no' : 'No other job of this file has a'} picture of frame ${frame}.` : '' };
   }
 
   /** @param {number[]} [centre] */

@@ -14,7 +14,7 @@ import { publish } from './topics.js';
 /**
  * @typedef {{
  *   id: string, name: string, type: string, priority: number, status: string, activity: string,
- *   created: string, updated: string, settings: Record<string, any>, metadata: Record<string, string>,
+ *   created: string, updated: string, ended?: string, settings: Record<string, any>, metadata: Record<string, string>,
  *   steps_completed: number, steps_total: number, tally: Tally, summary?: import('../jobs/summary.js').Summary, worker_tag?: string, submitter?: string,
  *   owner?: string, comment?: string, delete_requested_at?: string, binned_at?: string, blender?: {version: string, newer_allowed: boolean, chosen?: string},
  *   device?: {gpu?: boolean, cpu_allowed?: boolean, larger_than_mib?: number, eevee?: boolean, memory_over_mib?: number},

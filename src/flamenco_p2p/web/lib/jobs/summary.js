@@ -67,5 +67,8 @@ export const needsAttention = (job) => (job.summary ? Boolean(job.summary.needs_
 /** Whether a job has paused for the approval of its test frames. @param {Job} job */
 export const awaitsApproval = (job) => summaryOf(job).state === 'to approve';
 
+/** Return when a job ended, or else when it last changed. @param {Job} job */
+export const lastActive = (job) => job.ended ?? job.updated;
+
 /** Whether a job renders its test frames, or waits for their approval. @param {Job | undefined} job */
 export const isInTest = (job) => Boolean(job && (summaryOf(job).is_test || awaitsApproval(job)));

@@ -3,7 +3,7 @@
 
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html, withCode } from '../../lib/html.js';
 import { Component } from '../../lib/component.js';
 import { route } from '../../lib/browser/route.js';
 import { filesOf } from '../../lib/jobs/job-files.js';
@@ -80,7 +80,7 @@ function outputSummary({ outputs, home, folder, trouble }, isVideo) {
     ${files && !home ? html`<span class="dim">In a terminal: <code>flamenco-p2p fetch</code>.</span>` : ''}
     ${undelivered && home && !home.online ? html`<span>${home.name} cannot be reached. The remaining files are delivered when it is back.</span>` : ''}</p>
     <p class="dim small" ?hidden=${!files || safe >= files}>${counted(files - safe, 'file')} ${files - safe === 1 ? 'is' : 'are'} still on one machine only.</p>
-    <p class="fails" ?hidden=${!trouble}>${trouble}</p>`;
+    <p class="fails" ?hidden=${!trouble}>${withCode(trouble)}</p>`;
 }
 
 /** @param {any} one */

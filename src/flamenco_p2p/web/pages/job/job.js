@@ -31,12 +31,12 @@ import { buttonsFor, actionButtons } from '../../elements/action-button.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { isFollowed, toggleFollow } from '../../lib/jobs/job-notifications.js';
 import { farm, followTasks } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { each, html, withCode } from '../../lib/html.js';
 import { failureText } from '../../lib/jobs/failures.js';
 import { deliveryProblem } from '../../lib/jobs/job-files.js';
 import { newRemarks } from '../../lib/jobs/remarks.js';
 import { DELETED_JOB_ACTIONS, JOB_BUTTONS, REPAIR, RETRY } from '../../lib/jobs/jobs.js';
-import { ENDED_KINDS, awaitsApproval, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
+import { ENDED_KINDS, awaitsApproval, lastActive, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { findArchivedJob } from '../../lib/jobs/archived-jobs.js';
 import { Component } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
@@ -153,7 +153,7 @@ class JobSummary extends Component {
     const job = farm.jobs.get(route.id);
     if (!job) return '';
     const undelivered = deliveryProblem(job);
-    return html`${jobSummary(job)}${heldUp(job)}${undelivered ? html` <span class="failure fails">${undelivered.reason}</span>` : ''}${speedUp(job)}`;
+    return html`${jobSummary(job)}${heldUp(job)}${undelivered ? html` <span class="failure fails">${withCode(undelivered.reason)}</span>` : ''}${speedUp(job)}`;
   }
 }
 
@@ -169,10 +169,10 @@ function jobSummary(job) {
   }
   if (job.status === 'completed') {
     const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}`, job.updated);
-    return html`${progress} <span class="dim"><time-ago at=${job.updated}></time-ago></span> ${route.query.get('tab') === 'problems' ? '' : newRemarks(data).join(' ')}
+    return html`${progress} <span class="dim"><time-ago at=${lastActive(job)}></time-ago></span> ${route.query.get('tab') === 'problems' ? '' : newRemarks(data).join(' ')}
       ${data?.warnings ? html`<a href=${withQuery({ tab: 'problems' })}>${counted(data.warnings.length, 'warning')}</a>` : ''}`;
   }
-  if (job.status === 'canceled') return html`${progress} <span class="dim"><time-ago at=${job.updated}></time-ago></span>`;
+  if (job.status === 'canceled') return html`${progress} <span class="dim"><time-ago at=${lastActive(job)}></time-ago></span>`;
   if (job.status === 'failed') return html`${progress} <span class="failure"><span class="cause" title=${reason || failureText(job)}>${failureText(job)}</span> ${REPAIR.fits(job) ? fixButton(job) : ''}</span>`;
   const eta = state === 'waiting' ? estimateOf(job) : undefined;
   const expected = finishTime(eta) || finishRange(eta);

@@ -5,7 +5,7 @@ import { runAction } from '../../lib/farm/actions.js';
 import { request } from '../../lib/farm/api.js';
 import { cachedGet, refetch } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { each, html, withCode } from '../../lib/html.js';
 import { Component } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
 import { FRAMES, NO, STATUS, WORKER, spansOf, spansText, taskId } from '../../lib/jobs/tasks.js';
@@ -46,7 +46,7 @@ function problems(job) {
   const undelivered = deliveryProblem(job);
   if (!undelivered && ![data.errors, blocked, warnings, remarks].some(({ length }) => length)) return html`<p class="nothing">No problems in this job.</p>`;
   return html`<ul class="problems">${undelivered ? deliveryItem(undelivered) : ''}${each(data.errors, stableKeys(job.id), (/** @type {any} */ one) => problem(job, one))}</ul>
-    ${warnings.length ? html`<h2>Known when it was submitted</h2><ul class="warnings">${warnings.map((/** @type {string} */ warning) => html`<li>${warning}</li>`)}</ul>` : ''}
+    ${warnings.length ? html`<h2>Known when it was submitted</h2><ul class="warnings">${warnings.map((/** @type {string} */ warning) => html`<li>${withCode(warning)}</li>`)}</ul>` : ''}
     ${remarks.length ? html`<h2>Noticed while rendering</h2><ul class="warnings">${remarks.map((remark) => html`<li>${remark}</li>`)}</ul>` : ''}
     ${blocked.length
       ? html`<h2>Machines blocked from this job</h2>
@@ -57,7 +57,7 @@ function problems(job) {
 
 /** @param {{reason: string, missing: number}} undelivered */
 const deliveryItem = ({ reason, missing }) => html`<li>
-    <p class="message">${reason}</p>
+    <p class="message">${withCode(reason)}</p>
     <p class="dim small">${counted(missing, 'file')} ${missing === 1 ? 'is' : 'are'} missing in the folder. The farm stores ${missing === 1 ? 'it' : 'them'} until then.</p>
     <div class="actions"><a class="small" href=${withQuery({ tab: 'files' })}>Files</a></div>
   </li>`;
@@ -83,7 +83,7 @@ function problem(job, one) {
   const last = parseInt(one.example.task_id.slice(-6), 16);
   return html`<li>
     <p class="message">${one.failure ?? one.text ?? one.example.message}</p>
-    <p class="small" ?hidden=${!one.remedy}>${one.remedy ?? ''}</p>
+    <p class="small" ?hidden=${!one.remedy}>${withCode(one.remedy)}</p>
     <p class="dim small">Failed ${counted(one.count, 'time')} at ${describeTasks(cells)}.
       ${names.length === 1 ? `Only on ${names[0]}` : `On ${joinNames(names)}`}, last <time-ago at=${one.last}></time-ago>.</p>
     <div class="actions">

@@ -7,7 +7,7 @@ import { runAction } from '../../lib/farm/actions.js';
 import { request } from '../../lib/farm/api.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html, withCode } from '../../lib/html.js';
 import { frameText, lossToConfirm, runningWork, workOn } from '../../lib/machines/machines.js';
 import { Component } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
@@ -47,7 +47,7 @@ function taskDetails(job) {
     <h2>${frame === null ? cell[NAME] : `${isTest ? 'Test frame' : 'Frame'} ${frame}`}</h2>
     <p>${chip(status)}${cell[SECONDS] ? html` in ${formatDuration(cell[SECONDS] / Math.max(1, frames))}` : ''} <span>${status === 'active' ? frameText(workOn(id)) : ''}</span></p>
     <p class="dim small" ?hidden=${frames < 2}>${cell[SECONDS] ? `The average of ${counted(frames, 'frame')} that a machine got at once` : `A machine gets ${counted(frames, 'frame')} at once`}</p>
-    <p class="small" ?hidden=${!reason}>${reason?.sentence ?? ''} <span class="dim">${reason?.remedy ?? ''}</span></p>
+    <p class="small" ?hidden=${!reason}>${reason?.sentence ?? ''} <span class="dim">${withCode(reason?.remedy)}</span></p>
     <ol class="attempts small">
       ${[...attempts].reverse().map(
         (/** @type {any} */ one) => html`<li>

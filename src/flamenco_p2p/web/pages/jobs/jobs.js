@@ -16,7 +16,7 @@ import { farm } from '../../lib/farm/farm.js';
 import { jobFilter, projectOf, submitterOf } from '../../lib/jobs/job-search.js';
 import { html } from '../../lib/html.js';
 import { DELETED_JOBS } from '../../lib/jobs/jobs.js';
-import { ENDED_KINDS, kindOf, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
+import { ENDED_KINDS, kindOf, lastActive, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { loadArchivedJobs, isSearchingArchive } from '../../lib/jobs/archived-jobs.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route, withQuery } from '../../lib/browser/route.js';
@@ -125,7 +125,7 @@ const listRow = (sort) => (/** @type {Job} */ job) => {
       <span class="who ellipsis dim small">${label}</span>
       <span class="state small">${chip(state)}</span>
       <span class="far small dim ellipsis">${progressText(job)}</span>
-      <span class="until small dim">${state === 'rendering' ? finishTime(estimateOf(job)) : html`<time-ago at=${job.updated}></time-ago>`}</span>
+      <span class="until small dim">${state === 'rendering' ? finishTime(estimateOf(job)) : html`<time-ago at=${lastActive(job)}></time-ago>`}</span>
       ${summaryOf(job).failure ? html`${failureLine(job)}${fixInRow(job)}` : progress(job)}
     </div>
   </div>`;

@@ -6,7 +6,7 @@ import { request } from '../../lib/farm/api.js';
 import { showToast } from '../../lib/farm/actions.js';
 import { cachedGet, refetch } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { each, html, withCode } from '../../lib/html.js';
 import { counted } from '../../lib/format.js';
 
 const PATH = '/api/p2p/v1/provider';
@@ -20,7 +20,7 @@ export function onDemand() {
   if (!status) return '';
   return html`<section class="usage on-demand"><h2>On demand <a class="small" href="/settings/on-demand">Limits</a></h2>
     <p class="small">${counted(status.running, 'temporary machine')} of at most ${status.max_machines}. ${hoursText(status)} ${status.summary}</p>
-    ${status.trouble ? html`<p class="small"><span class="fails">${status.trouble}</span> ${status.can_resume === false ? '' : html`<button @click=${resume}>Resume requests</button>`}</p>` : ''}
+    ${status.trouble ? html`<p class="small"><span class="fails">${withCode(status.trouble)}</span> ${status.can_resume === false ? '' : html`<button @click=${resume}>Resume requests</button>`}</p>` : ''}
     <ul>${each(status.requests.slice(0, MAX_REQUESTS), (/** @type {any} */ one) => one.id, (one) => html`<li class="small">
       <time-ago class="dim" at=${one.time}></time-ago><span>${counted(one.machines, 'machine')} requested. ${one.outcome} <span class="dim">${one.reason}</span></span></li>`)}</ul></section>`;
 }
