@@ -9,6 +9,8 @@ import re
 import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from http.client import HTTPException
 from types import SimpleNamespace
 
 import pytest
@@ -79,9 +81,12 @@ def shots(farm, tmp_path_factory):
         in_thread(terminal.run, "lock", "--yes")
         link = farm.ask("POST", "/api/p2p/v1/access/links", {"name": "Maria", "role": "look"})
         url = f"{nas.url}/as/{link['url'].rpartition('/')[2]}"
-        eventually(
-            lambda: get(f"{nas.url}/api/v3/jobs")[0] == 401 and get(f"{url}/api/v3/jobs")[0] == 200
-        )
+
+        def needs_the_link():
+            with suppress(OSError, HTTPException):  # locking closes the open connections
+                return [get(f"{one}/api/v3/jobs")[0] for one in (nas.url, url)] == [401, 200]
+
+        eventually(needs_the_link)
         yield SimpleNamespace(url=url, jobs=jobs, file=file)
 
 
