@@ -17,10 +17,9 @@ TYPE_CHECKING = False  # without importing `typing`
 if TYPE_CHECKING:
     from flamenco_p2p.farm.errors import FarmError
     from flamenco_p2p.library.async_farm import AsyncFarm
-    from flamenco_p2p.library.async_job import AsyncJob
+    from flamenco_p2p.library.async_job import AsyncJob, Task, Worker
     from flamenco_p2p.library.blocking import Farm, Job
-    from flamenco_p2p.library.events import Event
-    from flamenco_p2p.library.records import Task, Worker
+    from flamenco_p2p.library.members import Event
 else:
     _MODULES = {
         "AsyncFarm": "library.async_farm", "AsyncJob": "library.async_job",

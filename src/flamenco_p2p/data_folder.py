@@ -22,8 +22,15 @@ import msgspec
 import platformdirs
 from msgspec import Struct
 
-from flamenco_p2p import disk
-from flamenco_p2p.disk import (
+from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
+from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
+from flamenco_p2p.rules.files.network_filesystems import (
+    Mount,
+    has_stable_inodes,
+    network_filesystem,
+)
+from flamenco_p2p.system import disk
+from flamenco_p2p.system.disk import (
     flush,
     lock,
     read_json,
@@ -33,10 +40,8 @@ from flamenco_p2p.disk import (
     write_atomically,
     write_quickly,
 )
-from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
-from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
-from flamenco_p2p.network_cards import is_same_computer, unique_addresses
-from flamenco_p2p.node_search import (
+from flamenco_p2p.system.network_cards import is_same_computer, unique_addresses
+from flamenco_p2p.system.node_search import (
     ADDRESS_FILE,
     OWN_FOLDER,
     TOKEN_BYTES,
@@ -46,13 +51,8 @@ from flamenco_p2p.node_search import (
     machine_id,
     read_token,
 )
-from flamenco_p2p.node_search import NODE_FILE as NODE_FILE
-from flamenco_p2p.rules.files.network_filesystems import (
-    Mount,
-    has_stable_inodes,
-    network_filesystem,
-)
-from flamenco_p2p.system_tools import runs_on, user_id
+from flamenco_p2p.system.node_search import NODE_FILE as NODE_FILE
+from flamenco_p2p.system.tools import runs_on, user_id
 
 PROGRAM_FILE = "program"
 OPTIONS_FILE = "start-options.json"  # exists while a node runs

@@ -20,7 +20,6 @@ from flamenco_p2p.api.app import make_app
 from flamenco_p2p.api.middleware.network_access import NetworkAccess
 from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.api.server import HttpServer
-from flamenco_p2p.background import background
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.client.lines import open_lines
 from flamenco_p2p.cluster.service import ClusterService
@@ -33,33 +32,32 @@ from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import LifeCycle
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.farm.software import UpdateOrder
-from flamenco_p2p.files.artifacts.folder import ArtifactFolder
+from flamenco_p2p.features.hooks.context import HookContext
+from flamenco_p2p.features.provider.temporary_node import TemporaryNode
+from flamenco_p2p.features.software.context import SoftwareContext
+from flamenco_p2p.features.software.records import UpdateOrder
+from flamenco_p2p.features.software.service import SoftwareService
 from flamenco_p2p.files.artifacts.previews import Previews
-from flamenco_p2p.files.artifacts.store import ArtifactStore
+from flamenco_p2p.files.artifacts.store import ArtifactFolder, ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.private_folder import OWN_STORAGE, make_private
-from flamenco_p2p.integrations.hooks.service import HookContext
-from flamenco_p2p.integrations.provider.temporary_node import TemporaryNode
 from flamenco_p2p.integrations.service import Integrations
-from flamenco_p2p.manager.files.artifact_replication import connected_members
-from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
+from flamenco_p2p.manager.files.artifact_sync import ArtifactSync, connected_members
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.manager.missing_nodes import MissingNodes
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.networks import Networks, host_names, url_for_others
-from flamenco_p2p.software.context import SoftwareContext
-from flamenco_p2p.software.service import SoftwareService
 from flamenco_p2p.store.integrity_check import IntegrityCheck
-from flamenco_p2p.store.local.digest_cache import DigestCache
+from flamenco_p2p.store.local.database import DigestCache
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import AT_ONCE
 from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
+from flamenco_p2p.system.background import background
+from flamenco_p2p.system.networks import Networks, host_names, url_for_others
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
 
@@ -186,7 +184,7 @@ class _Node:
             wake_machines=cluster.membership.wake_machines,
             is_provisional=lambda: cluster.status.view().provisional,
         )  # fmt: skip
-        from flamenco_p2p.worker.process_registry import ProcessRegistry
+        from flamenco_p2p.worker.process import ProcessRegistry
 
         hooks = HookContext(
             node=self.id, data_dir=self.folder.path, reads=reads, settings=self.settings,
@@ -382,7 +380,7 @@ class _Node:
 
 def _import_optional_parts(config: Config) -> None:
     """Import what only some nodes need. This takes a while, so do it before it is used."""
-    import_module("flamenco_p2p.worker.process_registry")  # for the commands of hooks
+    import_module("flamenco_p2p.worker.process")  # for the commands of hooks
     if config.discovery and not config.solo:
         import_module("flamenco_p2p.cluster.discovery.mdns")
     if config.worker:

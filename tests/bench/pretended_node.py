@@ -6,7 +6,7 @@ import asyncio
 import random
 import time
 
-from flamenco_p2p.cluster.network.peers import PeerInfo
+from flamenco_p2p.cluster.network.connection import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.farm.ids import FarmId, NodeId
 from flamenco_p2p.raft import effects as e

@@ -22,22 +22,20 @@ from typing import Any, cast
 
 from aiohttp import web
 
-from flamenco_p2p.disk import flush
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.blob_linker import delete_folder
 from flamenco_p2p.files.blobs.manifests import manifest_files
 from flamenco_p2p.files.blobs.workspaces import Workspaces
-from flamenco_p2p.rules.files.head_start import ExpectedJob
-from flamenco_p2p.store.local.digest_cache import DigestCache
+from flamenco_p2p.rules.files.placement import ExpectedJob
+from flamenco_p2p.store.local.database import DigestCache
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
-from flamenco_p2p.submit.file_upload import AT_ONCE, FileUpload
-from flamenco_p2p.submit.progress import Progress
+from flamenco_p2p.submit.file_upload import AT_ONCE, FileUpload, Progress
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
-from flamenco_p2p.transfers.disk_cache import DiskCache
+from flamenco_p2p.system.disk import flush
+from flamenco_p2p.transfers.disk_cache import DiskCache, LocationReporter
 from flamenco_p2p.transfers.head_start import HeadStart
-from flamenco_p2p.transfers.location_reports import LocationReporter
 from flamenco_p2p.transfers.retention import RetentionFinder
 from tests.bench.figures import percentile
 from tests.unit.transfers.nodes_with_blobs import Node, app_of

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from flamenco_p2p import networks
 from flamenco_p2p.api.cluster import machines
 from flamenco_p2p.api.pages import farm_page
+from flamenco_p2p.system import networks
 from tests.browser.accessibility import serious_violations
 from tests.browser.test_failures import render, work
 from tests.integration.api.node_in_a_thread import NodeInAThread

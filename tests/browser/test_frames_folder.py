@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
-from flamenco_p2p.api.files import frames_folder
+from flamenco_p2p.api.files import transfer_status
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.transfers import delivery
 from tests.browser.accessibility import serious_violations
@@ -23,7 +23,7 @@ def test_a_job_shows_the_folder_of_its_frames_and_opens_it(
     page: Page, desk: BrowserContext, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened: list[Path] = []
-    monkeypatch.setattr(frames_folder, "open_folder", opened.append)
+    monkeypatch.setattr(transfer_status, "open_folder", opened.append)
     desk.grant_permissions(["clipboard-read", "clipboard-write"])
     job = render(Farm(node.url), "Kitchen")
     page.goto(f"{node.url}/jobs/{job}")
@@ -42,7 +42,7 @@ def test_a_finished_job_offers_its_folder_at_once(
     page: Page, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened: list[Path] = []
-    monkeypatch.setattr(frames_folder, "open_folder", opened.append)
+    monkeypatch.setattr(transfer_status, "open_folder", opened.append)
     farm = Farm(node.url)
     anna = farm.worker("anna", "blender", "misc", "ffmpeg")
     job = render(farm, "Kitchen")

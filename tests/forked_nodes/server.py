@@ -18,7 +18,7 @@ from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.cluster.persistence import disk_reserve
 from flamenco_p2p.farm.patterns import _LazyPattern
 from flamenco_p2p.worker import memory_use, programs
-from flamenco_p2p.worker.blender import blender_issues
+from flamenco_p2p.worker.blender import output_parser
 from tests.forked_children import fork_children
 from tests.forked_nodes import EMBEDDED_SCRIPT
 from tests.forks.serving import serve_python
@@ -53,7 +53,7 @@ def compile_patterns() -> None:
     for one in gc.get_objects():
         if type(one) is _LazyPattern:
             assert one.pattern
-    blender_issues._compiled_patterns()
+    output_parser._compiled_patterns()
     for operation in OPERATIONS:
         web.UrlDispatcher().add_resource(
             route_of(operation.path)

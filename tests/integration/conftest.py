@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.installation import program_command
+from flamenco_p2p.distribution.installation import program_command
 from flamenco_p2p.worker import memory_use
 from flamenco_p2p.worker.blender.devices import ask_for_devices
 from flamenco_p2p.worker.programs import find_blenders

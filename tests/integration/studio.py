@@ -17,7 +17,7 @@ from click.testing import CliRunner, Result
 
 from flamenco_p2p.cli.program import program
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.worker.blender import early_blender
+from flamenco_p2p.worker.blender import resident_blender
 from tests.integration import terminal
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm
@@ -92,7 +92,7 @@ class Studio(Farm):
 def studio_in(folder: Path, **settings: Any) -> Iterator[Studio]:
     """Run a node. Its worker, if it has one, starts no Blender for a job that may follow."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(early_blender, "SPARE_AFTER_S", math.inf)
+        patch.setattr(resident_blender, "SPARE_AFTER_S", math.inf)
         with NodeInAThread(folder, job_types="", **settings) as node:
             farm = Studio(node.url)
             farm.data_dir = folder

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.rules.files.disk_quota import RESERVED_FREE_BYTES
+from flamenco_p2p.rules.files.placement import RESERVED_FREE_BYTES
 from tests.integration.api import requests
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.terminal import ORRERY, Farm

@@ -13,7 +13,7 @@ from flamenco_p2p import Farm, FarmError
 from flamenco_p2p.cli.node import run
 from flamenco_p2p.client.connection import USUAL_LIMIT_S, Connection
 from flamenco_p2p.library import results
-from flamenco_p2p.library.events import polling_pause_s
+from flamenco_p2p.library.members import polling_pause_s
 from tests.integration import terminal
 from tests.integration.studio import NO_VIDEO, patiently, save_scene, studio_in
 

@@ -20,13 +20,12 @@ from flamenco_p2p.api import app
 from flamenco_p2p.client import connection
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.cluster import maintenance
+from flamenco_p2p.cluster import manager_role
 from flamenco_p2p.cluster.replication import consistency_check
-from flamenco_p2p.farm.software import UpdateStep
+from flamenco_p2p.features.software.records import UpdateStep
+from flamenco_p2p.features.software.updater import Coordinator, Updater
 from flamenco_p2p.node import RunningNode
 from flamenco_p2p.raft import voter_selection
-from flamenco_p2p.software.coordinator import Coordinator
-from flamenco_p2p.software.updater import Updater
 from flamenco_p2p.store.database import level_of
 from tests.integration.api import requests
 from tests.integration.nodes import node
@@ -186,7 +185,7 @@ async def test_an_older_member_rejoins_after_a_restart(
         async with node(tmp_path, "old", join=new) as again:
             await until(again, two_vote)
             await until_known(again, "one")
-        monkeypatch.setattr(maintenance, "IGNORE_ABSENT_AFTER_S", 0.0)
+        monkeypatch.setattr(manager_role, "IGNORE_ABSENT_AFTER_S", 0.0)
         knows(tmp_path, monkeypatch, A_COLUMN)
         await until_level(tmp_path, "new", NEWEST + 1)
 

@@ -21,7 +21,7 @@ from flamenco_p2p.manager.dispatch import reservations
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
-from flamenco_p2p.worker.blender.idle_cores import IdleCores
+from flamenco_p2p.worker.blender.resident_blender import IdleCores
 from flamenco_p2p.worker.commands import blender
 from flamenco_p2p.worker.tasks import batch, task_run, task_runner
 from tests import stand_in_blender

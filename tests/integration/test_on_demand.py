@@ -17,7 +17,7 @@ import pytest
 import yaml
 from aiohttp import web
 
-from flamenco_p2p.integrations.provider.end_warning import wait_for_warning
+from flamenco_p2p.features.provider.temporary_node import wait_for_warning
 from tests.forked_nodes import start_process
 from tests.integration.api.requests import eventually
 from tests.integration.running import ROOT
@@ -34,8 +34,8 @@ RECORD = "import os, sys; print(os.environ['FLAMENCO_JOIN'], sys.stdin.read(), f
 
 @pytest.fixture
 def studio(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Studio]:
-    monkeypatch.setattr("flamenco_p2p.manager.provider.requests.PATIENCE_S", 0.0)
-    monkeypatch.setattr("flamenco_p2p.integrations.provider.requests.ROUND_S", 0.1)
+    monkeypatch.setattr("flamenco_p2p.features.provider.manager.PATIENCE_S", 0.0)
+    monkeypatch.setattr("flamenco_p2p.features.provider.service.ROUND_S", 0.1)
     with studio_in(tmp_path / "data") as farm:
         yield farm
 
@@ -104,8 +104,8 @@ def test_a_failed_request_is_shown_and_only_a_person_ends_the_wait(studio: Studi
 def test_a_call_that_the_end_of_the_node_cuts_off_is_a_failed_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.manager.provider.requests.PATIENCE_S", 0.0)
-    monkeypatch.setattr("flamenco_p2p.integrations.provider.requests.ROUND_S", 0.1)
+    monkeypatch.setattr("flamenco_p2p.features.provider.manager.PATIENCE_S", 0.0)
+    monkeypatch.setattr("flamenco_p2p.features.provider.service.ROUND_S", 0.1)
     begun = tmp_path / "begun"
     with studio_in(tmp_path / "data") as studio:
         studio.run("provider", "set", "--", "sh", "-c", 'touch "$0"; exec sleep 600', begun)
@@ -218,7 +218,7 @@ async def like_amazon() -> AsyncIterator[tuple[str, list[int]]]:
 async def test_a_warning_is_read_with_a_token(
     like_amazon: tuple[str, list[int]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.integrations.provider.end_warning.INTERVAL_S", 0.01)
+    monkeypatch.setattr("flamenco_p2p.features.provider.temporary_node.INTERVAL_S", 0.01)
     url, answers = like_amazon
     async with asyncio.timeout(LIMIT_S):
         await wait_for_warning(url)

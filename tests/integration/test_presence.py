@@ -17,10 +17,9 @@ from Xlib import X, Xatom
 from Xlib.display import Display
 from Xlib.ext import xtest
 
-from flamenco_p2p.presence import dbus, linux, x11
+from flamenco_p2p.presence import display_servers, linux
 from flamenco_p2p.presence.sensor import PresenceSensor
-from flamenco_p2p.rules.workers.machine_use import Presence
-from flamenco_p2p.rules.workers.unknown_use import UnknownUse
+from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
 from tests.integration.desktops import (
     Service,
     WaylandServer,
@@ -47,7 +46,7 @@ def _no_desktop(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     for name in ("DBUS_SYSTEM_BUS_ADDRESS", "DBUS_SESSION_BUS_ADDRESS"):
         monkeypatch.setenv(name, f"unix:path={tmp_path / 'no bus'}")
     monkeypatch.setattr(linux, "_RETRY_S", 0.0)
-    monkeypatch.setattr(dbus, "_RETRY_S", 0.0)
+    monkeypatch.setattr(linux, "_RETRY_S", 0.0)
     monkeypatch.setattr(linux, "_LOGINS_S", 0.0)
 
 
@@ -147,7 +146,7 @@ async def test_a_full_screen_program_needs_the_machine_until_the_screen_is_dark(
 
     assert not (await sensor.look(())).occupied_by
     connection = await asyncio.to_thread(act_as_window_manager)
-    assert (await sensor.look(())).occupied_by == x11.FULL_SCREEN
+    assert (await sensor.look(())).occupied_by == display_servers.FULL_SCREEN
     connection.force_screen_saver(X.ScreenSaverActive)
     connection.sync()
     assert not (await sensor.look(())).occupied_by

@@ -14,14 +14,13 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p import updates
-from flamenco_p2p.cli.doctor.machine_facts import inspect_machine
+from flamenco_p2p.cli.doctor.facts import inspect_machine
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.distribution.own_wheel import wheel_contents
+from flamenco_p2p.features.software import copies, updates
 from flamenco_p2p.node import RunningNode
-from flamenco_p2p.node_search import read_address
-from flamenco_p2p.own_wheel import wheel_contents
 from flamenco_p2p.rules.doctor.checks import run_checks
-from flamenco_p2p.software import copies
+from flamenco_p2p.system.node_search import read_address
 from tests.integration.api.requests import eventually
 from tests.integration.nodes import node
 from tests.integration.studio import patiently, run_command

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
-from flamenco_p2p.submit.awaited_jobs import wait_for_whole_jobs
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
+from flamenco_p2p.submit.context import wait_for_whole_jobs
 from tests.projects.blenders import BOTH, make
 
 SAME = {"same strip", "same later", "same trimmed", "same node", "same texture"}

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.cli.selftest import steps
-from flamenco_p2p.cli.selftest.report import STEPS
+from flamenco_p2p.cli import selftest
+from flamenco_p2p.cli.selftest import STEPS
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.facts import DoctorFacts
 from flamenco_p2p.worker.programs import Programs
@@ -26,7 +26,7 @@ LAN = Interface("eth0", "10.0.0.7", 24)
 @pytest.fixture(autouse=True)
 def _on_a_network(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     facts = DoctorFacts(all_interfaces=(LAN,), farm_interfaces=(LAN,), default_interface="eth0")
-    monkeypatch.setattr(steps, "inspect_machine", lambda *_: (facts, frozenset()))
+    monkeypatch.setattr(selftest, "inspect_machine", lambda *_: (facts, frozenset()))
     before = {each: signal.getsignal(each) for each in (signal.SIGINT, signal.SIGTERM)}
     yield
     for each, handler in before.items():
@@ -37,8 +37,8 @@ def _on_a_network(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 def test_a_working_machine_passes_all_steps(
     stopped: Farm, small_scene: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(steps, "example_scene", lambda: small_scene)
-    monkeypatch.setattr(steps, "PICTURE_SIZE", (44, 25))
+    monkeypatch.setattr(selftest, "example_scene", lambda: small_scene)
+    monkeypatch.setattr(selftest, "PICTURE_SIZE", (44, 25))
     done = stopped.run("selftest")
     (file,) = stopped.folder.iterdir()
     report = file.read_text("utf-8")
@@ -55,7 +55,7 @@ def test_without_blender_the_report_has_a_remedy_and_the_steps_not_run(
     async def nothing(_: object) -> Programs:
         return Programs()
 
-    monkeypatch.setattr(steps, "find_programs", nothing)
+    monkeypatch.setattr(selftest, "find_programs", nothing)
     stopped.run("selftest", "--report", "report.txt", expect=1)
     report = (stopped.folder / "report.txt").read_text("utf-8")
     assert f"- failed: {STEPS['machine']}" in report

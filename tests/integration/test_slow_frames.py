@@ -10,7 +10,7 @@ import pytest
 
 from flamenco_p2p.manager.tasks import timeouts
 from flamenco_p2p.rules.frames import batches
-from flamenco_p2p.rules.jobs import stalled_tasks
+from flamenco_p2p.rules.jobs import estimates
 from flamenco_p2p.worker import programs
 from flamenco_p2p.worker.tasks import task_reports
 from tests.integration.studio import (
@@ -49,7 +49,7 @@ def test_a_blender_that_samples_goes_on_and_one_that_hangs_is_ended(
     monkeypatch.setattr(task_reports, "_FRAME_DELAY_S", 0.1)
     monkeypatch.setattr(task_reports, "_LOG_DELAY_S", 0.1)
     monkeypatch.setattr(timeouts, "STALL_CHECK_INTERVAL_MS", 0)
-    for module in (timeouts, stalled_tasks):
+    for module in (timeouts, estimates):
         monkeypatch.setattr(module, "MIN_STALLED_MS", 1000 * STALLED_S)
     scene, pid_file = tmp_path / "shot.blend", tmp_path / "pid"
     save_scene(scene, before_each_frame(f"PID_FILE = {str(pid_file)!r}{FRAMES}"))

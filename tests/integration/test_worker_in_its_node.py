@@ -14,7 +14,7 @@ import psutil
 import pytest
 
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.library import announcement, job_builder, own_node
+from flamenco_p2p.library import job_builder, own_node
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.job_settings import SceneAnswer
@@ -170,7 +170,7 @@ def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
     started: Farm, small_scene: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(own_node, "_LIMIT_S", LIMIT_S)
-    monkeypatch.setattr(announcement, "_READING_LIMIT_S", LIMIT_S)
+    monkeypatch.setattr(job_builder, "_READING_LIMIT_S", LIMIT_S)
     with closing(doors(started)) as at:
         worker_of(at)
     target = TargetNode(data_dir=started.data_dir, manager=None)
@@ -189,7 +189,7 @@ def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
 
     answer = asyncio.run(asyncio.wait_for(read(), LIMIT_S))
     assert answer.values == {"last": 16}
-    assert announcement.announce_submission(target, small_scene, "auto", ["another"]) is None
+    assert job_builder.announce_submission(target, small_scene, "auto", ["another"]) is None
 
 
 @pytest.mark.blender

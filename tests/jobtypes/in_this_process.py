@@ -13,10 +13,9 @@ from typing import Any
 
 import msgspec
 
-from flamenco_p2p.compiler.engine import Engine
 from flamenco_p2p.compiler.job_types import Script, read_script
 from flamenco_p2p.compiler.messages import CompileRequest, Limits
-from flamenco_p2p.compiler.script_runner import pack_slices, switched_time_zone
+from flamenco_p2p.compiler.script_runner import Engine, pack_slices, switched_time_zone
 
 SHIPPED = Path(__file__).parents[2] / "jobtypes"
 LIMITS = Limits(stack_mib=1, time_s=5, describe_time_s=5)  # a test's own stack is small

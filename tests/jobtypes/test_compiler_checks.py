@@ -10,8 +10,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from flamenco_p2p.compiler.engine import Engine, ScriptError
 from flamenco_p2p.compiler.job_types import Script, find_scripts
+from flamenco_p2p.compiler.script_runner import Engine, ScriptError
 from tests.jobtypes.in_this_process import JOB_ID, LIMITS, compile_here, run, script, value
 
 VALUES: list[tuple[str, str, Any]] = [

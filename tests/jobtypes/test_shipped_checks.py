@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.compiler.engine import ScriptError
 from flamenco_p2p.compiler.job_types import Script
+from flamenco_p2p.compiler.script_runner import ScriptError
 from tests.jobtypes.in_this_process import Job, compile_here, shipped
 from tests.jobtypes.test_golden import IMAGE, SAMPLE
 

@@ -31,7 +31,7 @@ EXAMPLE = str(ROOT / "examples" / "start_on_slurm.sh")
 @pytest.fixture
 def studio(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Studio]:
     """Yield a farm without workers, on Slurm's computer."""
-    monkeypatch.setattr("flamenco_p2p.manager.provider.requests.PATIENCE_S", 0.0)
+    monkeypatch.setattr("flamenco_p2p.features.provider.manager.PATIENCE_S", 0.0)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     monkeypatch.chdir(tmp_path)
     with running_slurm(tmp_path / "slurm.log"), studio_in(tmp_path / "data") as farm:

@@ -17,10 +17,8 @@ from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.jobs import Tally
 from flamenco_p2p.rules.jobs.estimates import TaskDuration, pace_of
-from flamenco_p2p.rules.queue.forecast import Queue, Remaining, estimate_jobs
-from flamenco_p2p.rules.queue.order import JobOrder
-from flamenco_p2p.rules.queue.playthrough import Period
-from flamenco_p2p.rules.queue.seats import SMALL_STEPS, QueuedJob
+from flamenco_p2p.rules.queue.forecast import Period, Queue, Remaining, estimate_jobs
+from flamenco_p2p.rules.queue.order import SMALL_STEPS, JobOrder, QueuedJob
 from flamenco_p2p.rules.queue.shares import Ledger
 
 HOUR_S = 3600.0

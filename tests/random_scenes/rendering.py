@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.rules.frames.output_paths import VIDEO_FRAMES
+from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES
 from tests import on_disk
 from tests.bench.many_workers import farm_of
 from tests.bench.own_node import python_environment

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 
-from flamenco_p2p.cluster.persistence import log_compaction, writer
+from flamenco_p2p.cluster.persistence import writer
 from tests.restarts.ledger import Ledger, Problem, Record, Started, encode
 from tests.restarts.load import ProposingClient
 from tests.restarts.witness import check_files, check_files_fully
@@ -51,7 +51,7 @@ def run_until_killed(folder: Path, ledger: Ledger, options: RunOptions, pipe: in
     # A moment has as many checkpoints and compactions as otherwise an hour.
     writer.ENTRIES_PER_CHECKPOINT = NEVER if options.power_cut else options.entries_per_checkpoint
     writer.BYTES_PER_CHECKPOINT = NEVER
-    log_compaction.SNAPSHOT_AFTER_ENTRIES = options.entries_per_snapshot
+    writer.SNAPSHOT_AFTER_ENTRIES = options.entries_per_snapshot
     try:
         asyncio.run(_run(folder, ledger, options, send))
     except BaseException:

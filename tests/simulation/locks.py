@@ -12,10 +12,11 @@ from functools import partial
 
 from msgspec import structs
 
-from flamenco_p2p.farm.access import Access, AdmittedMachine
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.features.lock import rules as newcomers
+from flamenco_p2p.features.lock import rules as rows
+from flamenco_p2p.features.lock.records import Access, AdmittedMachine
 from flamenco_p2p.raft.types import EntryKind
-from flamenco_p2p.rules.access import newcomers, rows
 from tests.simulation.checks.while_running import Violation
 from tests.simulation.machine import FARM
 from tests.simulation.workload import Operation

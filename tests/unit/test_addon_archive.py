@@ -10,8 +10,8 @@ import zipfile
 
 import pytest
 
-from flamenco_p2p.addon_archive import FOLDER, addon_archive
 from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.distribution.addon_archive import FOLDER, addon_archive
 
 SOURCE = bundled_folder("blender_addon")
 FILES_WITH_VERSION = ("blender_manifest.toml", "__init__.py", "core/__init__.py")
@@ -20,7 +20,7 @@ FILES_WITH_VERSION = ("blender_manifest.toml", "__init__.py", "core/__init__.py"
 def test_old_and_new_metadata_agree_and_contain_the_programs_version(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.addon_archive.__version__", "0.1.2345")
+    monkeypatch.setattr("flamenco_p2p.distribution.addon_archive.__version__", "0.1.2345")
     addon_archive.cache_clear()
     archive = addon_archive()
     addon_archive.cache_clear()

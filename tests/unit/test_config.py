@@ -20,7 +20,7 @@ from flamenco_p2p.config import (
     secrets_withheld,
     write_template,
 )
-from flamenco_p2p.updates import command_for
+from flamenco_p2p.features.software.updates import command_for
 
 
 def written(folder: Path, text: str) -> Path:

@@ -8,10 +8,9 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.software import PortableProgram
-from flamenco_p2p.software.copy_folder import CopyFolder
-from flamenco_p2p.software.local_program import this_system
-from flamenco_p2p.wire.files.folder_listing import FolderListing, ListedFile
+from flamenco_p2p.features.software.copy_folder import CopyFolder, this_system
+from flamenco_p2p.features.software.records import PortableProgram
+from flamenco_p2p.wire.files.peers import FolderListing, ListedFile
 
 
 @pytest.mark.parametrize("content", [None, b"cut", b"LIBRARY"])

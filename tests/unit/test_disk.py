@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p import disk
+from flamenco_p2p.system import disk
 from tests.failing_calls import where_calls_fail
 
 
@@ -51,7 +51,7 @@ def test_a_file_is_copied_if_it_cannot_be_renamed(
 @pytest.mark.linux
 def test_locking_works_on_a_disk_with_only_one_kind_of_locks(tmp_path: Path) -> None:
     lock = tmp_path / "lock"
-    script = f"from flamenco_p2p.disk import lock; print(lock(open({str(lock)!r}, 'a+b')))"
+    script = f"from flamenco_p2p.system.disk import lock; print(lock(open({str(lock)!r}, 'a+b')))"
 
     def both() -> tuple[bool, str]:
         with lock.open("a+b") as file:

@@ -9,7 +9,7 @@ from typing import ClassVar
 
 import pytest
 
-from flamenco_p2p.graphics_drivers import card_memory_mib, graphics_drivers
+from flamenco_p2p.system.hardware import card_memory_mib, graphics_drivers
 
 NVIDIA, AMD, SERVER = "0x10de", "0x1002", "0x1a03"
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p import hardware
+from flamenco_p2p.system import hardware
 from flamenco_p2p.wire.workers.machines import Graphics
 
 

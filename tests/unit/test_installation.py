@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p import installation
-from flamenco_p2p.installation import Installation
+from flamenco_p2p.distribution import installation
+from flamenco_p2p.distribution.installation import Installation
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems have an installer")
 

@@ -9,7 +9,9 @@ from typing import NamedTuple
 import psutil
 import pytest
 
-from flamenco_p2p.networks import (
+from flamenco_p2p.rules.cluster.members import DIRECT_LINK
+from flamenco_p2p.rules.cluster.network_interfaces import Interface
+from flamenco_p2p.system.networks import (
     NearbyNetworks,
     Networks,
     Route,
@@ -23,8 +25,6 @@ from flamenco_p2p.networks import (
     parse_default_routes,
     url_for_others,
 )
-from flamenco_p2p.rules.cluster.join_policy import DIRECT_LINK
-from flamenco_p2p.rules.cluster.network_interfaces import Interface
 
 
 class Address(NamedTuple):
@@ -165,8 +165,8 @@ def test_links_name_the_address_on_the_network(
     host: str, shown: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     found = (Interface("lo", "127.0.0.1", 8), Interface("eth0", "10.39.0.2", 24))
-    monkeypatch.setattr("flamenco_p2p.networks.interfaces", lambda: found)
+    monkeypatch.setattr("flamenco_p2p.system.networks.interfaces", lambda: found)
     monkeypatch.setattr(
-        "flamenco_p2p.networks.addresses", lambda: [(one.name, one.address) for one in found]
+        "flamenco_p2p.system.networks.addresses", lambda: [(one.name, one.address) for one in found]
     )
     assert url_for_others(host, "http://127.0.0.1:8081") == f"http://{shown}:8081"

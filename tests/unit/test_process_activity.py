@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
-from flamenco_p2p import process_activity
-from flamenco_p2p.process_activity import idle_timeout
+from flamenco_p2p.system import process_activity
+from flamenco_p2p.system.process_activity import idle_timeout
 
 IDLE_S = 0.3
 

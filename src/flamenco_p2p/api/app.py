@@ -8,32 +8,33 @@ from importlib import import_module
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api.cluster.load_history import monitoring_context
-from flamenco_p2p.api.events import event_stream
-from flamenco_p2p.api.middleware.addressee import addressee_middleware
-from flamenco_p2p.api.middleware.cross_origin import (
+from flamenco_p2p.api import events
+from flamenco_p2p.api.cluster.other_nodes import monitoring_context
+from flamenco_p2p.api.middleware.error_responses import error_middleware
+from flamenco_p2p.api.middleware.forwarding import Forwarding, add_age_header, addressee_middleware
+from flamenco_p2p.api.middleware.masking import masking_middleware
+from flamenco_p2p.api.middleware.network_access import (
+    READ_ONLY_VISITORS,
     CrossOriginPolicy,
+    HostNames,
+    NetworkAccess,
+    ReadOnlyVisitors,
+    network_access_middleware,
     options_middleware,
     pretty_json_middleware,
 )
-from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.middleware.forwarding import Forwarding, add_age_header
-from flamenco_p2p.api.middleware.host_names import HostNames
-from flamenco_p2p.api.middleware.masking import masking_middleware
-from flamenco_p2p.api.middleware.network_access import NetworkAccess, network_access_middleware
-from flamenco_p2p.api.middleware.read_only_visitors import READ_ONLY_VISITORS, ReadOnlyVisitors
 from flamenco_p2p.api.middleware.requester import requester_middleware
-from flamenco_p2p.api.middleware.roles import Gate
 from flamenco_p2p.api.operations.definition import EVENT_STREAM
 from flamenco_p2p.api.operations.table import ARTIFACT_ROUTE, OPERATIONS, PAGES
 from flamenco_p2p.api.pages import farm_page, icons_and_redirects
 from flamenco_p2p.api.request_context import CONVERTING, FARM, STORAGE_CHECKS, Farm, responding
-from flamenco_p2p.api.response_cache import RESPONSE_CACHE, ResponseCache
+from flamenco_p2p.api.streaming import RESPONSE_CACHE, ResponseCache
 from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.farm.errors import InternalError
-from flamenco_p2p.files.storage_check import StorageChecks
-from flamenco_p2p.networks import Networks
-from flamenco_p2p.wire.files.artifact_urls import URL_PREFIX
+from flamenco_p2p.features.lock.middleware import Gate
+from flamenco_p2p.files.shared_folder import StorageChecks
+from flamenco_p2p.system.networks import Networks
+from flamenco_p2p.wire.files.artifacts import URL_PREFIX
 
 EMPTY_RESPONSES = {
     (op.operation_id, code) for op in OPERATIONS for code, body in op.responses.items() if not body
@@ -93,7 +94,7 @@ def make_app(farm: Farm) -> web.Application:
         (
             _remove_content_type,
             add_age_header,
-            event_stream.disable_proxy_buffering,
+            events.disable_proxy_buffering,
             origins.add_cors_headers,
         )
     )
@@ -101,7 +102,7 @@ def make_app(farm: Farm) -> web.Application:
 
 
 def handler(path: str) -> Handler:
-    """Return a handler that imports the function at this path below `api` with its first request.
+    """Return a handler that imports the function at this path with its first request.
 
     Most nodes answer few kinds of requests, and importing all handlers takes a part of their start.
     """
@@ -119,8 +120,9 @@ def handler(path: str) -> Handler:
 def load_handler(path: str) -> Handler:
     """Import and return a handler. Blocks."""
     module, _, function = path.rpartition(".")
+    package = "flamenco_p2p" if module.startswith("features.") else "flamenco_p2p.api"
     try:
-        return responding(getattr(import_module(f"flamenco_p2p.api.{module}"), function))
+        return responding(getattr(import_module(f"{package}.{module}"), function))
     except (ImportError, AttributeError) as error:
         if not was_replaced():
             raise

@@ -1,4 +1,4 @@
-"""Handlers for the farm's version and status, and for the API's description."""
+"""Handlers for the farm's version, status and journal, and for the API's description."""
 
 from __future__ import annotations
 
@@ -7,12 +7,18 @@ import re
 from typing import Final
 
 from aiohttp import hdrs, web
+from msgspec.structs import replace
 
-from flamenco_p2p.api.operations.flamenco_openapi import flamenco_document
-from flamenco_p2p.api.operations.openapi import openapi_document
+from flamenco_p2p.api.middleware.network_access import only_looks
+from flamenco_p2p.api.operations.openapi import flamenco_document, openapi_document
+from flamenco_p2p.api.operations.query_parameters import read_journal_query
 from flamenco_p2p.api.request_context import FARM, is_stranger
-from flamenco_p2p.wire.access import LOCKED_NAME
+from flamenco_p2p.farm.journal import JournalEntry
+from flamenco_p2p.features.lock.wire import LOCKED_NAME
+from flamenco_p2p.rules.journal import MAX_ENTRIES
+from flamenco_p2p.store.journal import Journal
 from flamenco_p2p.wire.farm_info import FarmStatusReport, FlamencoVersion
+from flamenco_p2p.wire.journal import JournalLines, journal_csv, render_line
 
 _FLAMENCOS_ADDON: Final = re.compile(r"Flamenco/([0-9][\w.+-]{0,40}) \(Blender add-on\)")
 
@@ -49,3 +55,29 @@ async def get_flamenco_openapi(request: web.Request) -> web.Response:
     """GET /api/v3/openapi3.json"""
     body = await asyncio.to_thread(flamenco_document, request.app[FARM].version)
     return web.Response(body=body, content_type="application/json")
+
+
+# --- Handlers for the farm's journal, as JSON in pages or as CSV.
+
+PAGE_SIZE: Final = 100
+
+
+async def _entries(request: web.Request, limit: int) -> list[JournalEntry]:
+    query = replace(read_journal_query(request.query, limit), quotes=not only_looks(request))
+    return await Journal(request.app[FARM].reads).lines(query)
+
+
+async def fetch_journal(request: web.Request) -> JournalLines:
+    """GET /api/p2p/v1/journal"""
+    lines = await _entries(request, PAGE_SIZE)
+    return JournalLines(lines=[render_line(line) for line in lines])
+
+
+async def export_journal(request: web.Request) -> web.Response:
+    """GET /api/p2p/v1/journal.csv"""
+    lines = await _entries(request, MAX_ENTRIES)
+    return web.Response(
+        text=journal_csv(lines),
+        content_type="text/csv",
+        headers={hdrs.CONTENT_DISPOSITION: 'attachment; filename="journal.csv"'},
+    )

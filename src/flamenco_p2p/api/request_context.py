@@ -16,26 +16,26 @@ from msgspec import Struct
 from flamenco_p2p import clock
 from flamenco_p2p.api.operations.definition import PICTURE
 from flamenco_p2p.api.operations.table import OPERATIONS
-from flamenco_p2p.cluster.membership.applicant import Applicant
-from flamenco_p2p.cluster.membership.lock_state import LockState
 from flamenco_p2p.cluster.network.transport import Transport
-from flamenco_p2p.cluster.snapshots.server import SnapshotServer
+from flamenco_p2p.cluster.snapshots import SnapshotServer
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.access import Caller, Role
 from flamenco_p2p.farm.errors import NotAllowed, Refused, TooLarge, Unknown
 from flamenco_p2p.farm.files import Blob, parse_blob
 from flamenco_p2p.farm.ids import JobId, NodeId, RequestId, TaskKey, parse_id, parse_task_id
-from flamenco_p2p.files.artifacts.folder import ArtifactFolder
+from flamenco_p2p.features.lock.applicant import Applicant
+from flamenco_p2p.features.lock.records import Caller, Role
+from flamenco_p2p.features.lock.state import LockState
+from flamenco_p2p.features.software.service import SoftwareService
 from flamenco_p2p.files.artifacts.previews import MAX_BYTES, Previews
+from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.storage_check import StorageChecks
+from flamenco_p2p.files.shared_folder import StorageChecks
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.manager.manager import Manager
-from flamenco_p2p.software.service import SoftwareService
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.submit.submissions import Submissions

@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import logging
 import os
+import re
 import socket
 import ssl
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from typing import Any, Final, cast
 
 from aiohttp import web
+from aiohttp.http_parser import RawRequestMessage
+from yarl import URL
 
-from flamenco_p2p.api.one_port import OnePortRunner
 from flamenco_p2p.config import ALL_INTERFACES
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.servers import allow_many_connections, keep_listening
+from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.features.lock.records import LINK_PREFIX
+from flamenco_p2p.system.sockets import allow_many_connections, between_connections, keep_listening
 
 log = logging.getLogger(__name__)
 
@@ -94,3 +100,135 @@ def _system_message(error: OSError) -> str:
     """Return the system's error text without the library's additions, also for host name errors."""
     number = error.errno or 0
     return os.strerror(number) if number > 0 else str(error.strerror)
+
+
+# --- HTTP and TLS on one port, and links as the beginning of any address.
+# A second port would need another rule in the firewall of each machine.
+
+LINK_KEY: Final = web.RequestKey("link_key", str)
+"""The key of the link with which the address of a request began."""
+
+_TLS_HANDSHAKE: Final = 22  # HTTP begins with a letter
+_SILENCE_S: Final = 300.0
+_HANDSHAKE_S: Final = 20.0
+_LINK: Final = lazy_pattern(rf"{LINK_PREFIX}([^/?]+)/*(.*)", re.DOTALL)
+
+
+class OnePortRunner(web.AppRunner):
+    """Runs an application; its sites also speak TLS. `make_context` blocks."""
+
+    def __init__(self, app: web.Application, make_context: Callable[[], ssl.SSLContext]) -> None:
+        super().__init__(app, access_log=None, shutdown_timeout=1.0)
+        self._make_context = make_context
+        self._context: ssl.SSLContext | None = None
+        self.undecided: set[_NewConnection] = set()
+
+    async def setup(self) -> None:
+        """Prepare the application."""
+        await super().setup()
+        http = self.http()
+        make_request = http.request_factory
+
+        def without_link(message: RawRequestMessage, *more: Any) -> web.BaseRequest:
+            if (found := _LINK.fullmatch(message.path)) is None:
+                return make_request(message, *more)
+            path = f"/{found[2]}"
+            request = make_request(message._replace(path=path, url=URL(path, encoded=True)), *more)
+            request[LINK_KEY] = found[1]
+            return request
+
+        http.request_factory = without_link
+
+    @property
+    def server(self) -> web.Server:
+        """What sites call for each new connection."""
+        return cast(web.Server, lambda: _NewConnection(self))
+
+    def http(self) -> web.Server:
+        """Return what speaks HTTP on a connection."""
+        return cast(web.Server, super().server)
+
+    async def context(self) -> ssl.SSLContext:
+        """Return the context for TLS; open farms never need it."""
+        self._context = self._context or await asyncio.to_thread(self._make_context)
+        return self._context
+
+    async def cleanup(self) -> None:
+        """Stop serving."""
+        async with between_connections():
+            for site in self.sites:
+                await site.stop()
+        for connection in tuple(self.undecided):
+            connection.abort()
+        await super().cleanup()
+
+
+class _NewConnection(asyncio.Protocol):
+    """Waits for the first bytes, and then hands the connection to HTTP, or to TLS and HTTP."""
+
+    def __init__(self, runner: OnePortRunner) -> None:
+        self._runner = runner
+        self._received = b""
+        self._handshake: asyncio.Task[None] | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        self._timer = asyncio.get_running_loop().call_later(_SILENCE_S, self.abort)
+        self._runner.undecided.add(self)
+
+    def connection_lost(self, _: Exception | None) -> None:
+        self._finish()
+
+    def abort(self) -> None:
+        self._finish()
+        self._transport.abort()
+        if self._handshake is not None:
+            self._handshake.cancel()
+
+    def _finish(self) -> None:
+        self._timer.cancel()
+        self._runner.undecided.discard(self)
+
+    def data_received(self, data: bytes) -> None:
+        self._received += data  # Windows may read once more after the pause, or after the abort
+        if self._handshake is not None or self._transport.is_closing():
+            return
+        if data[0] == _TLS_HANDSHAKE:
+            self._transport.pause_reading()
+            self._handshake = asyncio.get_running_loop().create_task(self._start_tls())
+        else:
+            self._hand_over(self._transport)
+
+    def _hand_over(self, transport: asyncio.Transport) -> None:
+        self._finish()
+        http = self._runner.http()()
+        transport.set_protocol(http)
+        http.connection_made(transport)
+        if self._received:
+            http.data_received(self._received)
+
+    async def _start_tls(self) -> None:
+        loop = asyncio.get_running_loop()
+        try:
+            context = await self._runner.context()
+            # `start_tls` connects its protocol in the next round of the loop, and reads after it.
+            loop.call_soon(loop.call_soon, self._replay_first_bytes)
+            secure = await loop.start_tls(
+                self._transport, self, context, server_side=True, ssl_handshake_timeout=_HANDSHAKE_S
+            )
+        except (OSError, RuntimeError) as error:
+            log.debug("no TLS with %s: %s", self._transport.get_extra_info("peername"), error)
+            secure = None
+        if secure is None or self not in self._runner.undecided:
+            self._finish()
+            self._transport.abort()
+        else:  # with the request that has arrived together with the end of the handshake
+            self._hand_over(secure)
+
+    def _replay_first_bytes(self) -> None:
+        tls, left, self._received = self._transport.get_protocol(), self._received, b""
+        while left and isinstance(tls, asyncio.BufferedProtocol):
+            memory = memoryview(tls.get_buffer(len(left)))
+            count = min(len(memory), len(left))
+            memory[:count], left = left[:count], left[count:]
+            tls.buffer_updated(count)

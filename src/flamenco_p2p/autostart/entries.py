@@ -5,10 +5,13 @@ from __future__ import annotations
 import re
 import subprocess
 from collections.abc import Sequence
+from contextlib import suppress
 from html import escape
+from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.installation import desktop_command
+from flamenco_p2p.distribution.installation import desktop_command
+from flamenco_p2p.wire.farm_info import Autostart
 
 LINGERING_MARK: Final = "# Lingering was enabled for this unit."
 """In a unit for which `loginctl enable-linger` was called: switching it off undoes this, too."""
@@ -144,3 +147,31 @@ def windows_task(command: Sequence[str], user: str) -> str:
         program=escape(command[0], quote=False),
         arguments=escape(subprocess.list2cmdline(command[1:]), quote=False),
     )
+
+
+# --- Write and remove the entries of a system.
+
+NAME: Final = "flamenco-p2p"
+OFF: Final = Autostart(is_on=False)
+
+
+def write_file(path: Path, content: bytes) -> None:
+    """Write an entry, with its folders. Raises `OSError`."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    try:
+        path.write_bytes(content)
+    except OSError as error:
+        with suppress(OSError):
+            path.unlink()  # a part of an entry would count as "on"
+        error.filename = str(path)
+        raise
+
+
+def remove_file(path: Path, above: Path) -> None:
+    """Remove an entry, and its folders below `above` if nothing else is in them."""
+    path.unlink(missing_ok=True)
+    with suppress(OSError):  # not empty, or missing
+        for folder in path.parents:
+            if above not in folder.parents:
+                break
+            folder.rmdir()

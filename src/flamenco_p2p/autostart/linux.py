@@ -5,17 +5,24 @@ from __future__ import annotations
 import getpass
 import os
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from enum import Enum, auto
 from pathlib import Path
 from typing import Final
 
 import platformdirs
 
-from flamenco_p2p.autostart.desktops import Starter, choose_starter, desktop_names, will_start
-from flamenco_p2p.autostart.entries import LINGERING_MARK, desktop_entry, systemd_unit
-from flamenco_p2p.autostart.system import NAME, OFF, remove_file, write_file
+from flamenco_p2p.autostart.entries import (
+    LINGERING_MARK,
+    NAME,
+    OFF,
+    desktop_entry,
+    remove_file,
+    systemd_unit,
+    write_file,
+)
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.system_tools import output_of, text_of, user_id
+from flamenco_p2p.system.tools import output_of, text_of, user_id
 from flamenco_p2p.wire.farm_info import Autostart
 
 SYSTEM_UNITS: Final = Path("/etc/systemd/system")
@@ -143,3 +150,63 @@ def _user_unit() -> Path:
 
 def _desktop_entry() -> Path:
     return _config() / "autostart" / f"{NAME}.desktop"
+
+
+# --- Decide what starts the node at login on Linux: not every desktop offers every way.
+
+# Their session managers follow the Desktop Application Autostart Specification. Window managers,
+# such as i3, Sway and Hyprland, do not.
+_READ_AUTOSTART: Final = frozenset(
+    (
+        *("budgie", "cinnamon", "cosmic", "dde", "deepin", "gnome", "kde", "lxde", "lxqt"),
+        *("mate", "pantheon", "tde", "ukui", "unity", "x-cinnamon", "xfce"),
+    )
+)
+_SWITCHED_OFF: Final = frozenset(("Hidden=true", "X-GNOME-Autostart-enabled=false"))
+
+
+class Starter(Enum):
+    """What starts the node at login."""
+
+    UNIT_OF_DESKTOP = auto()
+    DESKTOP_ENTRY = auto()
+    UNIT_OF_LOGIN = auto()  # it starts before the desktop, so it has no display
+
+
+def reads_autostart(desktop: str) -> bool:
+    """Return whether a desktop starts the entries in `~/.config/autostart`.
+
+    `desktop`: its names, separated by colons as in XDG_CURRENT_DESKTOP.
+    """
+    return not _READ_AUTOSTART.isdisjoint(desktop.lower().split(":"))
+
+
+def choose_starter(target_state: str | None, desktop: str, installed: str) -> Starter | None:
+    """Return the best way that will work; None if there is none.
+
+    `target_state`: of `graphical-session.target`; None without systemd for this user. `desktop`:
+    the names of the present desktop, "" outside of one. `installed`: those of all desktops.
+    """
+    if target_state is not None and "inactive" not in target_state:
+        return Starter.UNIT_OF_DESKTOP
+    if reads_autostart(desktop):
+        return Starter.DESKTOP_ENTRY
+    if target_state is not None:
+        return Starter.UNIT_OF_LOGIN
+    return Starter.DESKTOP_ENTRY if not desktop and reads_autostart(installed) else None
+
+
+def will_start(entry: str, desktop: str) -> bool:
+    """Return whether a desktop starts an entry; its settings can switch entries off."""
+    is_read = not desktop or reads_autostart(desktop)
+    return is_read and "Exec=" in entry and _SWITCHED_OFF.isdisjoint(entry.splitlines())
+
+
+def desktop_names(sessions: Iterable[str]) -> str:
+    """Return the names of the desktops that the files of login sessions describe."""
+    return ":".join(
+        line.removeprefix("DesktopNames=").replace(";", ":")
+        for session in sessions
+        for line in session.splitlines()
+        if line.startswith("DesktopNames=")
+    )

@@ -8,8 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.autostart.entries import launchd_entry
-from flamenco_p2p.autostart.system import OFF, remove_file, write_file
+from flamenco_p2p.autostart.entries import OFF, launchd_entry, remove_file, write_file
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.wire.farm_info import Autostart
 

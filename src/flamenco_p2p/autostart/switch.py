@@ -9,9 +9,9 @@ from typing import Final, Protocol
 
 from flamenco_p2p.autostart import linux, macos, windows
 from flamenco_p2p.data_folder import default_folder, read_start_options
+from flamenco_p2p.distribution.installation import lasting_command
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.installation import lasting_command
-from flamenco_p2p.system_errors import is_disk_full
+from flamenco_p2p.system.errors import is_disk_full
 from flamenco_p2p.wire.farm_info import Autostart
 
 AUTOSTARTED: Final = "--autostarted"

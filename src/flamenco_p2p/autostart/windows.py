@@ -11,10 +11,16 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.autostart.entries import is_switched_off_in_windows, windows_script, windows_task
-from flamenco_p2p.autostart.system import NAME, OFF, write_file
+from flamenco_p2p.autostart.entries import (
+    NAME,
+    OFF,
+    is_switched_off_in_windows,
+    windows_script,
+    windows_task,
+    write_file,
+)
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.system_tools import NO_WINDOW, output_of
+from flamenco_p2p.system.tools import NO_WINDOW, output_of
 from flamenco_p2p.wire.farm_info import Autostart
 
 _RUN_KEY: Final = r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run"

@@ -9,23 +9,8 @@ from __future__ import annotations
 import os
 import signal
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 
-EXIT_INTERRUPTED = 130
-STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
-
-
-@contextmanager
-def exit_on_interrupt() -> Iterator[None]:
-    """Let Ctrl+C end the process at once: an import may swallow a `KeyboardInterrupt`."""
-    before = signal.getsignal(signal.SIGINT)
-    if before is signal.default_int_handler:
-        signal.signal(signal.SIGINT, lambda *_: os._exit(EXIT_INTERRUPTED))
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGINT, before)
+from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED, STOP_SIGNALS, exit_on_interrupt
 
 
 def main(prog_name: str | None = None) -> None:

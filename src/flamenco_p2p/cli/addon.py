@@ -12,12 +12,12 @@ from typing import Final
 
 import click
 
-from flamenco_p2p.addon_archive import FOLDER, addon_archive
 from flamenco_p2p.cli.addon_in_blender import NOT_INSTALLED
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cli.target import target_node
+from flamenco_p2p.distribution.addon_archive import FOLDER, addon_archive
 from flamenco_p2p.farm.errors import InternalError, Refused
-from flamenco_p2p.rules.errors.blender_errors import quote_error
+from flamenco_p2p.rules.errors.remedies import quote_error
 from flamenco_p2p.worker.blender.locations import STORE_PROBLEM, has_store_blender
 from flamenco_p2p.worker.programs import BlenderProgram, find_programs, format_version
 

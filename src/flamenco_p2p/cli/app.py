@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from flamenco_p2p.system_tools import NO_WINDOW
+from flamenco_p2p.system.tools import NO_WINDOW
 
 
 def open_app() -> None:

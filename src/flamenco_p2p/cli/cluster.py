@@ -7,8 +7,14 @@ from typing import Final
 import click
 from rich.text import Text
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
-from flamenco_p2p.cli.lookup import AnyJson, find_node, label
+from flamenco_p2p.cli.farm_requests import (
+    AnyJson,
+    call_farm,
+    farm_options,
+    find_node,
+    label,
+    yes_option,
+)
 from flamenco_p2p.cli.output import age_text, confirm, print_json, print_line
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.cli.target import node_options

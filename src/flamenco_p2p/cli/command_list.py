@@ -5,11 +5,14 @@ So the list of commands is shown without importing them.
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
+
+import click
 
 
 class ListedCommand(NamedTuple):
-    """A command: its module in this package, and what it does."""
+    """A command: its module in this package or in `features`, and what it does."""
 
     module: str
     summary: str
@@ -27,12 +30,13 @@ GROUPS: Final = {
     "Setting up": (
         ("addon", "addon", "Install or remove the Blender add-on, or write it to a file."),
         ("autostart", "node.autostart", "Start this machine's node when you log in."),
-        ("selftest", "selftest.command",
+        ("selftest", "selftest",
          "Test whether this machine can render, and write a report."),
         ("demo", "demo.command", "Render an example scene on a local farm, and kill its manager."),
-        ("versions", "versions",
+        ("versions", "features.software.commands",
          "List each machine's version of this program, and what it has copied from others."),
-        ("update", "versions", "Update all machines to the newest version that one of them has."),
+        ("update", "features.software.commands",
+         "Update all machines to the newest version that one of them has."),
         ("stop", "node.decommissioning",
          "Stop this machine's node; its running frames are requeued."),
         ("uninstall", "node.decommissioning",
@@ -43,31 +47,31 @@ GROUPS: Final = {
         ("errors", "jobs.reports", "List the errors of JOB, causes first."),
         ("log", "jobs.task_log", "Show the log of a job."),
         ("running", "jobs.reports", "List what each machine works on, what seems stuck first."),
-        ("tasks", "jobs.tasks", "List the tasks of JOB."),
+        ("tasks", "jobs.listing", "List the tasks of JOB."),
         ("attempts", "jobs.reports", "List all attempts at TASK, with machine, time and outcome."),
         ("files", "jobs.files", "Show where JOB's files are, or which files this machine keeps."),
         ("fetch", "jobs.files", "Download the results of JOB to FOLDER."),
         ("journal", "journal", "Show who did what in the farm, newest first; or only in JOB."),
-        ("job-types", "jobs.job_types",
+        ("job-types", "jobs.listing",
          "List the job types, or the settings of the job type NAME."),
     ),
     "Changing jobs": (
         ("pause", "jobs.control", "Pause JOB: running tasks finish, no others start."),
         ("resume", "jobs.control", "Resume a paused JOB."),
         ("priority", "jobs.control", "Set the priority of JOB to N, 0 to 100."),
-        ("frames", "jobs.rerendering", "Re-render or add frames of a job."),
+        ("frames", "jobs.control", "Re-render or add frames of a job."),
         ("requeue", "jobs.control", "Requeue JOB, to render it again."),
-        ("repair", "jobs.repairs", "Remove why JOB failed, and render what is missing."),
-        ("dismiss", "jobs.repairs", "Let the failure of JOB need no attention any more."),
-        ("override", "jobs.overrides",
+        ("repair", "jobs.control", "Remove why JOB failed, and render what is missing."),
+        ("dismiss", "jobs.control", "Let the failure of JOB need no attention any more."),
+        ("override", "jobs.control",
          "Render what is left of JOB with other values than its file has."),
         ("conditions", "jobs.conditions",
          "Show or change what JOB waits for, and how many machines it may use."),
         ("continue-anyway", "jobs.conditions", "Let JOB start without what it waits for."),
-        ("tag", "jobs.worker_selection", "Assign JOB to the machines with TAG."),
-        ("allow-cpu", "jobs.worker_selection",
+        ("tag", "jobs.control", "Assign JOB to the machines with TAG."),
+        ("allow-cpu", "jobs.control",
          "Let machines without a suitable graphics card render JOB with their processor."),
-        ("blocklist", "jobs.worker_selection",
+        ("blocklist", "jobs.control",
          "List the machines that are blocked from JOB after failures."),
         ("delete", "jobs.control", "Delete JOB; rendered frames stay, and are still delivered."),
         ("restore", "jobs.control", "Restore a deleted JOB."),
@@ -77,9 +81,9 @@ GROUPS: Final = {
          "List all machines with their status, Blenders, graphics cards, tags and sleep."),
         ("worker", "workers.administration",
          "Send MACHINE to sleep, or wake, restart, stop or delete it."),
-        ("use", "workers.use", "Show when MACHINE renders for others, or change it."),
+        ("use", "workers.administration", "Show when MACHINE renders for others, or change it."),
         ("schedule", "workers.sleep_schedule", "Show when MACHINE sleeps, or change it."),
-        ("tags", "workers.tags", "List, create, rename, delete or assign machine tags."),
+        ("tags", "workers.administration", "List, create, rename, delete or assign machine tags."),
         ("nodes", "cluster", "List the farm's nodes, and why one is offline."),
         ("forget", "cluster", "Remove the machine NODE, which no longer exists, from the farm."),
         ("accept", "cluster", "Merge the nearby farm FARM with this one."),
@@ -87,23 +91,31 @@ GROUPS: Final = {
         ("leave", "node.decommissioning", "Remove this machine's node from the farm."),
     ),
     "Locking the farm": (
-        ("lock", "access", "Lock the farm: only its machines, and people with a link, can use it."),
-        ("unlock", "access", "Unlock the farm: everybody on its network can use it again."),
-        ("access", "access", "Show whether the farm is locked, who is let in, and who asks to be."),
-        ("admit", "access", "Let in MACHINE, which asks to join the locked farm."),
-        ("invite", "access", "Make a code with which one machine can join the locked farm."),
-        ("join", "access", "Let this machine join a locked farm with CODE, from `invite`."),
-        ("remove", "access", "Remove MACHINE from the locked farm, at once and for good."),
-        ("links", "access", "List, add or revoke the links of the locked farm."),
+        ("lock", "features.lock.commands",
+         "Lock the farm: only its machines, and people with a link, can use it."),
+        ("unlock", "features.lock.commands",
+         "Unlock the farm: everybody on its network can use it again."),
+        ("access", "features.lock.commands",
+         "Show whether the farm is locked, who is let in, and who asks to be."),
+        ("admit", "features.lock.commands", "Let in MACHINE, which asks to join the locked farm."),
+        ("invite", "features.lock.commands",
+         "Make a code with which one machine can join the locked farm."),
+        ("join", "features.lock.commands",
+         "Let this machine join a locked farm with CODE, from `invite`."),
+        ("remove", "features.lock.commands",
+         "Remove MACHINE from the locked farm, at once and for good."),
+        ("links", "features.lock.commands", "List, add or revoke the links of the locked farm."),
     ),
     "Settings and other systems": (
         ("settings", "settings", "List the farm's settings; show KEY, or set it to VALUE."),
         ("variables", "settings", "List, set or remove variables such as {blender}."),
-        ("hooks", "hooks", "List, add or delete hooks: commands or addresses for events."),
-        ("provider", "provider", "Show or set who starts more machines when tasks wait."),
-        ("import", "migration.importing",
+        ("hooks", "features.hooks.commands",
+         "List, add or delete hooks: commands or addresses for events."),
+        ("provider", "features.provider.commands",
+         "Show or set who starts more machines when tasks wait."),
+        ("import", "features.migration.commands",
          "Take over settings, tags and jobs from the FOLDER of Flamenco's manager."),
-        ("export", "migration.exporting",
+        ("export", "features.migration.commands",
          "Write settings, tags and jobs to a new FOLDER for Flamenco's manager."),
     ),
 }  # fmt: skip
@@ -114,3 +126,24 @@ COMMANDS: Final = {
     for group in GROUPS.values()
     for name, module, summary in group
 }
+
+# --- Lays out long help texts in named groups.
+
+_OPTION_WIDTH: Final = 24
+
+
+class OptionGroupsCommand(click.Command):
+    """`headings`: the heading of each group of options, by its first option."""
+
+    def __init__(self, *args: Any, headings: Mapping[str, str], **more: Any) -> None:
+        super().__init__(*args, **more)
+        self._headings = headings
+
+    def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the options as one section, in which programs that read the help look for them."""
+        with formatter.section("Options"):
+            for option in self.get_params(context):
+                if heading := self._headings.get(option.opts[0]):
+                    formatter.write(f" {heading} ".ljust(formatter.width, "-") + "\n")
+                if isinstance(option, click.Option) and (row := option.get_help_record(context)):
+                    formatter.write_dl([(row[0].ljust(_OPTION_WIDTH), row[1])], _OPTION_WIDTH)

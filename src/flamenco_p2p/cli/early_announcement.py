@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.library.own_node import expect_submission
-from flamenco_p2p.node_search import read_address, usual_folders
+from flamenco_p2p.system.node_search import read_address, usual_folders
 
 _OPTION: Final = "--data-dir"
 _RENDERS_NOTHING_HERE: Final = frozenset({"--check", "--paused", "--manager", "--help", "-h"})

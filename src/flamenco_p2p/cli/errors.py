@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import click
 
-from flamenco_p2p.cli import EXIT_INTERRUPTED
+from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.output import escape_controls, print_note
 from flamenco_p2p.cli.target import target_node_in
 from flamenco_p2p.farm.errors import FarmError, unexpected

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from flamenco_p2p.cli import STOP_SIGNALS
+from flamenco_p2p.cli.interrupts import STOP_SIGNALS
 from flamenco_p2p.data_folder import default_folder
 
 
@@ -24,8 +24,10 @@ def run_current_version(arguments: Sequence[str], named: Path | None) -> None:
     data_dir = named or default_folder()
     if not (data_dir / "updates").is_dir():
         return
-    from flamenco_p2p import updates  # only few machines need it, and commands start fast
     from flamenco_p2p.cli.hints import started_as
+    from flamenco_p2p.features.software import (
+        updates,  # only few machines need it, and commands start fast
+    )
 
     if updates.INSTALLED_VARIABLE in os.environ:
         return

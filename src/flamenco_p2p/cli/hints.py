@@ -73,6 +73,6 @@ def _own_program() -> Path | None:
         return started.absolute()
     if started.name != "__main__.py" or not is_standalone():
         return None
-    from flamenco_p2p.installation import download_command  # slow to import
+    from flamenco_p2p.distribution.installation import download_command  # slow to import
 
     return download_command()

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import click
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options
-from flamenco_p2p.cli.lookup import find_job
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options, find_job
 from flamenco_p2p.cli.output import ago, print_json
 from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import print_table

@@ -9,9 +9,9 @@ from typing import Any
 import click
 
 from flamenco_p2p import __version__
-from flamenco_p2p.cli import exit_on_interrupt
 from flamenco_p2p.cli.command_list import COMMANDS, GROUPS
 from flamenco_p2p.cli.errors import ErrorReportingGroup
+from flamenco_p2p.cli.interrupts import exit_on_interrupt
 from flamenco_p2p.cli.libraries import lean_imports
 from flamenco_p2p.cli.target import data_dir_option, manager_option, target_node
 
@@ -57,8 +57,10 @@ class LazyCommandGroup(ErrorReportingGroup):
 
 def import_command(name: str) -> click.Command:
     """Import and return a command."""
+    path = COMMANDS[name].module
+    package = "flamenco_p2p" if path.startswith("features.") else __package__
     with lean_imports():
-        module = import_module(f"{__package__}.{COMMANDS[name].module}")
+        module = import_module(f"{package}.{path}")
     command: click.Command = getattr(module, name.replace("-", "_") + "_" * iskeyword(name))
     return command
 

@@ -8,8 +8,7 @@ from typing import Any, Final
 import click
 from rich.text import Text
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options
-from flamenco_p2p.cli.lookup import AnyJson
+from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options
 from flamenco_p2p.cli.output import print_json, print_line, print_result
 from flamenco_p2p.cli.shell_completion import complete_setting, complete_variable
 from flamenco_p2p.cli.tables import print_table

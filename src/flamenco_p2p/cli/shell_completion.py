@@ -8,8 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 import click
 
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.cli.farm_requests import call_node
-from flamenco_p2p.cli.lookup import AnyJson
+from flamenco_p2p.cli.farm_requests import AnyJson, call_node
 from flamenco_p2p.cli.target import target_node_in
 from flamenco_p2p.client.farm_client import FarmClient
 

@@ -10,19 +10,22 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options, label
 from flamenco_p2p.cli.jobs.conditions import waiting_lines
 from flamenco_p2p.cli.jobs.summary import (
     failure_lines,
     offers_speed_up,
     progress_text,
     speed_up_lines,
+    why_waiting,
 )
-from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
-from flamenco_p2p.cli.lookup import AnyJson, label
 from flamenco_p2p.cli.output import age_text, print_json, print_line
-from flamenco_p2p.cli.workers.presence import presence_line, print_if_disconnected, state_of
-from flamenco_p2p.cli.workers.trouble import trouble_line
+from flamenco_p2p.cli.workers.summary import (
+    presence_line,
+    print_if_disconnected,
+    state_of,
+    trouble_line,
+)
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus

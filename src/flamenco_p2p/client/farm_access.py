@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from urllib.parse import quote
 
 from flamenco_p2p.client.base_client import AnyJson, BaseClient
-from flamenco_p2p.wire.access import ACCESS_PATH, JOIN_PATH
+from flamenco_p2p.features.lock.wire import ACCESS_PATH, JOIN_PATH
 
 _JOIN_LIMIT_S = 90.0
 

@@ -11,14 +11,8 @@ from flamenco_p2p.client.base_client import AS_OF_NOW, AnyJson, BaseClient, as_u
 from flamenco_p2p.client.connection import as_json
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.wire.files.client_uploads import (
-    MAX_UPLOAD_S,
-    GivenFiles,
-    NeededFiles,
-    to_file_records,
-)
-from flamenco_p2p.wire.files.existing_output import ExistingOutput, ExistingOutputWanted
-from flamenco_p2p.wire.files.transferred_files import Holdings
+from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted, Holdings
+from flamenco_p2p.wire.files.uploads import MAX_UPLOAD_S, GivenFiles, NeededFiles, to_file_records
 from flamenco_p2p.wire.jobs.submissions import (
     Preflight,
     PreflightWanted,

@@ -7,7 +7,7 @@ from typing import Final
 
 from flamenco_p2p.client.base_client import AnyJson, BaseClient
 from flamenco_p2p.client.connection import as_json
-from flamenco_p2p.wire.migration.records import (
+from flamenco_p2p.features.migration.wire import (
     MAX_IDS_AT_ONCE,
     IdList,
     JobImportStep,

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from flamenco_p2p.client.base_client import AnyJson, BaseClient
 from flamenco_p2p.client.connection import as_json
-from flamenco_p2p.wire.provider import FailedCall, MachineRequest
+from flamenco_p2p.features.provider.wire import FailedCall, MachineRequest
 
 _PATH: Final = "/api/p2p/v1/provider"
 

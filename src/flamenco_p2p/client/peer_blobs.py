@@ -8,14 +8,14 @@ from concurrent.futures import Executor
 import msgspec
 from yarl import URL
 
-from flamenco_p2p.cancellable_threads import run_cancellable
 from flamenco_p2p.client.blob_line import BlobLine, Take
 from flamenco_p2p.client.errors import FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.lines import NotAMember, lines_of
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.wire.files.peer_blobs import (
+from flamenco_p2p.system.background import run_cancellable
+from flamenco_p2p.wire.files.peers import (
     AVAILABILITY_PATH,
     BUNDLE_PATH,
     EXPECTED_SCENES_PATH,

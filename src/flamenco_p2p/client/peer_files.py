@@ -9,7 +9,7 @@ import msgspec
 
 from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.client.peer_session import PeerSession
-from flamenco_p2p.wire.files.artifact_replication import (
+from flamenco_p2p.wire.files.artifacts import (
     ARTIFACT_PATH,
     ARTIFACTS_PATH,
     ArtifactPart,

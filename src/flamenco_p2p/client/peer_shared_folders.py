@@ -5,7 +5,7 @@ from __future__ import annotations
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.files import FolderView
-from flamenco_p2p.wire.files.shared_folders import SHARED_FOLDER_PATH, decode_view
+from flamenco_p2p.wire.files.peers import SHARED_FOLDER_PATH, decode_view
 
 
 async def ask_for_view(session: PeerSession, url: str, name: str) -> FolderView | None:

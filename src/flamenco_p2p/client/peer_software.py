@@ -10,8 +10,8 @@ from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob, parse_blob
-from flamenco_p2p.farm.software import MachineSoftware, PortableProgram, UpdateOrder
-from flamenco_p2p.wire.files.folder_listing import (
+from flamenco_p2p.features.software.records import MachineSoftware, PortableProgram, UpdateOrder
+from flamenco_p2p.wire.files.peers import (
     MAX_LISTING_BYTES,
     SOFTWARE_PATH,
     PortablePrograms,

@@ -23,7 +23,7 @@ from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.ids import format_task_id
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.wire.blender_versions import InstalledBlender
-from flamenco_p2p.wire.files.thumbnails import NewThumbnail, NewThumbnails
+from flamenco_p2p.wire.files.artifacts import NewThumbnail, NewThumbnails
 
 _HELD_ANSWER_S: Final = 1.0  # slower answers were delayed by the farm, whatever their headers say
 _SIGN_ON_LIMIT_S: Final = 60.0  # nodes hold the request while there is no manager

@@ -10,33 +10,26 @@ from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 
 from flamenco_p2p import __version__, clock
-from flamenco_p2p.background import background
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.discovery.address_book import AddressBook
 from flamenco_p2p.cluster.discovery.discovery import Discovery
-from flamenco_p2p.cluster.maintenance import ClusterMaintenance
-from flamenco_p2p.cluster.manager_role import ManagerRole, ManagerRoleController
-from flamenco_p2p.cluster.membership.applicant import Applicant
-from flamenco_p2p.cluster.membership.departure import LEAVE_TIMEOUT_S, Departure
+from flamenco_p2p.cluster.manager_role import ClusterMaintenance, ManagerRole, ManagerRoleController
 from flamenco_p2p.cluster.membership.identity import NodeIdentity
-from flamenco_p2p.cluster.membership.lock_state import LockState
 from flamenco_p2p.cluster.membership.membership import Membership
 from flamenco_p2p.cluster.membership.power_events import watch_power
-from flamenco_p2p.cluster.membership.upkeep import Upkeep
-from flamenco_p2p.cluster.network.peers import PeerInfo
+from flamenco_p2p.cluster.membership.upkeep import LEAVE_TIMEOUT_S, Departure, Upkeep
+from flamenco_p2p.cluster.network.connection import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
-from flamenco_p2p.cluster.persistence.data_loss import DataLossNotice
 from flamenco_p2p.cluster.persistence.recovery import (
     LEFT_FARM_MARK,
     SNAPSHOT_FOLDER,
+    DataLossNotice,
     RecoveredState,
     mark_untrusted,
 )
 from flamenco_p2p.cluster.replication.consistency_check import ConsistencyCheck
 from flamenco_p2p.cluster.replication.replica import Replica
-from flamenco_p2p.cluster.snapshots.schedule import SnapshotSchedule
-from flamenco_p2p.cluster.snapshots.server import SnapshotServer
-from flamenco_p2p.cluster.snapshots.store import SnapshotStore
+from flamenco_p2p.cluster.snapshots import SnapshotSchedule, SnapshotServer, SnapshotStore
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.config import ALL_INTERFACES, Config, parse_host
 from flamenco_p2p.data_folder import DataFolder, Identity
@@ -49,13 +42,15 @@ from flamenco_p2p.farm.errors import (
     how_to_report,
 )
 from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.features.lock.applicant import Applicant
+from flamenco_p2p.features.lock.state import LockState
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import node_id_of
-from flamenco_p2p.store.database import is_invalid_row
-from flamenco_p2p.store.reader_lock import ReaderLock
+from flamenco_p2p.store.database import ReaderLock, is_invalid_row
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.snapshots import DamagedDatabase
+from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.announcements import LIFE_BYTES, Announcement
 from flamenco_p2p.wire.cluster.peer_protocol import Address, Greeting
 

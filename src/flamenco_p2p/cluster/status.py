@@ -9,8 +9,8 @@ from contextlib import suppress
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.membership.membership import Membership
+from flamenco_p2p.cluster.network.connection import PeerInfo
 from flamenco_p2p.cluster.network.ip_addresses import url_of
-from flamenco_p2p.cluster.network.peers import PeerInfo
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.farm.cluster import (
     ClusterView,
@@ -24,7 +24,7 @@ from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.raft.effects import Member, MemberRole
 from flamenco_p2p.raft.types import node_id_of
-from flamenco_p2p.rules.cluster.wrong_clocks import wrong_clocks
+from flamenco_p2p.rules.cluster.members import wrong_clocks
 
 MAX_LEADER_SILENCE_S = 0.3
 OFFLINE_AFTER_S = 1.5

@@ -10,12 +10,13 @@ be added with a default; they are never renamed, retyped or reused.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, Protocol
 
 from msgspec import Struct
 
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, TagId, WorkerId
 from flamenco_p2p.farm.job_decisions import AnyJobDecision, Decision
+from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule
@@ -256,3 +257,26 @@ class Envelope(Struct, frozen=True, array_like=True):
     request: RequestId | None = None
     asker: Requester | None = None
     ahead_ms: int = 0
+
+
+# --- The interface through which all changes of the farm's data are proposed.
+# `cluster/replication/replica` implements it.
+
+
+class Applied(Struct, frozen=True):
+    """A decision was applied. `assignment`: only after an `AssignTask`."""
+
+    index: int
+    assignment: Assignment | None = None
+
+
+class Proposer(Protocol):
+    """Proposes decisions to the farm."""
+
+    async def propose(self, decision: AnyDecision, *, request: RequestId | None = None) -> Applied:
+        """Return once the decision is durable and applied on this node.
+
+        Raises `Refused` (or a subclass) if the farm's state does not allow it, and
+        `TemporarilyUnavailable` if it cannot be made durable now (disk full, no manager). A
+        `request` that was answered before gets the same answer, and changes nothing.
+        """

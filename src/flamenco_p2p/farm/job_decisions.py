@@ -8,11 +8,10 @@ from __future__ import annotations
 from msgspec import UNSET, Struct, UnsetType, field
 
 from flamenco_p2p.farm.completion import Completion
-from flamenco_p2p.farm.conditions import ConditionsChange
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import FileLocation, OutputFile, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TagId, WorkerId
-from flamenco_p2p.farm.jobs import ChosenBlender, JobSpec, Overrides
+from flamenco_p2p.farm.jobs import ChosenBlender, ConditionsChange, JobSpec, Overrides
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
 
 

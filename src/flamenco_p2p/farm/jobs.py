@@ -2,15 +2,59 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from msgspec import Struct, structs
 
 from flamenco_p2p.farm.activity import Cause, cause_of
 from flamenco_p2p.farm.completion import Completion
-from flamenco_p2p.farm.conditions import NO_CONDITIONS, Conditions
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus
+
+# --- Records of when and where a job may run: after other jobs, after a time, on few machines.
+
+
+class Link(Struct, frozen=True):
+    """A job that another one waits for. `by_frame`: each frame only waits for the same frame."""
+
+    job: JobId
+    by_frame: bool = False
+
+
+class Conditions(Struct, frozen=True, kw_only=True):
+    """When and where a job may run; 0 means no condition.
+
+    `limits`: names in the setting `limits`, each a number of machines that its jobs share.
+    """
+
+    after: tuple[Link, ...] = ()
+    not_before_ms: int = 0
+    max_machines: int = 0
+    limits: tuple[str, ...] = ()
+
+    @property
+    def is_limited(self) -> bool:
+        """Whether only some machines may work on the job at a time."""
+        return bool(self.max_machines or self.limits)
+
+
+NO_CONDITIONS: Final = Conditions()
+
+
+class ConditionsChange(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """New values of some `Conditions`; None: it stays as it is."""
+
+    after: tuple[Link, ...] | None = None
+    not_before_ms: int | None = None
+    max_machines: int | None = None
+    limits: tuple[str, ...] | None = None
+
+
+NO_CHANGE: Final = ConditionsChange()
+
+# --- Records of jobs, tasks and attempts. Times are in milliseconds since 1970.
 
 OverrideValue = bool | int | float | str | tuple[bool | int | float, ...]
 Overrides = dict[str, OverrideValue]

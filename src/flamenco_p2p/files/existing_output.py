@@ -12,14 +12,13 @@ from pathlib import Path
 from typing import Protocol
 
 from flamenco_p2p.config import os_name
-from flamenco_p2p.disk import replace
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.integrity_mark import sha256_of
 from flamenco_p2p.files.output_mark import has_output_mark
-from flamenco_p2p.rules.files.checkout_paths import validate_file_path
-from flamenco_p2p.rules.files.platform_file_names import delivered_path
-from flamenco_p2p.rules.frames.output_paths import backup_path
-from flamenco_p2p.wire.files.existing_output import ExistingOutput, ExistingOutputWanted
+from flamenco_p2p.rules.files.file_names import delivered_path, validate_file_path
+from flamenco_p2p.rules.frames.blender_arguments import backup_path
+from flamenco_p2p.system.disk import replace
+from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
 
 
 class FolderRecords(Protocol):

@@ -14,13 +14,26 @@ import errno
 import hashlib
 import os
 import stat
+import struct
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from enum import Enum, auto
 from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple, Protocol
 
-from flamenco_p2p.disk import (
+from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
+from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.files.blobs.integrity_mark import clear_integrity_mark, sha256_of
+from flamenco_p2p.files.blobs.store import Unreadable, copy_and_hash
+from flamenco_p2p.rules.files.file_names import (
+    delivered_path,
+    short_result_path,
+    validate_file_path,
+)
+from flamenco_p2p.rules.files.windows_names import MAX_PATH
+from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES
+from flamenco_p2p.system.disk import (
     clone,
     delete_file,
     flush,
@@ -29,16 +42,7 @@ from flamenco_p2p.disk import (
     rename_if_free,
     replace,
 )
-from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
-from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.files.blobs.consistent_copy import Unreadable, copy_and_hash
-from flamenco_p2p.files.blobs.integrity_mark import clear_integrity_mark, sha256_of
-from flamenco_p2p.files.equal_pictures import are_equal_pictures
-from flamenco_p2p.rules.files.checkout_paths import validate_file_path
-from flamenco_p2p.rules.files.platform_file_names import delivered_path, short_result_path
-from flamenco_p2p.rules.files.windows_names import MAX_PATH
-from flamenco_p2p.system_errors import has_too_many_files, is_disk_full
+from flamenco_p2p.system.errors import has_too_many_files, is_disk_full
 
 MAX_ALTERNATIVE_NAMES: Final = 100
 _PART_LENGTH: Final = 22  # of `_part_name`
@@ -388,3 +392,62 @@ def folder_of_frames(results: Iterable[str], output: str, expected: str, platfor
     if not folders or any(one.is_relative_to(expected) for one in folders):
         return expected
     return os.path.commonpath([*folders])
+
+
+# --- Recognise pictures that differ only in their descriptions.
+# Blender writes the date and the render time into each picture, so a frame that is rendered again
+# has other bytes.
+
+_SIGNATURE: Final = b"\x89PNG\r\n\x1a\n"
+_DESCRIPTION: Final = b"tEXt"
+_PIECE_BYTES: Final = 1024 * 1024
+
+
+def are_equal_pictures(one: Path, other: Path) -> bool:
+    """Return whether two files are PNG pictures that are equal except for their descriptions."""
+    digest = _picture_digest(one)
+    return digest is not None and digest == _picture_digest(other)
+
+
+def _picture_digest(path: Path) -> bytes | None:
+    """Return a digest of a PNG without its descriptions; None for other and incomplete files."""
+    with path.open("rb") as file:
+        if file.read(len(_SIGNATURE)) != _SIGNATURE:
+            return None
+        digest, kind = hashlib.sha256(), b""
+        while len(head := file.read(8)) == 8:
+            size, kind = struct.unpack(">I4s", head)
+            size += 4  # its checksum
+            if kind == _DESCRIPTION:
+                file.seek(size, 1)
+                continue
+            digest.update(head)
+            while size:
+                if not (piece := file.read(min(size, _PIECE_BYTES))):
+                    return None
+                digest.update(piece)
+                size -= len(piece)
+        return digest.digest() if kind == b"IEND" else None
+
+
+# --- Delete the frames of a scene's own video from the output folder, once the video is there.
+# Blender leaves only the video. Until then the frames are delivered like others, so that a failure
+# loses none of them. Everything here blocks.
+
+
+def has_video_frames(path: Path) -> bool:
+    """Return whether frames wait for this file; without *File Extensions*, nothing else tells."""
+    return os.path.isdir(path.with_name(path.stem + VIDEO_FRAMES))
+
+
+def delete_video_frames(folder: Path, beside: Path, records: DeliveryRecords) -> None:
+    """Delete the unchanged frames that a job has delivered for its video in the folder `beside`."""
+    with suppress(OSError):  # then they stay
+        for frames in beside.glob(f"*{VIDEO_FRAMES}"):
+            for path in frames.iterdir():
+                own = records.delivered(folder, path.relative_to(folder).as_posix())
+                if own and Blob(sha256_of(str(path)), path.stat().st_size) in own:
+                    with suppress(OSError):  # a viewer shows this one
+                        delete_file(path)
+            with suppress(OSError):  # it has other files
+                frames.rmdir()

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.node_search import ADDRESS_FILE
+from flamenco_p2p.system.node_search import ADDRESS_FILE
 
 log = logging.getLogger(__name__)
 

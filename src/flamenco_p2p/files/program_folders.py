@@ -8,12 +8,12 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from flamenco_p2p import disk
-from flamenco_p2p.disk import real_path
 from flamenco_p2p.farm.errors import TooLarge
 from flamenco_p2p.files.blobs.blob_linker import delete_folder
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.wire.files.folder_listing import FolderListing, is_inside
+from flamenco_p2p.system import disk
+from flamenco_p2p.system.disk import real_path
+from flamenco_p2p.wire.files.peers import FolderListing, is_inside
 
 MAX_FILES: Final = 100_000
 MAX_BYTES: Final = 16 * 1024**3

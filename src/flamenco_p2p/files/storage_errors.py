@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from flamenco_p2p.farm.errors import FarmError, InternalError
-from flamenco_p2p.system_errors import is_disk_full
+from flamenco_p2p.system.errors import is_disk_full
 
 
 class StorageFull(FarmError):

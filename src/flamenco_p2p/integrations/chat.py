@@ -16,14 +16,16 @@ from msgspec import DecodeError, json
 from flamenco_p2p.integrations.notifier import Audience, DeliveryFailed, MessageRefused
 from flamenco_p2p.integrations.routes import route_to
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.rules.errors.certificate_errors import explain_certificate_error
-from flamenco_p2p.rules.notifications.chat_format import (
+from flamenco_p2p.rules.errors.remedies import explain_certificate_error
+from flamenco_p2p.rules.notifications import (
+    WELCOME_MESSAGE,
     ChatService,
+    JobNews,
     PicturePlace,
+    notification_text,
     service_for_url,
     shorten_message,
 )
-from flamenco_p2p.rules.notifications.messages import WELCOME_MESSAGE, JobNews, notification_text
 from flamenco_p2p.rules.settings.validation import shorten
 
 TIMEOUT_S: Final = 15.0

@@ -13,20 +13,22 @@ from email.utils import format_datetime
 from typing import Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.cancellable_threads import run_cancellable
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.integrations.notifier import Audience, DeliveryFailed, PartlyDelivered
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.rules.notifications.mail_format import (
+from flamenco_p2p.rules.notifications import (
+    WELCOME_MESSAGE,
+    JobNews,
     job_owner_address,
     mail_subject,
+    notification_text,
     parse_mail_addresses,
     parse_mail_server,
     refusal_remedy,
     sender_address,
 )
-from flamenco_p2p.rules.notifications.messages import WELCOME_MESSAGE, JobNews, notification_text
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.system.background import run_cancellable
 
 log = logging.getLogger(__name__)
 

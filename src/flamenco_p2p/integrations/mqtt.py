@@ -19,11 +19,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import Event, LifeCycle, TaskLogged
-from flamenco_p2p.manager.event_payloads import event_payloads
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.rules.errors.certificate_errors import explain_connection_error
-from flamenco_p2p.rules.notifications.mqtt_address import parse_mqtt_address
+from flamenco_p2p.manager.state_sync import event_payloads
+from flamenco_p2p.rules.errors.remedies import explain_connection_error
+from flamenco_p2p.rules.notifications import parse_mqtt_address
 from flamenco_p2p.wire.events import Message
 
 if TYPE_CHECKING:

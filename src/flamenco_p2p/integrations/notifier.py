@@ -20,17 +20,16 @@ from msgspec.structs import replace
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.decisions import ChangeSettings
+from flamenco_p2p.farm.decisions import ChangeSettings, Proposer
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.journal import JournalEntry
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, NOTIFIED_ACTIONS, REQUESTS_STOPPED
-from flamenco_p2p.rules.notifications.messages import JobNews, is_quiet_time
+from flamenco_p2p.rules.notifications import JobNews, is_quiet_time
 from flamenco_p2p.store.journal import Journal, JournalQuery
 from flamenco_p2p.store.reads.farm import FarmReads
 

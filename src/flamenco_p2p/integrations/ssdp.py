@@ -14,10 +14,15 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Final
 
-from flamenco_p2p import clock, networks
-from flamenco_p2p.datagrams import Address, RateLimit, listen, udp_socket
-from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
-from flamenco_p2p.rules.cluster.node_urls import node_urls, urls_for_caller
+from flamenco_p2p import clock
+from flamenco_p2p.rules.cluster.network_interfaces import (
+    Interface,
+    node_urls,
+    select_interfaces,
+    urls_for_caller,
+)
+from flamenco_p2p.system import networks
+from flamenco_p2p.system.sockets import Address, RateLimit, listen, udp_socket
 from flamenco_p2p.wire.cluster import ssdp
 
 log = logging.getLogger(__name__)

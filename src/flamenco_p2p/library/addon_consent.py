@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from msgspec import structs
 
-from flamenco_p2p.disk import read_json
-from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
+from flamenco_p2p.system.disk import read_json
+from flamenco_p2p.wire.jobs.submissions import BlenderProfile
 
 _FILE: Final = "addons-to-copy.json"
 

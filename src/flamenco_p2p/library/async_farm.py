@@ -25,11 +25,9 @@ from flamenco_p2p.library.arguments import (
     require,
     seconds,
 )
-from flamenco_p2p.library.async_job import AsyncJob, wait_for_all
-from flamenco_p2p.library.events import Event, all_events
+from flamenco_p2p.library.async_job import AsyncJob, Worker, wait_for_all
 from flamenco_p2p.library.lookup import find_job_or_deleted
-from flamenco_p2p.library.members import Members
-from flamenco_p2p.library.records import Worker
+from flamenco_p2p.library.members import Event, Members, all_events
 from flamenco_p2p.library.script_submission import SubmitOptions
 from flamenco_p2p.library.target import TargetNode
 

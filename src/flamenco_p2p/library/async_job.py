@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final, Self
 
 import msgspec
+from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.base_client import AnyJson
@@ -21,16 +22,14 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Conflict, FarmError, Refused, Unknown
 from flamenco_p2p.library.arguments import AnyPath, path_text, require, seconds
-from flamenco_p2p.library.events import FINAL_STATUSES, all_events
 from flamenco_p2p.library.job_builder import output_folder
 from flamenco_p2p.library.lookup import find_tag
-from flamenco_p2p.library.members import Members
-from flamenco_p2p.library.records import Task
+from flamenco_p2p.library.members import FINAL_STATUSES, Members, all_events
 from flamenco_p2p.library.results import fetch_job, read_log, wait_for_results
 from flamenco_p2p.library.script_submission import Frames, frames_text
 from flamenco_p2p.library.target import local_node_token
+from flamenco_p2p.rules.files.placement import delivery_trouble
 from flamenco_p2p.rules.files.transfer_mode import local_path
-from flamenco_p2p.rules.files.undelivered import delivery_trouble
 from flamenco_p2p.rules.queue.waiting import follows_failure
 
 log = logging.getLogger("flamenco_p2p")
@@ -367,3 +366,34 @@ async def _refuse_held_up(jobs: deque[AsyncJob]) -> None:
             raise Conflict(f"“{job.name}” is held up. {why}")
         if not job.is_finished:
             jobs.append(job)
+
+
+# --- What scripts learn about tasks, results and machines. Newer farms may send more fields.
+
+
+class Named(Struct, frozen=True):
+    """A worker, as a task names it; both are empty if no worker has had the task."""
+
+    id: str = ""
+    name: str = ""
+
+
+class Task(Struct, frozen=True):
+    """A task of a job. A step of a render task is a frame."""
+
+    id: str
+    name: str
+    status: str
+    task_type: str = ""
+    steps_completed: int = 0
+    steps_total: int = 0
+    worker: Named = Named()
+
+
+class Worker(Struct, frozen=True):
+    """A machine that renders."""
+
+    id: str
+    name: str
+    status: str
+    version: str = ""

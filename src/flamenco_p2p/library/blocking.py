@@ -28,9 +28,8 @@ from typing import Any, Concatenate, Final, ParamSpec, TypeVar, Unpack
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.library.arguments import AnyPath, jobs_in
 from flamenco_p2p.library.async_farm import AsyncFarm
-from flamenco_p2p.library.async_job import AsyncJob, JobFields
-from flamenco_p2p.library.events import Event
-from flamenco_p2p.library.records import Worker
+from flamenco_p2p.library.async_job import AsyncJob, JobFields, Worker
+from flamenco_p2p.library.members import Event
 from flamenco_p2p.library.script_submission import SubmitOptions
 
 _WAKE_S: Final = 0.2  # on Windows, Ctrl+C does not interrupt a wait

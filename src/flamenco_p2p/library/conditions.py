@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.rules.queue.start_times import parse_start_time
+from flamenco_p2p.rules.queue.waiting import parse_start_time
 
 if TYPE_CHECKING:
     from flamenco_p2p.client.farm_client import FarmClient  # slow to import

@@ -4,38 +4,39 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.config import load_config, os_name
-from flamenco_p2p.disk import real_path
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.jobs import Overrides
 from flamenco_p2p.farm.text import normalize_name
+from flamenco_p2p.features.software.copy_folder import CopyFolder
 from flamenco_p2p.files.blend_file import as_on_disk, check_blend_file, require_utf8_path
-from flamenco_p2p.library.announcement import announce_submission
+from flamenco_p2p.library.own_node import expect_submission
 from flamenco_p2p.library.scene_output import existing_frames, skipped_text, without_frames
-from flamenco_p2p.library.target import TargetNode
+from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.presence.person import user_and_host, user_name
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.frames.overrides import check_against_settings
-from flamenco_p2p.software.copy_folder import CopyFolder
 from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_settings import (
     IDLE_S,
+    AskNode,
     OpenScene,
     default_output_root,
     opened_scene,
     parse_setting,
 )
 from flamenco_p2p.submit.output_folder_check import is_path_of_other_system
-from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
-from flamenco_p2p.wire.jobs.submissions import WantedWay
+from flamenco_p2p.system.disk import real_path
+from flamenco_p2p.wire.jobs.submissions import BlenderProfile, SceneQuestion, WantedWay
 from flamenco_p2p.wire.older_nodes import if_new
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
@@ -46,7 +47,7 @@ from flamenco_p2p.worker.programs import (
 )
 
 if TYPE_CHECKING:
-    from flamenco_p2p.client.farm_client import FarmClient  # slow to import
+    from flamenco_p2p.client.farm_client import FarmClient
 
 DEFAULT_JOB_TYPE: Final = "simple-blender-render"
 LAST_FRAME: Final = 1_048_574  # for a later one, Blender renders this one
@@ -311,3 +312,39 @@ def local_time_zone() -> str:
         return name if "/" in name and not name.startswith("/") else ""
     path = str(real_path("/etc/localtime"))
     return path.partition("/zoneinfo/")[2]
+
+
+# --- Tells this machine's node that a scene will be submitted soon, so that it starts Blender.
+# That Blender may also read the scene's settings, which saves the start of another one.
+
+_READING_LIMIT_S: Final = 5.0
+"""The node's Blender may have a low priority, so on a busy machine another one is quicker."""
+
+_LARGEST_BYTES: Final = 200 * 1024**2
+"""A larger file may not open within that time, and two Blenders would then hold it."""
+
+
+def announce_submission(
+    target: TargetNode, blendfile: Path, way: WantedWay, blender: Sequence[str] = ()
+) -> AskNode | None:
+    """Announce a submission, if a node runs on this machine. Blocks briefly.
+
+    Returns how to ask the node about the scene, if the Blender with this command waits there.
+    """
+    if (token := local_node_token(target)) is not None:
+        with suppress(OSError):  # the submission itself reports problems
+            blender = tuple(blender) if blendfile.stat().st_size <= _LARGEST_BYTES else ()
+            if expect_submission(target.data_dir, blendfile, way=way, blender=blender):
+                return partial(_ask, target, token, blender)
+    return None
+
+
+async def _ask(
+    target: TargetNode, token: str, blender: tuple[str, ...], request: dict[str, Any]
+) -> bytes:
+    with suppress(FarmError, OSError, TimeoutError, UnicodeError):
+        folder = str(await asyncio.to_thread(Path.cwd))
+        question = SceneQuestion(blender=blender, folder=folder, request=request)
+        async with asyncio.timeout(_READING_LIMIT_S), target.connect() as farm:
+            return (await farm.ask_about_scene(token, question)).answer.encode()
+    return b""

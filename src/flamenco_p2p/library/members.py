@@ -1,20 +1,21 @@
-"""Finds a node of the farm that answers, so that a script outlives the node that it began with."""
+"""Reach a farm and listen to its events, through restarts of its nodes."""
 
 from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
-from contextlib import asynccontextmanager, suppress
-from typing import Final, TypeVar
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from contextlib import aclosing, asynccontextmanager, suppress
+from typing import Any, Final, NamedTuple, TypeVar
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.access import link_in
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown, WrongNode
+from flamenco_p2p.features.lock.records import link_in
 from flamenco_p2p.library.lookup import connected_node
-from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
+from flamenco_p2p.library.target import Connectable, NodeNotResponding, NodeNotRunning, TargetNode
+from flamenco_p2p.system.background import background
 
 _LIST_AGE_S: Final = 10.0
 _PROBE_LIMIT_S: Final = 5.0
@@ -127,3 +128,53 @@ def _is_temporary(error: FarmError) -> bool:
     if isinstance(error, FarmSaid):
         return error.answered in (TemporarilyUnavailable.status, WrongNode.status)
     return isinstance(error, TemporarilyUnavailable | NodeNotRunning | NodeNotResponding)
+
+
+# --- Listens to a farm's events, through restarts of its nodes.
+
+NO_NODE_NOTICE: Final = "No connection; waiting for the farm to come back. The job will continue."
+FINAL_STATUSES: Final = frozenset({"completed", "failed", "canceled", "deleted"})
+
+_MAX_POLLING_SHARE: Final = 0.05  # of the time, so that large answers are requested less often
+_MAX_PAUSE_S: Final = 10.0  # a request also takes long if its node or this process was frozen
+
+
+def polling_pause_s(usual_s: float, took_s: float) -> float:
+    """Return the pause after a poll that took this long."""
+    return max(usual_s, min(took_s / _MAX_POLLING_SHARE, _MAX_PAUSE_S))
+
+
+class Event(NamedTuple):
+    """An event of the farm. After the one named "connected", earlier ones may be missing."""
+
+    name: str
+    data: dict[str, Any]
+
+
+async def all_events(target: Connectable, topics: Sequence[str]) -> AsyncGenerator[Event, None]:
+    """Yield events without an end."""
+    while True:
+        with suppress(FarmError):  # requests for the present state report it
+            async with (
+                target.connect() as farm,
+                aclosing(farm.events(topics, first="connected")) as events,
+            ):
+                async for event in events:
+                    yield Event(*event)
+        await asyncio.sleep(_RETRY_S)
+
+
+@asynccontextmanager
+async def event_queue(
+    target: Connectable, topics: Sequence[str]
+) -> AsyncIterator[asyncio.Queue[Event]]:
+    """Yield a queue of events, also after restarts of the node; some events may be missing."""
+    queue: asyncio.Queue[Event] = asyncio.Queue()
+
+    async def listen() -> None:
+        async with aclosing(all_events(target, topics)) as events:
+            async for event in events:
+                queue.put_nowait(event)
+
+    async with background(listen()):
+        yield queue

@@ -16,9 +16,9 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.library.target import TargetNode, local_node_token
-from flamenco_p2p.node_search import read_token
-from flamenco_p2p.rules.files.checkout_paths import InvalidPath
-from flamenco_p2p.wire.files.existing_output import ExistingOutput, ExistingOutputWanted
+from flamenco_p2p.rules.files.file_names import InvalidPath
+from flamenco_p2p.system.node_search import read_token
+from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
 from flamenco_p2p.wire.jobs.submissions import (
     Preflight,
     PreflightWanted,

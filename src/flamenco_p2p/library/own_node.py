@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
-from flamenco_p2p.node_search import read_address, read_token
+from flamenco_p2p.system.node_search import read_address, read_token
 
 _LIMIT_S: Final = 1.0
 

@@ -20,7 +20,6 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.disk import delete_file, lock, unlock
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, parse_id
@@ -31,10 +30,11 @@ from flamenco_p2p.files.output_folder import (
     flush_folders,
     folder_of_frames,
 )
-from flamenco_p2p.library.events import FINAL_STATUSES, NO_NODE_NOTICE
+from flamenco_p2p.library.members import FINAL_STATUSES, NO_NODE_NOTICE
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.store.local.output_folders import OutputFolders
-from flamenco_p2p.system_errors import file_error_text
+from flamenco_p2p.system.disk import delete_file, lock, unlock
+from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, HeldThing, Holdings
 
 _RESULTS_TO_LOCATE: Final = 500

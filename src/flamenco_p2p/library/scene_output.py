@@ -12,11 +12,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from flamenco_p2p.disk import replace
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.rules.frames.blender_arguments import backup_path, frame_path
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
-from flamenco_p2p.rules.frames.output_paths import backup_path, frame_path
-from flamenco_p2p.submit.frame_files import frame_files
+from flamenco_p2p.submit.scene_output import frame_files
+from flamenco_p2p.system.disk import replace
 
 SCENE: Final = "scene"
 """The value of `--output`; a folder of this name is `./scene`."""

@@ -19,7 +19,6 @@ import msgspec
 from msgspec import UNSET, Raw, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.background import background
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, single_error
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import OverrideValue
@@ -42,6 +41,7 @@ from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.frames.overrides import check_overrides
 from flamenco_p2p.submit.job_settings import OpenScene
+from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.jobs.submissions import Submission, SubmissionWanted, WantedWay
 
 log = logging.getLogger("flamenco_p2p")

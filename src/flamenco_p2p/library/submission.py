@@ -23,7 +23,7 @@ from flamenco_p2p.rules.files.transfer_mode import output_folder
 from flamenco_p2p.submit.job_settings import OpenScene
 from flamenco_p2p.submit.problems import MISSING_FILES
 from flamenco_p2p.submit.profile_files import brings_addons
-from flamenco_p2p.wire.files.existing_output import ExistingOutputWanted
+from flamenco_p2p.wire.files.transferred_files import ExistingOutputWanted
 from flamenco_p2p.wire.jobs.submissions import Submission, SubmissionWanted
 
 

@@ -8,16 +8,18 @@ from msgspec import Struct
 
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.proposer import Proposer
+from flamenco_p2p.farm.decisions import Proposer
+from flamenco_p2p.farm.errors import Unknown
+from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads
-from flamenco_p2p.store.reads.lists import Lists
-from flamenco_p2p.store.reads.task_grid import TaskSummaries
-from flamenco_p2p.store.reads.task_history import TaskHistory
+from flamenco_p2p.store.reads.history import TaskHistory
+from flamenco_p2p.store.reads.lists import Lists, TaskSummaries
 
 
 class ManagerContext(Struct, frozen=True, kw_only=True):
@@ -55,3 +57,22 @@ class ManagerPart:
     def is_managing(self) -> bool:
         """Whether this node manages the farm now."""
         return not self._wake_ups.is_suspended
+
+
+# --- Find a job or task by its id.
+
+
+async def find_job(reads: FarmReads, job_id: JobId) -> Job:
+    """Return a job. Raises `Unknown`."""
+    if (job := await reads.job(job_id)) is None:
+        raise Unknown(
+            "There is no such job.", remedy="It may have been deleted; look at the list of jobs."
+        )
+    return job
+
+
+async def find_task(reads: FarmReads, key: TaskKey) -> tuple[Task, Job, tuple[WorkerId, ...]]:
+    """Return a task, its job, and the workers that failed it. Raises `Unknown`."""
+    if (details := await reads.task(key)) is None:
+        raise Unknown("There is no such task.", remedy="Its job may have been deleted.")
+    return details

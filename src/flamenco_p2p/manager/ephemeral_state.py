@@ -26,7 +26,7 @@ from flamenco_p2p.farm.workers import Absence, Availability
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.housekeeping import Housekeeping
 from flamenco_p2p.manager.workers.presence import PresenceWatch
-from flamenco_p2p.wire.cluster.ephemeral_state import (
+from flamenco_p2p.wire.cluster.peer_protocol import (
     EphemeralBatch,
     LeaseProgress,
     decode_ephemeral_state,

@@ -33,16 +33,15 @@ from flamenco_p2p.farm.workers import Absence, Availability, MachinePresence, Ta
 from flamenco_p2p.manager.jobs.versions import JobVersions
 from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
 from flamenco_p2p.manager.wake_ups import WakeUps
-from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.job_summary import headline, job_state, job_summary
 from flamenco_p2p.rules.jobs.persistent_data import scene_key, speed_up
 from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.workers.presence import presence_of
-from flamenco_p2p.store.reads.failures import FailureReads
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.history import FailureReads, QueueReads
 from flamenco_p2p.store.reads.lists import Lists
-from flamenco_p2p.store.reads.queue import QueueReads
 
 WORK_AVAILABLE = "work"
 FAILURES_SHOWN_MS: Final = 24 * 3600 * 1000

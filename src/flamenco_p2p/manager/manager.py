@@ -13,25 +13,24 @@ from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.cluster import NetworkCard, NodeView
+from flamenco_p2p.farm.decisions import Proposer
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.workers import Availability
+from flamenco_p2p.features.hooks.manager import Hooks
+from flamenco_p2p.features.lock.manager import AccessChanges, TemporaryKeys, WaitingRoom
+from flamenco_p2p.features.migration.manager import JobImports
+from flamenco_p2p.features.provider.manager import ProviderRequests, QueueDemand
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
-from flamenco_p2p.manager.access.changes import AccessChanges
-from flamenco_p2p.manager.access.temporary_keys import TemporaryKeys
-from flamenco_p2p.manager.access.waiting_room import WaitingRoom
 from flamenco_p2p.manager.context import ManagerContext
 from flamenco_p2p.manager.dispatch.assignments import Dispatch
 from flamenco_p2p.manager.dispatch.batches import Batches
-from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
-from flamenco_p2p.manager.dispatch.missing_cards import allow_processors
-from flamenco_p2p.manager.dispatch.one_blender import OneBlender
+from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges, WholeImages
+from flamenco_p2p.manager.dispatch.one_blender import OneBlender, allow_processors
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.dispatch.reservations import Reservations
 from flamenco_p2p.manager.dispatch.run_permissions import RunPermissions
-from flamenco_p2p.manager.dispatch.whole_images import WholeImages
 from flamenco_p2p.manager.ephemeral_state import EphemeralState
 from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.files.output_tracking import OutputTracking
@@ -40,42 +39,30 @@ from flamenco_p2p.manager.files.task_log_notes import TaskLogNotes
 from flamenco_p2p.manager.frames.frame_checks import FrameChecks
 from flamenco_p2p.manager.frames.persistent_data import Comparisons
 from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
-from flamenco_p2p.manager.hooks import Hooks
 from flamenco_p2p.manager.housekeeping import Housekeeping
-from flamenco_p2p.manager.jobs.control import JobControl
-from flamenco_p2p.manager.jobs.imports import JobImports
-from flamenco_p2p.manager.jobs.removal import JobRemoval
-from flamenco_p2p.manager.jobs.repairs import Repairs
-from flamenco_p2p.manager.jobs.reports import JobReports
+from flamenco_p2p.manager.jobs.control import JobControl, JobRemoval
+from flamenco_p2p.manager.jobs.reports import JobReports, Repairs
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
-from flamenco_p2p.manager.provider.demand import QueueDemand
-from flamenco_p2p.manager.provider.requests import ProviderRequests
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
-from flamenco_p2p.manager.queue.forecast import Forecast
+from flamenco_p2p.manager.queue.forecast import Forecast, MachinePools
 from flamenco_p2p.manager.queue.frame_links import FrameLinks
-from flamenco_p2p.manager.queue.machine_pools import MachinePools
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.state_sync import StateSync
 from flamenco_p2p.manager.tasks.failures import Failures
-from flamenco_p2p.manager.tasks.held_tasks import HeldTasks
 from flamenco_p2p.manager.tasks.pause_tasks import PauseTasks
-from flamenco_p2p.manager.tasks.timeouts import TaskTimeouts
+from flamenco_p2p.manager.tasks.timeouts import HeldTasks, TaskTimeouts
 from flamenco_p2p.manager.tasks.updates import TaskUpdates
 from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.manager.workers.administration import WorkerAdministration
-from flamenco_p2p.manager.workers.availability import WorkerAvailability
-from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
-from flamenco_p2p.manager.workers.history import WorkerHistory
+from flamenco_p2p.manager.workers.availability import CapableWorkers, Trials, WorkerAvailability
 from flamenco_p2p.manager.workers.machines import Machines
-from flamenco_p2p.manager.workers.presence import PresenceWatch
+from flamenco_p2p.manager.workers.presence import PresenceWatch, WorkerHistory
 from flamenco_p2p.manager.workers.sessions import WorkerSessions
-from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
-from flamenco_p2p.manager.workers.trials import Trials
-from flamenco_p2p.manager.workers.wake_on_lan import MachineWaker
-from flamenco_p2p.rules.files.head_start import ExpectedJob, would_render
+from flamenco_p2p.manager.workers.sleep_scheduler import MachineWaker, SleepScheduler
+from flamenco_p2p.rules.files.placement import ExpectedJob, would_render
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads
 

@@ -6,15 +6,14 @@ import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from flamenco_p2p import networks
-from flamenco_p2p.background import repeat
 from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces
-from flamenco_p2p.rules.cluster.node_urls import why_unreachable
-from flamenco_p2p.rules.files.undelivered import awaited_machine_note
+from flamenco_p2p.rules.cluster.network_interfaces import select_interfaces, why_unreachable
+from flamenco_p2p.rules.files.placement import awaited_machine_note
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads
+from flamenco_p2p.system import networks
+from flamenco_p2p.system.background import repeat
 
 CHECK_INTERVAL_S: Final = 2.0
 _GONE: Final = (Contact.SILENT, Contact.ENDED)

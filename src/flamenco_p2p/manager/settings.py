@@ -12,15 +12,14 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 
 import msgspec
 
-from flamenco_p2p.farm.access import ACCESS_PREFIX
-from flamenco_p2p.farm.decisions import ChangeSettings
+from flamenco_p2p.farm.decisions import ChangeSettings, Proposer
 from flamenco_p2p.farm.events import SettingsChanged
-from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER
 from flamenco_p2p.farm.ids import RequestId
-from flamenco_p2p.farm.proposer import Proposer
 from flamenco_p2p.farm.text import normalize_name
+from flamenco_p2p.features.hooks.records import HOOK_PREFIX, PROVIDER
+from flamenco_p2p.features.lock.records import ACCESS_PREFIX
+from flamenco_p2p.features.lock.rules import parse_access
 from flamenco_p2p.manager.request_ids import derive_request_id
-from flamenco_p2p.rules.access.rows import parse_access
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.rules.secrets import Secrets, secrets_in, secrets_of_hook
 from flamenco_p2p.rules.settings.farm_settings import (
@@ -34,8 +33,8 @@ from flamenco_p2p.rules.settings.farm_settings import (
     setting_of,
     setting_value,
 )
-from flamenco_p2p.rules.settings.variable_format import JOBS_VARIABLE
 from flamenco_p2p.rules.settings.variables import (
+    JOBS_VARIABLE,
     Variable,
     VariableTable,
     VariableValue,

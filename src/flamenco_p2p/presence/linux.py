@@ -11,19 +11,26 @@ import math
 import os
 import socket
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from pathlib import Path
-from typing import Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from flamenco_p2p import clock
-from flamenco_p2p.presence.dbus import Bus, session_bus, system_bus
-from flamenco_p2p.presence.logind import Logind, Logins, most_present
-from flamenco_p2p.presence.wayland import WaylandIdle
-from flamenco_p2p.presence.x11 import DisplayError, XServer, display_number, find_cookie
-from flamenco_p2p.rules.workers.machine_use import Presence
-from flamenco_p2p.rules.workers.unknown_use import UnknownUse
-from flamenco_p2p.system_tools import user_id
+from flamenco_p2p.presence.display_servers import (
+    DisplayError,
+    WaylandIdle,
+    XServer,
+    display_number,
+    find_cookie,
+)
+from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
+from flamenco_p2p.system.tools import user_id
+
+if TYPE_CHECKING:
+    from dbus_fast.aio import MessageBus
 
 SCREEN_KEPT_ON: Final = "a program that keeps the screen on"
 
@@ -180,3 +187,210 @@ def _read_cookie(environment: Mapping[str, str], number: str, host: str) -> byte
         return find_cookie(Path(file).read_bytes(), number, host)
     except OSError:
         return b""
+
+
+# --- Ask logind who is logged in at this machine's screens, and whether they use them.
+
+_SERVICE: Final = "org.freedesktop.login1"
+_MANAGER: Final = "/org/freedesktop/login1"
+_SESSION: Final = f"{_SERVICE}.Session"
+_OWN_NAME: Final = "flamenco-p2p"
+
+
+class Login(Struct, frozen=True, kw_only=True):
+    """A person whose desktop or console a screen of this machine shows.
+
+    `idle_since_ms`: when `is_idle` last changed, or a console was last used; 0: the desktop never
+    tells. `locked_ms`: since when its screen has been locked; 0: it is not.
+    """
+
+    user: int
+    kind: str
+    is_idle: bool = False
+    idle_since_ms: int = 0
+    locked_ms: int = 0
+
+    def presence(self, now_ms: int, own_user: int) -> Presence:
+        """Return what this tells about the person. `own_user`: the one of this program."""
+        if self.is_idle or (self.kind == "tty" and self.idle_since_ms):
+            return Presence(idle_s=max(0.0, (now_ms - self.idle_since_ms) / 1000))
+        if self.locked_ms:
+            return Presence(idle_s=max(0.0, (now_ms - self.locked_ms) / 1000))
+        if self.idle_since_ms:
+            return Presence(idle_s=0.0)
+        if self.user != own_user:
+            return Presence(idle_s=None, unknown=UnknownUse.OTHER_USER)
+        is_wayland = self.kind == "wayland"
+        return Presence(
+            idle_s=None, unknown=UnknownUse.WAYLAND if is_wayland else UnknownUse.DISPLAY
+        )
+
+
+class Logins(NamedTuple):
+    """The people at this machine's screens; `keeps_screen_on`: a program does, as for a film."""
+
+    people: tuple[Login, ...]
+    keeps_screen_on: bool
+
+
+def read_login(properties: Mapping[str, Any], locked_ms: int = 0) -> Login | None:
+    """Return the person of a session, given its properties; None: no screen shows it."""
+    is_person = str(properties.get("Class")).startswith("user")  # not a login screen or service
+    if not (is_person and properties.get("Active")):
+        return None
+    return Login(
+        user=properties["User"][0],
+        kind=properties["Type"],
+        is_idle=properties["IdleHint"],
+        idle_since_ms=properties["IdleSinceHint"] // 1000,
+        locked_ms=locked_ms if properties.get("LockedHint") else 0,
+    )
+
+
+def keeps_screen_on(inhibitors: Collection[tuple[str, str, str, str, int, int]]) -> bool:
+    """Return whether a program prevents idleness. Each one: what, who, why, mode, user, process."""
+    return any(
+        "idle" in what.split(":") and mode == "block" and who != _OWN_NAME
+        for what, who, _, mode, _, _ in inhibitors
+    )
+
+
+def most_present(people: Collection[Presence]) -> Presence:
+    """Return the person who needs the machine most; without any, nobody uses it."""
+
+    def absence_s(person: Presence) -> float:
+        # A known recent input counts more than an unknown person, who counts more than absence.
+        return 60.0 if person.idle_s is None else person.idle_s
+
+    return min(people, key=absence_s, default=Presence(idle_s=math.inf))
+
+
+class Logind:
+    """Asks logind again and again."""
+
+    def __init__(self, bus: Bus) -> None:
+        self._bus = bus
+        self._locked_ms: dict[str, int] = {}
+
+    async def logins(self) -> Logins | None:
+        """Return who is there now; None: this system has no logind."""
+        sessions = await self._bus.call(_SERVICE, _MANAGER, f"{_SERVICE}.Manager.ListSessions")
+        if sessions is None:
+            return None
+        people = []
+        for _, _, _, seat, path in sessions:
+            if seat:  # sessions without one are remote, or services
+                properties = await self._bus.properties(_SERVICE, path, _SESSION)
+                people.append(read_login(properties, self._locked_since_ms(path, properties)))
+        inhibitors = await self._bus.call(_SERVICE, _MANAGER, f"{_SERVICE}.Manager.ListInhibitors")
+        return Logins(tuple(filter(None, people)), keeps_screen_on(inhibitors or ()))
+
+    def _locked_since_ms(self, path: str, properties: Mapping[str, Any]) -> int:
+        if not properties.get("LockedHint"):
+            self._locked_ms.pop(path, None)
+            return 0
+        return self._locked_ms.setdefault(path, clock.now_ms())
+
+
+# --- Ask programs on a D-Bus.
+
+_PROPERTIES: Final = "org.freedesktop.DBus.Properties"
+
+
+def system_bus() -> str:
+    """Return the address of the bus for the system's services."""
+    default = "unix:path=/run/dbus/system_bus_socket"
+    return os.environ.get("DBUS_SYSTEM_BUS_ADDRESS") or default
+
+
+def session_bus() -> str:
+    """Return the address of the bus for the desktop of this program's user."""
+    folder = os.environ.get("XDG_RUNTIME_DIR") or f"/run/user/{user_id()}"
+    return os.environ.get("DBUS_SESSION_BUS_ADDRESS") or f"unix:path={folder}/bus"
+
+
+class Bus:
+    """A connection to a bus. It is opened when needed, and again after it was lost."""
+
+    def __init__(self, address: str) -> None:
+        self._address = address
+        self._connection: MessageBus | None = None
+        self._next_try_s = 0.0
+
+    async def call(
+        self, service: str, path: str, method: str, signature: str = "", *arguments: object
+    ) -> Any:
+        """Return the first value of a method's answer; None: there is none.
+
+        `method`: with its interface. Programs that do not run are not started.
+        """
+        connection = await self._connected()
+        if connection is None:
+            return None
+        from dbus_fast import Message, MessageFlag, MessageType
+
+        interface, _, member = method.rpartition(".")
+        message = Message(
+            destination=service, path=path, interface=interface, member=member,
+            signature=signature, body=list(arguments), flags=MessageFlag.NO_AUTOSTART,
+        )  # fmt: skip
+        try:
+            async with asyncio.timeout(_ANSWER_S):
+                answer = await connection.call(message)
+        except (OSError, EOFError):  # TimeoutError is one
+            return None
+        if answer is None or answer.message_type is not MessageType.METHOD_RETURN:
+            return None
+        return answer.body[0] if answer.body else None
+
+    async def property(self, service: str, path: str, name: str) -> Any:
+        """Return a property, given with its interface; None: it does not exist."""
+        interface, _, member = name.rpartition(".")
+        method = f"{_PROPERTIES}.Get"
+        value = await self.call(service, path, method, "ss", interface, member)
+        return None if value is None else value.value
+
+    async def properties(self, service: str, path: str, interface: str) -> dict[str, Any]:
+        """Return all properties of an interface."""
+        values = await self.call(service, path, f"{_PROPERTIES}.GetAll", "s", interface)
+        return {name: value.value for name, value in (values or {}).items()}
+
+    async def close(self) -> None:
+        """Close the connection."""
+        connection, self._connection = self._connection, None
+        if connection is None:
+            return
+        if connection.connected:
+            connection.disconnect()
+        with suppress(Exception):  # why it was lost; nobody else asks for it
+            async with asyncio.timeout(_ANSWER_S):
+                await connection.wait_for_disconnect()  # type: ignore[no-untyped-call]
+
+    async def _connected(self) -> MessageBus | None:
+        if self._connection is not None and self._connection.connected:
+            return self._connection
+        await self.close()
+        if clock.steady_s() < self._next_try_s:
+            return None
+        self._next_try_s = clock.steady_s() + _RETRY_S
+        if not await asyncio.to_thread(_prepare, self._address):
+            return None
+        from dbus_fast.aio import MessageBus
+        from dbus_fast.errors import DBusFastError
+
+        try:
+            async with asyncio.timeout(_ANSWER_S):
+                self._connection = await MessageBus(bus_address=self._address).connect()
+        except (OSError, EOFError, DBusFastError):
+            return None
+        return self._connection
+
+
+def _prepare(address: str) -> bool:
+    """Import what takes a while; return False if there is no bus, so nothing is imported."""
+    path = address.partition("unix:path=")[2].partition(",")[0]
+    if path and not Path(path).exists():
+        return False
+    import dbus_fast.aio  # noqa: F401
+
+    return True

@@ -10,7 +10,7 @@ from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.rules.workers.machine_use import Presence
-from flamenco_p2p.system_tools import answer_of
+from flamenco_p2p.system.tools import answer_of
 
 SCREEN_KEPT_ON: Final = "a program that keeps the screen on"
 

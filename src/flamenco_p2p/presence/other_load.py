@@ -14,8 +14,9 @@ from typing import Final, NamedTuple
 
 import psutil
 
-from flamenco_p2p import clock, hardware
-from flamenco_p2p.system_tools import runs_on
+from flamenco_p2p import clock
+from flamenco_p2p.system import hardware
+from flamenco_p2p.system.tools import runs_on
 
 OTHER_LOAD: Final = "another program's load"
 

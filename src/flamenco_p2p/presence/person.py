@@ -8,7 +8,7 @@ import socket
 from contextlib import suppress
 from pathlib import Path
 
-from flamenco_p2p.system_tools import runs_on, user_id
+from flamenco_p2p.system.tools import runs_on, user_id
 
 
 def user_name() -> str:

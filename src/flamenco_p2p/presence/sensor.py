@@ -10,11 +10,11 @@ from typing import Final, Protocol
 
 from msgspec.structs import replace
 
-from flamenco_p2p import clock, hardware
+from flamenco_p2p import clock
 from flamenco_p2p.presence.other_load import OTHER_LOAD, OtherLoad
-from flamenco_p2p.rules.workers.machine_use import Presence
-from flamenco_p2p.rules.workers.unknown_use import UnknownUse
-from flamenco_p2p.system_tools import runs_on
+from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
+from flamenco_p2p.system import hardware
+from flamenco_p2p.system.tools import runs_on
 
 _log = logging.getLogger(__name__)
 

@@ -6,8 +6,7 @@ import ctypes
 from collections.abc import Collection
 from typing import Any, Final, NamedTuple
 
-from flamenco_p2p.rules.workers.machine_use import Presence
-from flamenco_p2p.rules.workers.unknown_use import UnknownUse
+from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
 
 _FULL_SCREEN: Final = (3, 4)  # a game, a presentation
 _BUSY: Final = (

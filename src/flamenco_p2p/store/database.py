@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import re
 import sqlite3
+import threading
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
 from functools import cache
@@ -14,9 +15,9 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p import system_errors
-from flamenco_p2p.disk import create_private
 from flamenco_p2p.farm.errors import ProgramTooOld
+from flamenco_p2p.system import errors as system_errors
+from flamenco_p2p.system.disk import create_private
 
 log = logging.getLogger(__name__)
 
@@ -278,3 +279,42 @@ def queries(noun: str) -> Mapping[str, str]:
     for kind, name, sql in zip(pieces[::3], pieces[1::3], pieces[2::3], strict=True):
         found[kind][name] = re.sub(r"@(\w+)", lambda use: found["part"][use[1]], sql)
     return MappingProxyType(found["name"])
+
+
+# --- Keeps readers out while the farm's database file is replaced.
+# Apart from that, readers and the writer do not wait for each other.
+
+
+class ReaderLock:
+    """Counts the readers; `exclusive` waits until there are none."""
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()
+        self._inside = 0
+        self._closed = False
+
+    @contextmanager
+    def reading(self) -> Iterator[None]:
+        """Use the database as a reader; first wait while it is being replaced."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self._closed)
+            self._inside += 1
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._inside -= 1
+                self._changed.notify_all()
+
+    @contextmanager
+    def exclusive(self) -> Iterator[None]:
+        """Wait until there are no readers, and let none in meanwhile."""
+        with self._changed:
+            self._closed = True
+            self._changed.wait_for(lambda: self._inside == 0)
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._closed = False
+                self._changed.notify_all()

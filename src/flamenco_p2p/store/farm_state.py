@@ -30,17 +30,7 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
 from flamenco_p2p.raft.types import Entry, EntryKind, SnapshotMetadata
 from flamenco_p2p.store.applied_state import load_metadata, meta_value, save_metadata
-from flamenco_p2p.store.apply import (
-    batches,
-    conditions,
-    farm,
-    files,
-    jobs,
-    requeueing,
-    second_attempts,
-    tasks,
-    workers,
-)
+from flamenco_p2p.store.apply import farm, files, jobs, requeueing, tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import closed_on_error, open_database, queries
 from flamenco_p2p.store.journal import write_line
@@ -65,7 +55,7 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     jd.DismissFailure: jobs.dismiss_failure,
     jd.FailJob: jobs.fail_job,
     jd.ClearBlock: jobs.clear_block,
-    jd.SetConditions: conditions.set_conditions,
+    jd.SetConditions: jobs.set_conditions,
     jd.ChooseBlender: requeueing.choose_blender,
     jd.RequeueJob: requeueing.requeue_job,
     jd.RequeueTasks: requeueing.requeue_tasks,
@@ -80,18 +70,18 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     jd.UpdateFileLocations: files.hold_files,
     jd.RequeueLostResults: files.lose_results,
     jd.RestoreLostResults: files.reclaim_results,
-    jd.CompleteWithResults: batches.complete_with_results,
-    jd.UseSecondAttempt: second_attempts.use_second_attempt,
-    d.RegisterWorker: workers.register_worker,
-    d.SignOnWorker: workers.sign_on_worker,
-    d.SetWorkerStatus: workers.set_worker_status,
-    d.SignOffWorker: workers.sign_off_worker,
-    d.RequestWorkerStatus: workers.request_worker_status,
-    d.SetWorkerTags: workers.set_worker_tags,
-    d.SetSleepSchedule: workers.set_sleep_schedule,
-    d.SaveTag: workers.save_tag,
-    d.RemoveTag: workers.remove_tag,
-    d.RemoveWorker: workers.remove_worker,
+    jd.CompleteWithResults: tasks.complete_with_results,
+    jd.UseSecondAttempt: requeueing.use_second_attempt,
+    d.RegisterWorker: farm.register_worker,
+    d.SignOnWorker: farm.sign_on_worker,
+    d.SetWorkerStatus: farm.set_worker_status,
+    d.SignOffWorker: farm.sign_off_worker,
+    d.RequestWorkerStatus: farm.request_worker_status,
+    d.SetWorkerTags: farm.set_worker_tags,
+    d.SetSleepSchedule: farm.set_sleep_schedule,
+    d.SaveTag: farm.save_tag,
+    d.RemoveTag: farm.remove_tag,
+    d.RemoveWorker: farm.remove_worker,
     d.MergeRows: tables.merge_rows,
     d.CreateFarm: farm.found_farm,
     d.AcceptFarmMerge: farm.found_farm,

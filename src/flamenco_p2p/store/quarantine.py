@@ -7,7 +7,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from flamenco_p2p.disk import SQLITE_SUFFIXES, rename_durably, sqlite_side_files
+from flamenco_p2p.system.disk import SQLITE_SUFFIXES, rename_durably, sqlite_side_files
 
 QUARANTINE_FOLDER = "attic"
 MAX_BYTES = 2 * 1024**3

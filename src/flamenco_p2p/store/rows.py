@@ -6,22 +6,21 @@ Only `TaskRow.save` updates a job's tally: it moves the task from its previous s
 from __future__ import annotations
 
 import sqlite3
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, Final
 
 import msgspec
 
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TagId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import Job, JobSpec, Overrides, Tally
+from flamenco_p2p.farm.jobs import NO_CONDITIONS, Conditions, Job, JobSpec, Link, Overrides, Tally
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule, StatusRequest, Worker
 from flamenco_p2p.rules.jobs.blender_needs import parse_needs
-from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES, job_status
-from flamenco_p2p.rules.jobs.task_status import task_status
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, job_status, task_status
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, job_end_id
 from flamenco_p2p.rules.workers.worker_status import request_after_change
 from flamenco_p2p.store import stamps
-from flamenco_p2p.store.condition_columns import parse_conditions
 from flamenco_p2p.store.database import queries
 
 JOBS = queries("jobs")
@@ -340,3 +339,28 @@ class WorkerRow:
             sleep=self.sleep, sleep_set_ms=stamps.time_of(self.sleep_stamp),
             requested_ms=stamps.time_of(self.requested_stamp), deleted_ms=self.deleted_ms,
         )  # fmt: skip
+
+
+# --- The columns of a job's conditions: a register for each one.
+
+_LINK_BYTES: Final = 17  # a job's id, and whether it is frame by frame
+
+
+def parse_conditions(columns: Sequence[Any]) -> Conditions:
+    """Return the conditions in `after_jobs`, `not_before`, `max_machines` and `limits`."""
+    if not any(columns):
+        return NO_CONDITIONS
+    after, not_before_ms, max_machines, limits = columns
+    links = (after[at : at + _LINK_BYTES] for at in range(0, len(after), _LINK_BYTES))
+    return Conditions(
+        after=tuple(Link(JobId(link[:-1]), bool(link[-1])) for link in links),
+        not_before_ms=not_before_ms,
+        max_machines=max_machines,
+        limits=tuple(filter(None, limits.split(","))),
+    )
+
+
+def format_conditions(conditions: Conditions) -> tuple[bytes, int, int, str]:
+    """Return what `parse_conditions` reads."""
+    after = b"".join(link.job + bytes([link.by_frame]) for link in conditions.after)
+    return after, conditions.not_before_ms, conditions.max_machines, ",".join(conditions.limits)

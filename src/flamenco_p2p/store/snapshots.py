@@ -16,12 +16,12 @@ from pathlib import Path
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.disk import flush, rename_durably, sqlite_side_files
 from flamenco_p2p.raft.types import HardState, Lineage, SnapshotMetadata
 from flamenco_p2p.store.applied_state import load_metadata
 from flamenco_p2p.store.database import check_version, open_reader, require_damage
 from flamenco_p2p.store.quarantine import move_to_quarantine, unused_name
 from flamenco_p2p.store.raft_log import RaftLog
+from flamenco_p2p.system.disk import flush, rename_durably, sqlite_side_files
 
 log = logging.getLogger(__name__)
 

@@ -25,10 +25,10 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import OverrideValue
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.temporary_folder import temporary_folder
-from flamenco_p2p.process_activity import idle_timeout
-from flamenco_p2p.rules.durations import describe_duration
-from flamenco_p2p.rules.errors.blender_errors import quote_error
+from flamenco_p2p.rules.errors.remedies import quote_error
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
+from flamenco_p2p.rules.units import describe_duration
+from flamenco_p2p.system.process_activity import idle_timeout
 
 _SCRIPT: Final = Path(__file__).with_name("read_scene.py")
 ADDON_CORE: Final = bundled_folder("blender_addon") / "core"

@@ -12,10 +12,10 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.disk import flush_open
 from flamenco_p2p.rules.files.transfer_mode import is_windows_path
 from flamenco_p2p.submit import problems
-from flamenco_p2p.system_errors import file_error_text, is_disk_full
+from flamenco_p2p.system.disk import flush_open
+from flamenco_p2p.system.errors import file_error_text, is_disk_full
 from flamenco_p2p.wire.jobs.submissions import Problem
 
 _TEST_DATA: Final = bytes(64 * 1024)

@@ -17,11 +17,15 @@ from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
 from flamenco_p2p.submit.context import SubmissionContext
+from flamenco_p2p.submit.file_upload import Progress
 from flamenco_p2p.submit.output_folder_check import output_problems
 from flamenco_p2p.submit.profile_files import brings_addons, profile_files, profile_problems
-from flamenco_p2p.submit.progress import Progress
-from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
-from flamenco_p2p.wire.jobs.submissions import Preflight, PreflightWanted, SubmissionWanted
+from flamenco_p2p.wire.jobs.submissions import (
+    BlenderProfile,
+    Preflight,
+    PreflightWanted,
+    SubmissionWanted,
+)
 
 
 async def preflight(request: PreflightWanted, context: SubmissionContext) -> Preflight:

@@ -8,7 +8,7 @@ from typing import Final
 from msgspec import structs
 
 from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE
-from flamenco_p2p.rules.file_sizes import size_text
+from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.wire.jobs.submissions import Problem
 
 ASK = "Restore the file or choose another one in Blender, or submit the job without it."

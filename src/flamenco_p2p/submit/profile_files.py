@@ -6,6 +6,7 @@ Nothing else leaves the artist's machine: no preferences, and no add-on without 
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
@@ -14,19 +15,19 @@ import msgspec
 from msgspec import Struct, field, structs
 
 from flamenco_p2p.config import os_name
+from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
-from flamenco_p2p.submit.colour_config import read_colour_config
-from flamenco_p2p.system_errors import file_error_text
-from flamenco_p2p.wire.jobs.blender_profile import (
+from flamenco_p2p.system.errors import file_error_text
+from flamenco_p2p.wire.jobs.submissions import (
     ADDONS,
     COLOURS,
     DESCRIPTION,
     FOLDER,
     BlenderProfile,
+    Problem,
     UsedAddon,
 )
-from flamenco_p2p.wire.jobs.submissions import Problem
 
 _BUILT_IN: Final = "ocio://"
 _ARCHIVE: Final = ".ocioz"
@@ -123,3 +124,58 @@ def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
 def _add(found: ProfileFiles, files: Mapping[str, Path]) -> None:
     for place, path in files.items():
         found.files.append(NeededFile.of(path, f"{FOLDER}/{place}"))
+
+
+# --- Copies an OCIO colour configuration with the tables that it uses.
+
+_TABLES: Final = "tables"
+_SEARCH_PATH: Final = lazy_pattern(
+    r"^search_path:[ \t]*(?P<line>[^\n]*)\n(?P<list>(?:[ \t]*-[^\n]*\n)*)", re.MULTILINE
+)
+_SOURCE: Final = lazy_pattern(
+    r"(?P<key>\bsrc:[ \t]*)"
+    r"(?:\"(?P<double>[^\"\n]+)\"|'(?P<single>[^'\n]+)'|(?P<plain>[^\s,}][^,}\n]*))"
+)
+
+
+class ColourConfig(Struct, frozen=True):
+    """The configuration for a job. `files`: real paths, by their places beside it."""
+
+    text: bytes
+    files: Mapping[str, Path]
+
+
+def read_colour_config(config: Path) -> ColourConfig:
+    """Return a configuration whose tables lie in one folder beside it. Raises `OSError`. Blocks.
+
+    A table that does not exist is left out: Blender complains about it if the scene needs it.
+    """
+    text = config.read_bytes().decode("utf-8", "surrogateescape").replace("\r\n", "\n")
+    folders = [config.parent / folder for folder in _search_path(text)] or [config.parent]
+    places: dict[str, str] = {}
+    files: dict[str, Path] = {}
+
+    def move(match: re.Match[str]) -> str:
+        name = (match["double"] or match["single"] or match["plain"]).strip()
+        if name not in places:
+            found = next((one for folder in folders if (one := folder / name).is_file()), None)
+            if found is None:
+                return match[0]
+            places[name] = f"{len(places)}{found.suffix}"
+            files[f"{_TABLES}/{places[name]}"] = found
+        return f"{match['key']}{places[name]}"
+
+    text = _SOURCE.sub(move, text)
+    line = f"search_path: {_TABLES}\n"
+    text = _SEARCH_PATH.sub(line, text) if _SEARCH_PATH.search(text) else f"{text}\n{line}"
+    return ColourConfig(text.encode("utf-8", "surrogateescape"), files)
+
+
+def _search_path(text: str) -> Iterator[str]:
+    """Yield the folders in which OCIO looks for tables."""
+    if (found := _SEARCH_PATH.search(text)) is None:
+        return
+    listed = (entry.strip().removeprefix("-") for entry in found["list"].splitlines())
+    for entry in (*re.split(r"[:,\[\]]", found["line"]), *listed):
+        if folder := entry.strip().strip("\"'"):
+            yield folder

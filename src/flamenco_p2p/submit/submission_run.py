@@ -8,49 +8,54 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+import os
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import chain, repeat
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
 import msgspec
-from msgspec import UNSET
+from msgspec import UNSET, Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.blender_features import IMAGE_FORMATS
-from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.devices import IMAGE_FORMATS, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import (
     FarmError,
     Refused,
     unexpected,
 )
+from flamenco_p2p.farm.ids import TagId, parse_id
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.temporary_folder import temporary_folder
 from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
+from flamenco_p2p.rules.files.placement import ExpectedJob
 from flamenco_p2p.rules.files.transfer_mode import (
     TransferChoice,
+    choose_transfer_mode,
     is_inside,
     output_folder,
     portable_settings,
     with_forward_slashes,
 )
+from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.rules.frames.overrides import input_paths
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, without_replaced_engine
 from flamenco_p2p.rules.jobs.job_summary import BAKES_FIRST
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.awaited_jobs import (
+from flamenco_p2p.submit.blend.paths import absolute
+from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
+from flamenco_p2p.submit.blend.scan_messages import NeededFile
+from flamenco_p2p.submit.context import (
+    SubmissionContext,
     awaited_ids,
     awaited_settings,
     list_file,
+    start_nothing,
     wait_for_whole_jobs,
 )
-from flamenco_p2p.submit.blend.paths import absolute
-from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
-from flamenco_p2p.submit.context import SubmissionContext, start_nothing
-from flamenco_p2p.submit.expected_job import expected_job
-from flamenco_p2p.submit.file_upload import BlendChanged
+from flamenco_p2p.submit.file_upload import BlendChanged, Progress, Speed
 from flamenco_p2p.submit.job_submission import retry_while_unavailable, submit_job
 from flamenco_p2p.submit.preflight import (
     absolute_path,
@@ -58,11 +63,15 @@ from flamenco_p2p.submit.preflight import (
     choose_mode,
     complete_scan,
 )
-from flamenco_p2p.submit.preparation import EarlyScan
-from flamenco_p2p.submit.progress import Progress, Speed
 from flamenco_p2p.submit.scene_output import add_scene_output
-from flamenco_p2p.wire.jobs.jobs import MAX_WARNINGS
-from flamenco_p2p.wire.jobs.submissions import State, Submission, SubmissionError, SubmissionWanted
+from flamenco_p2p.wire.jobs.jobs import MAX_WARNINGS, parse_submitted_job
+from flamenco_p2p.wire.jobs.submissions import (
+    ExpectedSubmission,
+    State,
+    Submission,
+    SubmissionError,
+    SubmissionWanted,
+)
 from flamenco_p2p.wire.json import BadBody
 
 log = logging.getLogger(__name__)
@@ -360,3 +369,88 @@ def _may_be_input(value: str, blendfile: Path, output: str) -> bool:
     path = with_forward_slashes(value)
     is_path = path.startswith("/") or path[1:3] == ":/"
     return is_path and path != blendfile.as_posix() and not is_inside(path, output)
+
+
+# --- Describe a job that is being submitted, for choosing the machines that get its files early.
+
+
+def expected_job(job: Mapping[str, Any], device: DeviceNeed, size_bytes: int) -> ExpectedJob:
+    """Return what a job asks of machines. `device`: what its scene needs.
+
+    A job that begins paused, or that the farm will refuse, is expected to have no tasks.
+    """
+    try:
+        submitted = parse_submitted_job(msgspec.json.encode(job))
+        tag = parse_id(submitted.worker_tag)
+        begins = submitted.initial_status != "paused" and bool(tag or not submitted.worker_tag)
+        return ExpectedJob(
+            size_bytes=size_bytes,
+            tasks=_count_tasks(job["settings"]) if begins else 0,
+            tag=None if tag is None else TagId(tag),
+            blender=submitted.blender_need,
+            device=join_device_needs(device, submitted.device),
+        )
+    except FarmError:
+        return ExpectedJob(size_bytes=size_bytes, tasks=0)
+
+
+def _count_tasks(settings: Mapping[str, Any]) -> int | None:
+    """Return how many tasks the usual job types make of these settings; None for other settings."""
+    match settings:
+        case {"frames": str(frames), "chunk_size": int(size)} if size > 0:
+            return -(-count_frames(frames) // size)
+        case {"frames": str(frames)}:
+            return count_frames(frames)
+        case _:
+            return None
+
+
+# --- Prepare a submission while the artist's program still reads the scene's settings.
+
+
+class EarlyScan(Struct, frozen=True):
+    """The result of a scan for the scene with which the file opens; `shared`: see `scan_blend`."""
+
+    shared: Sequence[str] | None
+    result: ScanResult
+
+    def fits(self, more: Sequence[str], shared: Sequence[str] | None, scene: str | None) -> bool:
+        """Return whether `scan_blend` would return the same now. Blocks."""
+        return (
+            not more
+            and not self.result.problems  # they may be solved by now
+            and shared == self.shared
+            and scene in ("", self.result.scene)
+            and all(map(_is_unchanged, self.result.files))
+        )
+
+
+def _is_unchanged(file: NeededFile) -> bool:
+    try:
+        now = NeededFile.of(Path(os.fsdecode(file.path)), file.place)
+    except OSError:
+        return False
+    return (now.size, now.mtime_ns, now.inode) == (file.size, file.mtime_ns, file.inode)
+
+
+async def prepare(request: ExpectedSubmission, context: SubmissionContext) -> EarlyScan | None:
+    """Start Blender for a .blend that will be submitted, and scan it.
+
+    Returns None if this fails; the submission then reports the problem.
+    """
+    try:
+        path, saved_by = await asyncio.to_thread(check_blend_file, absolute_path(request.blendfile))
+        await context.start_blender(saved_by, NO_DEVICE_NEED)
+        if request.only_blender:
+            return None
+        shared = tuple(context.shared_folders())
+        choice = choose_transfer_mode(path.as_posix(), shared, request.way)
+        folders = shared if choice.mode == "shared" else None
+        result = await scan_blend(path, context.folder, shared=folders)
+        await context.start_blender(saved_by, result.device)  # it may take another one
+        return EarlyScan(folders, result)
+    except FarmError:
+        return None
+    except Exception:  # an unexpected file must not stop the node
+        log.exception("preparing the submission of “%s” failed", request.blendfile)
+        return None

@@ -8,16 +8,23 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import Conflict, TemporarilyUnavailable, Unknown
-from flamenco_p2p.submit import scene_questions
+from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.farm.devices import NO_DEVICE_NEED
+from flamenco_p2p.farm.errors import Conflict, FarmError, TemporarilyUnavailable, Unknown
+from flamenco_p2p.files.blend_file import check_blend_file
+from flamenco_p2p.files.temporary_folder import temporary_folder
 from flamenco_p2p.submit.context import SubmissionContext
-from flamenco_p2p.submit.preparation import EarlyScan, prepare
-from flamenco_p2p.submit.submission_run import SubmissionRun
+from flamenco_p2p.submit.preflight import absolute_path
+from flamenco_p2p.submit.submission_run import EarlyScan, SubmissionRun, prepare
 from flamenco_p2p.wire.jobs.submissions import (
     ExpectedSubmission,
+    SceneQuestion,
+    SceneReply,
     Submission,
     SubmissionWanted,
 )
@@ -66,7 +73,7 @@ class Submissions:
         if self._group is not None:
             preparation = self._group.create_task(prepare(request, self.context))
             self._prepared = request.blendfile, preparation
-        return await scene_questions.takes_questions(request, self.context)
+        return await takes_questions(request, self.context)
 
     def begin(self, request: SubmissionWanted, key: str) -> Submission:
         """Start to submit a .blend, or continue the submission with this key; return its progress.
@@ -134,3 +141,32 @@ class Submissions:
         over = [key for key, entry in self._entries.items() if entry.submission_run.is_over]
         for key in over[: max(0, len(over) - MAX_KEPT)]:
             del self._entries[key]
+
+
+# --- Let the Blender that waits for a job on this node read the settings of its scene.
+
+READ_SCENE: Final = Path(__file__).with_name("read_scene.py")
+ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
+
+
+async def takes_questions(expected: ExpectedSubmission, context: SubmissionContext) -> bool:
+    """Start Blender for a submission; return whether it is the one that should read the scene."""
+    if not expected.blender:
+        return False
+    try:
+        _, saved_by = await asyncio.to_thread(check_blend_file, absolute_path(expected.blendfile))
+        await context.start_blender(saved_by, NO_DEVICE_NEED)
+    except FarmError:
+        return False
+    return context.waiting_blender(expected.blender) is not None
+
+
+async def answer(question: SceneQuestion, context: SubmissionContext) -> SceneReply:
+    """Return what `read_scene` answers; nothing if anything goes wrong."""
+    if (call := context.waiting_blender(question.blender)) is not None:
+        async with temporary_folder(context.folder) as folder:
+            file, request = folder / "answer.json", question.request | {"core": str(ADDON_CORE)}
+            await call(READ_SCENE, "answer_and_forget", [request, question.folder, str(file)])
+            with suppress(OSError):
+                return SceneReply(answer=await asyncio.to_thread(file.read_text, "utf-8"))
+    return SceneReply()

@@ -13,6 +13,6 @@ disk without deleting what `retention` finds to be needed, and `location_reports
 which node has which files. `transfer_service` runs all of them.
 
 Bytes of files pass through threads, which write them from the connection straight into the file
-(client/blob_line) and send them by system call (api/peers/blob_server). On the event loop this took
+(client/blob_line) and send them by system call (api/peers). On the event loop this took
 twice the processor time and blocked everything else.
 """

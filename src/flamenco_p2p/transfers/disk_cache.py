@@ -13,28 +13,35 @@ from __future__ import annotations
 import asyncio
 import logging
 import shutil
-from collections.abc import AsyncIterator, Collection, Sequence
-from contextlib import asynccontextmanager, suppress
-from itertools import filterfalse
+from collections.abc import AsyncIterator, Callable, Collection, Sequence
+from contextlib import asynccontextmanager, nullcontext, suppress
+from itertools import filterfalse, islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
-from flamenco_p2p.background import repeat
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
-from flamenco_p2p.farm.files import JOB_INPUTS, Blob, FileLocation, ReplicaState
-from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.farm.task_file_provider import BATCH_SUFFIX, ReturnCause, StorageUnfit
-from flamenco_p2p.files.blobs.garbage_collection import UsedBlobs, find_used_blobs, iterate_blobs
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
+from flamenco_p2p.farm.files import (
+    BATCH_SUFFIX,
+    JOB_INPUTS,
+    Blob,
+    FileLocation,
+    ReplicaState,
+    ReturnCause,
+    StorageUnfit,
+)
+from flamenco_p2p.farm.ids import JobId, NodeId, format_id
+from flamenco_p2p.files.blobs.checkouts import UsedBlobs, find_used_blobs, iterate_blobs
 from flamenco_p2p.files.blobs.partial_blobs import delete_old_partials
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
-from flamenco_p2p.rules.file_sizes import size_text
-from flamenco_p2p.rules.files.disk_quota import DISK_FULL_BYTES, DiskQuota, disk_quota
-from flamenco_p2p.rules.files.replica_placement import REPLICAS
+from flamenco_p2p.rules.files.placement import DISK_FULL_BYTES, REPLICAS, DiskQuota, disk_quota
+from flamenco_p2p.rules.units import size_text
+from flamenco_p2p.system.background import repeat
 from flamenco_p2p.transfers.download import Downloader
-from flamenco_p2p.transfers.location_reports import LocationReporter
 from flamenco_p2p.transfers.retention import JobRetention, RetainedBlobs, RetentionFinder
+from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, Holdings, render_held
 
 log = logging.getLogger(__name__)
 
@@ -366,3 +373,79 @@ class DiskCache:
             else:
                 self._reporter.report(FileLocation(job, JOB_INPUTS, 0, ReplicaState.HELD))
         return is_released
+
+
+# --- Report to the farm which files this node has.
+# Reports are repeated until a manager has received them. They are lost when this program ends; then
+# `replication` and `delivery` find the same facts again.
+
+PAUSE_S: Final = 1.0
+SYNC_WITHIN_S: Final = 5.0
+GATHER_S: Final = 0.1  # between two reports, as each one is a decision
+
+
+class LocationReporter:
+    """Sends reports to the manager. Call `run` to start.
+
+    `url` returns the address of this node's own API, which forwards to the manager.
+    """
+
+    def __init__(self, node: NodeId, url: Callable[[], str]) -> None:
+        self._node = node
+        self._url = url
+        self._farm: FarmClient | None = None  # stays open while this runs
+        self._pending: dict[tuple[bytes, int], FileLocation] = {}
+        self._wake_up = asyncio.Event()
+        self._in_order = asyncio.Lock()
+        self.missed_waits: Callable[[], int] = int
+        """How often this node has answered a request before its own tables had the change."""
+
+    def report(self, location: FileLocation) -> None:
+        """Queue a report."""
+        self._pending[location.job, location.task] = location
+        self._wake_up.set()
+
+    async def report_now(self, locations: Sequence[FileLocation]) -> None:
+        """Send reports, and return when the farm has saved them. Raises `FarmError`."""
+        async with (
+            self._in_order,
+            nullcontext(self._farm) if self._farm else FarmClient(self._url()) as farm,
+        ):
+            for start in range(0, len(locations) or 1, MAX_AT_ONCE):
+                batch = [render_held(each) for each in locations[start : start + MAX_AT_ONCE]]
+                await farm.tell_holdings(Holdings(node=format_id(self._node), held=batch))
+
+    async def sync(self) -> bool:
+        """Send queued reports; return whether this node's tables then have all decisions so far."""
+        with suppress(FarmError, TimeoutError):
+            async with asyncio.timeout(SYNC_WITHIN_S):
+                await self.send_pending()
+                missed = self.missed_waits()
+                await self.report_now([])  # the answer waits until it is applied here
+                return self.missed_waits() == missed
+        return False
+
+    async def run(self) -> None:
+        """Send queued reports until cancelled."""
+        await self._wake_up.wait()  # by then, the node has its address
+        try:
+            async with FarmClient(self._url()) as self._farm:
+                while await self._wake_up.wait():
+                    self._wake_up.clear()
+                    await self.send_pending()
+                    await asyncio.sleep(GATHER_S)
+        finally:
+            self._farm = None
+
+    async def send_pending(self) -> None:
+        """Send all queued reports, and return when the farm has saved them."""
+        while batch := list(islice(self._pending.items(), MAX_AT_ONCE)):
+            try:
+                await self.report_now([location for _, location in batch])
+            except FarmError as error:
+                log.debug("cannot report this node's files yet: %s", error)
+                await asyncio.sleep(PAUSE_S)
+                continue
+            for key, location in batch:
+                if self._pending.get(key) is location:  # not replaced by a newer report
+                    del self._pending[key]

@@ -14,15 +14,10 @@ from typing import Final
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.program_folders import FoundFolder, lay_out
-from flamenco_p2p.rules.file_sizes import size_text
+from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.transfers.context import TransferPart
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
-from flamenco_p2p.wire.files.folder_listing import (
-    FolderListing,
-    ListedFile,
-    decode_listing,
-    encode_listing,
-)
+from flamenco_p2p.wire.files.peers import FolderListing, ListedFile, decode_listing, encode_listing
 
 FILES_AT_ONCE: Final = 32  # a node that stops waits for so many
 IDLE_TIMEOUT_S: Final = 20.0

@@ -15,7 +15,6 @@ from contextlib import aclosing, asynccontextmanager, suppress
 from itertools import islice
 from typing import Final
 
-from flamenco_p2p.background import background
 from flamenco_p2p.client.peer_blobs import PeerBlobs
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError, single_error
@@ -23,11 +22,12 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.rules.files.head_start import MIN_BYTES, MOST_EARLY_BLENDERS, ExpectedJob
+from flamenco_p2p.rules.files.placement import MIN_BYTES, MOST_EARLY_BLENDERS, ExpectedJob
+from flamenco_p2p.system.background import background
 from flamenco_p2p.transfers.disk_cache import DiskCache, DiskShareFull
 from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.file_locations import Peer
-from flamenco_p2p.wire.files.peer_blobs import MAX_ASKED, ExpectedScene
+from flamenco_p2p.wire.files.peers import MAX_ASKED, ExpectedScene
 
 log = logging.getLogger(__name__)
 

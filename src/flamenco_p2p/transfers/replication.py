@@ -1,7 +1,7 @@
 """Keep second copies of undelivered results and of the input files of active jobs.
 
 If only one reachable node has such files, this node copies them when it is its turn
-(rules/files/replica_placement); if it fails, the next node in the order follows. Besides, this
+(rules/files/placement); if it fails, the next node in the order follows. Besides, this
 module downloads the files of this worker's next jobs in advance, and checks that the files this
 node has reported still exist.
 """
@@ -23,7 +23,7 @@ from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, Checkout, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.rules.files.replica_placement import replica_rank
+from flamenco_p2p.rules.files.placement import replica_rank
 from flamenco_p2p.store.reads.files import UndeliveredResults
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 

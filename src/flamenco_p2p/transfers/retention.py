@@ -2,8 +2,8 @@
 
 It keeps the input files of active jobs that were submitted here or that few other nodes have,
 undelivered results, and the results that active jobs which were submitted here have made or read,
-since later tasks build on them, and uploads whose job does not exist yet. `files/blobs/holds` keeps
-what tasks and transfers use. `disk_cache` does the deleting.
+since later tasks build on them, and uploads whose job does not exist yet. `files/blobs/staging`
+keeps what tasks and transfers use. `disk_cache` does the deleting.
 """
 
 from __future__ import annotations
@@ -19,10 +19,9 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, NodeId
-from flamenco_p2p.files.blobs.awaited_results import awaited_files
-from flamenco_p2p.files.blobs.manifests import manifest_files
+from flamenco_p2p.files.blobs.manifests import awaited_files, manifest_files
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.rules.files.replica_placement import REPLICAS
+from flamenco_p2p.rules.files.placement import REPLICAS
 from flamenco_p2p.store.reads.files import FileReads, JobResult, JobWithFiles
 from flamenco_p2p.wire.files.checkout_manifest import BadManifest
 

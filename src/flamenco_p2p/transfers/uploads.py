@@ -1,6 +1,6 @@
 """Send blobs to other nodes, a few at a time, also while they are still arriving here.
 
-Requests are served in the order in which they come. `api/peers/blob_server` checks who may ask.
+Requests are served in the order in which they come. `api/peers` checks who may ask.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.transfers.multi_source_download import MultiSourceDownloads
-from flamenco_p2p.transfers.traffic import TransferRate
-from flamenco_p2p.wire.files.peer_blobs import SMALL_BYTES, BlobAvailability, has_part, part_bytes
+from flamenco_p2p.transfers.download import MultiSourceDownloads
+from flamenco_p2p.transfers.file_locations import TransferRate
+from flamenco_p2p.wire.files.peers import SMALL_BYTES, BlobAvailability, has_part, part_bytes
 
 AT_ONCE: Final = 4
 WAIT_S: Final = 0.3

@@ -8,19 +8,21 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import random
 from collections.abc import Sequence
+from contextlib import suppress
 from contextvars import ContextVar
-from typing import Any, Final
+from typing import Any, Final, assert_never
 
-from flamenco_p2p.client.answers import NothingToDo, StateWanted
+from flamenco_p2p.client.answers import AssignedTask, NothingToDo, StateWanted
+from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.worker_client import WorkerClient
-from flamenco_p2p.worker import protocol
-from flamenco_p2p.worker.farm_requests import FarmRequests
+from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs
-from flamenco_p2p.worker.protocol import Event, State
 from flamenco_p2p.worker.registration import Registration
-from flamenco_p2p.worker.state_machine import WorkerStateMachine
+from flamenco_p2p.worker.state_machine import Event, State, WorkerStateMachine
 from flamenco_p2p.worker.tasks.task_runner import TaskRunner
 
 log = logging.getLogger(__name__)
@@ -28,8 +30,8 @@ log = logging.getLogger(__name__)
 _ENDS_PREPARATION: Final = (
     NothingToDo,
     StateWanted,
-    protocol.StopRequested,
-    protocol.FinishRequested,
+    state_machine.StopRequested,
+    state_machine.FinishRequested,
 )
 
 _CAUSE: Final = ContextVar("cause", default=0)
@@ -57,12 +59,12 @@ class WorkerLoop:
 
         This takes up to 8 seconds if the farm does not answer, and usually much less.
         """
-        self._post(protocol.StopRequested())
+        self._post(state_machine.StopRequested())
         await self._ended.wait()
 
     async def finish(self) -> None:
         """Let the worker leave after its present tasks, and wait for that."""
-        self._post(protocol.FinishRequested())
+        self._post(state_machine.FinishRequested())
         await self._ended.wait()
 
     @property
@@ -73,7 +75,7 @@ class WorkerLoop:
     def update_programs(self, programs: Programs) -> None:
         """Use these programs from the next task on. An idle worker tells the farm now."""
         self._runner.programs = programs
-        self._post(protocol.ProgramsChanged())
+        self._post(state_machine.ProgramsChanged())
         self.requests.end_long_poll()  # jobs may wait for them, or for their graphics cards
 
     def add_programs(self, programs: Programs, task_types: Sequence[str]) -> None:
@@ -97,7 +99,7 @@ class WorkerLoop:
         try:
             is_registered = await self._registration.load()
             async with self._farm, self._runner.running() as self._tasks:
-                self._post(protocol.Started(known=is_registered))
+                self._post(state_machine.Started(known=is_registered))
                 return await self._handle_events()
         finally:
             _CAUSE.set(0)  # the caller may run another worker
@@ -113,42 +115,158 @@ class WorkerLoop:
             _CAUSE.set(number := number + 1)
             if isinstance(event, _ENDS_PREPARATION):
                 self._runner.prepared.drop()
-            if isinstance(event, protocol.StopRequested):
+            if isinstance(event, state_machine.StopRequested):
                 self._runner.beside.cancel()
             instructions = self._machine.handle(event)
             log.debug("event %d (from %d) %s -> %s", number, cause, event, instructions)
             for instruction in instructions:
-                if isinstance(instruction, protocol.Leave):
+                if isinstance(instruction, state_machine.Leave):
                     return instruction.why
                 self._execute(instruction)
             if not self._machine.waits_for_task:
                 self._runner.cancel_spare_blender()
-            elif isinstance(event, protocol.TaskEnded):
+            elif isinstance(event, state_machine.TaskEnded):
                 self._runner.start_spare_blender()
 
-    def _execute(self, instruction: protocol.Action) -> None:
+    def _execute(self, instruction: state_machine.Action) -> None:
         match instruction:
-            case protocol.RunTask(task):
+            case state_machine.RunTask(task):
                 self._runner.run(task)
-            case protocol.PrepareTask(task):
+            case state_machine.PrepareTask(task):
                 self._runner.prepare(task)
-            case protocol.CancelTask():
+            case state_machine.CancelTask():
                 self._runner.cancel()
-            case protocol.AskForNextTask():
+            case state_machine.AskForNextTask():
                 self._tasks.create_task(self._send(instruction))
-            case protocol.StopMayRunPolling():
+            case state_machine.StopMayRunPolling():
                 _cancel(self._may_run_task)
-            case protocol.AskMayRun() | protocol.Wait(then=protocol.AskMayRun()):
+            case state_machine.AskMayRun() | state_machine.Wait(then=state_machine.AskMayRun()):
                 _cancel(self._may_run_task)
                 self._may_run_task = self._tasks.create_task(self._send(instruction))
             case _:
                 _cancel(self._request_task)
                 self._request_task = self._tasks.create_task(self._send(instruction))
 
-    async def _send(self, request: protocol.Request | protocol.Wait) -> None:
+    async def _send(self, request: state_machine.Request | state_machine.Wait) -> None:
         self._post(await self.requests.send(request))
 
 
 def _cancel(task: asyncio.Task[Any] | None) -> None:
     if task is not None:
         task.cancel()
+
+
+# --- Send the requests of the worker's state machine to the farm, and turn answers into events.
+
+_LONG_POLL_S: Final = 30
+
+
+class FarmRequests:
+    """The requests of one worker. `has_signed_on`: the farm has accepted it."""
+
+    def __init__(self, farm: WorkerClient, registration: Registration, runner: TaskRunner) -> None:
+        self._farm = farm
+        self._registration = registration
+        self._runner = runner
+        self._long_poll: asyncio.Timeout | None = None
+        self._has_just_registered = False
+        self.has_signed_on = False
+
+    def end_long_poll(self) -> None:
+        """Stop waiting for a task, as if the farm had answered that there is none."""
+        if self._long_poll is not None and not self._long_poll.expired():
+            self._long_poll.reschedule(0)
+
+    async def send(self, request: state_machine.Request | state_machine.Wait) -> Event:
+        """Send a request; return the event that answers it."""
+        if isinstance(request, state_machine.Wait):
+            # Spread the requests of all workers over time.
+            await asyncio.sleep(request.seconds * random.uniform(0.9, 1.1))  # noqa: S311 - no secret
+            request = request.then
+        if isinstance(
+            request,
+            (
+                state_machine.SignOn,
+                state_machine.FlushOutbox,
+                state_machine.ReportState,
+                state_machine.SignOff,
+            ),
+        ):
+            await self._runner.beside.finish()  # the farm would take these tasks from the worker
+        if not isinstance(request, state_machine.AskMayRun):  # else it would get their frames again
+            await self._runner.prepared.until_dropped()
+        try:
+            return await self._perform(request)
+        except FarmSaid as error:
+            is_unknown = isinstance(request, state_machine.SignOn) and error.answered == 403
+            if is_unknown and not self._has_just_registered:  # usual after `leave`
+                log.info("the farm does not know this worker, so it registers again")
+            else:
+                log.warning("%s: %d, %s", type(request).__name__, error.answered, error)
+            return state_machine.Failed(request, error.answered)
+        except FarmError as error:
+            is_silent = isinstance(error, FarmUnreachable)  # its advice is to start this very node
+            why = "the farm does not answer yet" if is_silent else error
+            log.info("%s: %s", type(request).__name__, why)
+            return state_machine.Failed(request, None)
+
+    async def _perform(self, request: state_machine.Request) -> Event:
+        match request:
+            case state_machine.Register():
+                await self._registration.register()
+                self._has_just_registered = True
+                return state_machine.Registered()
+            case state_machine.SignOn():
+                wanted = await self._registration.sign_on(programs := self._runner.programs)
+                await self._runner.giving_way.introduce()
+                self.has_signed_on, self._has_just_registered = True, False
+                return state_machine.SignedOn(
+                    wanted, is_outdated=programs is not self._runner.programs
+                )
+            case state_machine.FlushOutbox(limit_s):
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(limit_s):
+                        await self._runner.outbox.flush()
+                return state_machine.OutboxFlushed()
+            case state_machine.ReportState(state):
+                return await self._report_state(state)
+            case state_machine.AskForTask():
+                return await self._ask_for_task()
+            case state_machine.AskForNextTask(after):
+                return await self._ask_for_next_task(after)
+            case state_machine.AskForState():
+                return await self._farm.state(wait_s=_LONG_POLL_S)
+            case state_machine.AskMayRun(task):
+                answer, held = await self._farm.may_i_run(task, wait_s=_LONG_POLL_S)
+                return state_machine.MayRun(task, keep=answer.may_keep_running, held=held)
+            case state_machine.SignOff(limit_s):
+                await self._farm.sign_off(limit_s=limit_s)
+                return state_machine.SignedOff()
+            case _:
+                assert_never(request)
+
+    async def _report_state(self, state: State) -> Event:
+        if state is not State.AWAKE:  # people may need the memory
+            await self._runner.slot.resident_blender.close()
+        await self._farm.state_changed(state)
+        return state_machine.StateReported()
+
+    async def _ask_for_task(self) -> Event:
+        running = self._runner.beside.running
+        try:
+            async with asyncio.timeout(None) as self._long_poll:
+                answer = await self._farm.schedule_task(wait_s=_LONG_POLL_S, running=running)
+        except TimeoutError:  # by `end_long_poll`; the sign-on returns a task that was on its way
+            return NothingToDo(held=True)
+        finally:
+            self._long_poll = None
+        if isinstance(answer, AssignedTask) and answer.uuid in running:
+            return NothingToDo(held=False)  # an older manager gives the same task again
+        return answer
+
+    async def _ask_for_next_task(self, after: str) -> Event:
+        batch, is_early = self._runner.frames_at_once.batch, self._runner.is_rendering
+        task = await self._farm.next_task(after, batch, is_early=is_early)
+        if task is None:
+            return state_machine.NothingReserved(after)
+        return state_machine.NextTaskReserved(after, task)

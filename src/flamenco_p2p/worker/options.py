@@ -7,7 +7,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.task_file_provider import TaskFileProvider
+from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.worker.programs import Programs
 

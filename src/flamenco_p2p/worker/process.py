@@ -9,21 +9,36 @@ from __future__ import annotations
 
 import asyncio
 import codecs
+import logging
 import os
+import secrets
+import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
+from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, cast
 
+import msgspec
 import psutil
 
 from flamenco_p2p.clock import steady_s
-from flamenco_p2p.system_errors import file_error_text, forbids_programs
-from flamenco_p2p.worker.scratch_folders import scratch_variables
+from flamenco_p2p.system.disk import read_json, write_atomically
+from flamenco_p2p.system.errors import file_error_text, forbids_programs
+
+log = logging.getLogger(__name__)
 
 GRACE_S: Final = 0.3
 """Time for a cancelled program to end by itself before it is killed."""
@@ -409,3 +424,126 @@ else:
         except (ProcessLookupError, PermissionError):
             return False
         return True
+
+# --- A folder of its own for what a program puts aside while it runs.
+# Programs that are killed, such as an open Blender, never delete their temporary files. Over months
+# these would fill the disk.
+
+_PREFIX: Final = "flamenco-p2p-of-"  # followed by the id of the process that deletes the folder
+_VARIABLES: Final = ("TMPDIR", "TEMP", "TMP")
+_CLOCK_TOLERANCE_S: Final = 2.0
+
+
+@asynccontextmanager
+async def scratch_variables() -> AsyncIterator[Mapping[str, str]]:
+    """Yield environment variables that name a new folder; delete it at the end.
+
+    There are none if no folder can be created: most programs run without one.
+    """
+    try:
+        folder = await asyncio.to_thread(_create)
+    except OSError:
+        yield {}
+        return
+    try:
+        yield dict.fromkeys(_VARIABLES, folder)
+    finally:
+        await asyncio.to_thread(shutil.rmtree, folder, ignore_errors=True)
+
+
+@contextmanager
+def folder_of_this_process() -> Iterator[Path]:
+    """Yield a new folder, and delete it at the end; first delete what killed processes left.
+
+    Processes that are just ending may still write there. What they leave is deleted next time.
+    """
+    delete_abandoned()
+    prefix = f"{_PREFIX}{os.getpid()}-"
+    with tempfile.TemporaryDirectory(prefix=prefix, ignore_cleanup_errors=True) as folder:
+        yield Path(folder)
+
+
+def keep_file(file: Path) -> Path:
+    """Move a file out of a program's folder; return where it stays until this process deletes it.
+
+    Raises `OSError`. Blocks.
+    """
+    name = f"{_PREFIX}{os.getpid()}-{secrets.token_hex(8)}-{file.name}"
+    return Path(shutil.move(file, Path(tempfile.gettempdir(), name)))
+
+
+def delete_abandoned() -> None:
+    """Delete the files and folders of processes that were killed. Blocks."""
+    for path in Path(tempfile.gettempdir()).glob(f"{_PREFIX}*"):
+        owner = path.name.removeprefix(_PREFIX).partition("-")[0]
+        if owner.isdecimal() and _is_abandoned(path, int(owner)):
+            shutil.rmtree(path, ignore_errors=True)
+            with suppress(OSError):  # a folder is gone
+                path.unlink()
+
+
+def _create() -> str:
+    folder = tempfile.mkdtemp(prefix=f"{_PREFIX}{os.getpid()}-")
+    Path(folder).chmod(0o1777)  # as /tmp, because tasks may run with another user's rights
+    return folder
+
+
+def _is_abandoned(path: Path, owner: int) -> bool:
+    """Return whether the owner has ended. Its id may belong to a newer process meanwhile."""
+    try:
+        return psutil.Process(owner).create_time() > path.stat().st_ctime + _CLOCK_TOLERANCE_S
+    except psutil.NoSuchProcess:
+        return True
+    except (psutil.Error, OSError):
+        return False
+
+
+# --- Remember running programs on disk, so that a restart can end what a crash left.
+
+_NAME: Final = "running.json"
+
+
+class ProcessRegistry:
+    """The running programs. `add` and `remove` return at once; `save_changes` writes the file."""
+
+    def __init__(self, folder: Path) -> None:
+        self._path = folder / _NAME
+        self._alive: set[int] = set()
+        self._changed = asyncio.Event()
+
+    def add(self, pid: int) -> None:
+        """Add a running program."""
+        self._alive.add(pid)
+        self._changed.set()
+
+    def remove(self, pid: int) -> None:
+        """Remove a program that has ended."""
+        self._alive.discard(pid)
+        self._changed.set()
+
+    def pids(self) -> tuple[int, ...]:
+        """Return the ids of the running programs."""
+        return tuple(self._alive)
+
+    async def save_changes(self) -> None:
+        """Write the file whenever the running programs change, until cancelled."""
+        while True:
+            await self._changed.wait()
+            self._changed.clear()
+            try:
+                await asyncio.to_thread(self._write, sorted(self._alive))
+            except OSError as error:
+                log.warning("%s cannot be written: %s", self._path, error)
+
+    async def kill_orphans(self) -> None:
+        """End programs that a crashed worker left behind, and delete their temporary files."""
+        left = await asyncio.to_thread(read_json, self._path, list[tuple[int, float]], warns=True)
+        for pid in await kill_orphans(left or []):
+            log.info("ended process %d, which a previous run of this node had started", pid)
+        await asyncio.to_thread(delete_abandoned)
+        with suppress(OSError):
+            await asyncio.to_thread(self._path.unlink, missing_ok=True)
+
+    def _write(self, alive: list[int]) -> None:
+        identities = [identity for pid in alive if (identity := process_identity(pid))]
+        write_atomically(self._path, msgspec.json.encode(identities), private=True)

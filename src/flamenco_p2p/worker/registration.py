@@ -5,7 +5,10 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
+from pathlib import Path
+from typing import Final
 
+import msgspec
 import psutil
 from msgspec import UNSET, structs
 
@@ -13,8 +16,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.system.disk import read_json, write_atomically
 from flamenco_p2p.wire.blender_versions import InstalledBlender
-from flamenco_p2p.worker.credentials import Credentials, load_credentials, save_credentials
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs, format_version
 
@@ -86,3 +89,25 @@ class Registration:
             can_fetch=self._options.file_provider is not None,
         )
         return answer.status_requested
+
+
+# --- Save the worker's id in the farm, and the secret that proves it.
+
+_CREDENTIALS_FILE: Final = "credentials.json"
+
+
+class Credentials(msgspec.Struct, frozen=True):
+    """The worker's id in the farm, and the secret that proves it."""
+
+    worker: str
+    secret: str
+
+
+def load_credentials(folder: Path) -> Credentials | None:
+    """Return the saved credentials; None if there are none or if they cannot be read."""
+    return read_json(folder / _CREDENTIALS_FILE, Credentials, warns=True)
+
+
+def save_credentials(folder: Path, credentials: Credentials) -> None:
+    """Save credentials so that they survive a crash."""
+    write_atomically(folder / _CREDENTIALS_FILE, msgspec.json.encode(credentials), private=True)

@@ -16,28 +16,28 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from flamenco_p2p import __version__
-from flamenco_p2p.background import background
 from flamenco_p2p.config import Config, os_name, save_settings
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.farm.software import NO_MORE_PROGRAMS, MorePrograms
-from flamenco_p2p.farm.task_file_provider import TaskFileProvider
 from flamenco_p2p.farm.workers import TEMPORARY_MARK, UseSetting
+from flamenco_p2p.features.software.records import NO_MORE_PROGRAMS, MorePrograms
 from flamenco_p2p.presence.person import user_and_host
 from flamenco_p2p.presence.sensor import PresenceSensor
-from flamenco_p2p.rules.durations import parse_duration
 from flamenco_p2p.rules.settings.variables import VariableTable
-from flamenco_p2p.worker import oom_score
+from flamenco_p2p.rules.units import parse_duration
+from flamenco_p2p.system.background import background
+from flamenco_p2p.worker import memory_use
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.commands import CommandFailed
 from flamenco_p2p.worker.commands.blender import early_command_line
-from flamenco_p2p.worker.commands.program_runner import with_task_rights
+from flamenco_p2p.worker.commands.context import with_task_rights
 from flamenco_p2p.worker.giving_way import UseSettings
 from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs, find_programs
-from flamenco_p2p.worker.protocol import State
+from flamenco_p2p.worker.state_machine import State
 
 log = logging.getLogger(__name__)
 
@@ -80,7 +80,7 @@ class WorkerService:
 
     async def run(self) -> None:
         """Run the worker, from the search for programs to the sign-off."""
-        if self.config.oom_score_adjust >= 0 and not oom_score.IS_SUPPORTED:
+        if self.config.oom_score_adjust >= 0 and not memory_use.IS_SUPPORTED:
             log.warning("oom_score_adjust has no effect here: it is a setting for Linux")
         try:
             while (why := await self._run_worker()) is State.RESTART:

@@ -12,9 +12,10 @@ import pytest
 
 from blender_addon.core import find_node
 from blender_addon.core.find_node import Node, data_folders, own_node, recorded_program
-from flamenco_p2p import data_folder, node_search
-from flamenco_p2p.addon_archive import FOLDER, ORIGIN_FILE, addon_archive
+from flamenco_p2p import data_folder
 from flamenco_p2p.data_folder import DataFolder, default_folder
+from flamenco_p2p.distribution.addon_archive import FOLDER, ORIGIN_FILE, addon_archive
+from flamenco_p2p.system import node_search
 
 
 @pytest.mark.parametrize("chosen", ["", "XDG_DATA_HOME"])

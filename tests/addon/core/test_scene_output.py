@@ -15,7 +15,7 @@ from blender_addon.core.scene_output import (
     read_scene_output,
     with_node_outputs,
 )
-from flamenco_p2p.rules.frames import output_paths
+from flamenco_p2p.rules.frames import blender_arguments
 
 
 @pytest.mark.parametrize(
@@ -46,7 +46,7 @@ def test_the_frames_of_a_video_are_beside_it() -> None:
     )
     assert found.file_names([7, 5]) == {"shot_0001-0250.mkv": 5}
     assert found.shown_path == found.video
-    assert VIDEO_FRAMES == output_paths.VIDEO_FRAMES
+    assert VIDEO_FRAMES == blender_arguments.VIDEO_FRAMES
 
 
 def here(path: str) -> str:

@@ -12,9 +12,8 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.cluster.persistence import data_loss
-from flamenco_p2p.cluster.persistence.data_loss import NOTICE_FILE
-from flamenco_p2p.cluster.persistence.recovery import SNAPSHOT_FOLDER
+from flamenco_p2p.cluster.persistence import recovery
+from flamenco_p2p.cluster.persistence.recovery import NOTICE_FILE, SNAPSHOT_FOLDER
 from flamenco_p2p.config import Config
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.farm.errors import InternalError, NodeRestarting
@@ -132,7 +131,7 @@ def test_damaged_content_that_the_start_reads_is_repaired_by_a_restart(
 def test_the_farm_reports_damaged_and_restored_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(data_loss, "POLL_S", 0.05)
+    monkeypatch.setattr(recovery, "POLL_S", 0.05)
     jobs = farm_with_living_jobs(tmp_path)
     for name in ("farm.db", "raft.db"):
         (tmp_path / name).write_bytes(b"no database " * 500)
@@ -187,7 +186,7 @@ def test_a_damaged_row_is_repaired_when_it_is_read(tmp_path: Path) -> None:
 def test_a_damaged_member_copies_the_farm_from_the_others(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(data_loss, "POLL_S", 0.05)
+    monkeypatch.setattr(recovery, "POLL_S", 0.05)
     folder = tmp_path / "bert"
     apart: dict[str, Any] = {"solo": False, "discovery": False}
     with NodeInAThread(tmp_path / "anna", **apart) as anna, closing(Farm(anna.url)) as farm:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from click.testing import CliRunner
 
-from flamenco_p2p.cli import access
+from flamenco_p2p.features.lock import commands as access
 from tests.integration.locked.farms import locked_farm, until
 
 

@@ -19,7 +19,7 @@ import pytest
 
 from flamenco_p2p.api.operations.table import role_of
 from flamenco_p2p.config import PREFIX, SECRET_SETTINGS
-from flamenco_p2p.farm.access import Role
+from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS
 from tests.forked_nodes import start_process
 from tests.integration.api.node_in_a_thread import NodeInAThread
@@ -62,10 +62,10 @@ class Scene:
 
 @pytest.fixture
 def scene(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Scene]:
-    monkeypatch.setattr("flamenco_p2p.manager.provider.requests.PATIENCE_S", 0.0)
-    monkeypatch.setattr("flamenco_p2p.integrations.provider.requests.ROUND_S", 0.1)
+    monkeypatch.setattr("flamenco_p2p.features.provider.manager.PATIENCE_S", 0.0)
+    monkeypatch.setattr("flamenco_p2p.features.provider.service.ROUND_S", 0.1)
     monkeypatch.setattr("flamenco_p2p.integrations.notifier.BATCH_DELAY_S", 0.0)
-    monkeypatch.setattr("flamenco_p2p.integrations.hooks.runner._PROBLEM_AFTER_S", 0.0)
+    monkeypatch.setattr("flamenco_p2p.features.hooks.runner._PROBLEM_AFTER_S", 0.0)
     with ExitStack() as stack:
         stack.callback(os.umask, os.umask(0o022))
         node = stack.enter_context(NodeInAThread(tmp_path / "anna", name="anna"))

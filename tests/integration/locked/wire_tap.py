@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
-from flamenco_p2p.servers import between_connections
+from flamenco_p2p.system.sockets import between_connections
 
 
 @dataclass

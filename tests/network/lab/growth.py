@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from flamenco_p2p.cli.node.log_setup import MAX_LOG_FILES
-from flamenco_p2p.cluster.persistence.log_compaction import SNAPSHOT_AFTER_ENTRIES
+from flamenco_p2p.cluster.persistence.writer import SNAPSHOT_AFTER_ENTRIES
 from flamenco_p2p.rules.journal import MAX_ENTRIES
 from flamenco_p2p.store.snapshots import MAX_KEPT
 

@@ -18,24 +18,24 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 from PIL import Image
 
+from flamenco_p2p.api import peers
 from flamenco_p2p.api.files import artifacts
 from flamenco_p2p.api.jobs import tasks
 from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.peers import artifact_server
 from flamenco_p2p.api.request_context import FARM, Farm, responding
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import LastRendered
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_task_id, new_job_id
-from flamenco_p2p.files.artifacts.folder import ArtifactFolder
 from flamenco_p2p.files.artifacts.previews import Previews
-from flamenco_p2p.files.artifacts.store import ArtifactStore
+from flamenco_p2p.files.artifacts.store import ArtifactFolder, ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
-from flamenco_p2p.manager.files.artifact_replication import Member
-from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
-from flamenco_p2p.wire.files.artifact_replication import ARTIFACT_PATH, ARTIFACTS_PATH, ArtifactPart
-from flamenco_p2p.wire.files.artifact_urls import (
+from flamenco_p2p.manager.files.artifact_sync import ArtifactSync, Member
+from flamenco_p2p.wire.files.artifacts import (
+    ARTIFACT_PATH,
+    ARTIFACTS_PATH,
     PREVIEWS,
+    ArtifactPart,
     render_last_rendered,
     render_task_log_info,
 )
@@ -182,9 +182,9 @@ async def running(node: Node) -> AsyncIterator[None]:
             cluster=SimpleNamespace(is_member_address=lambda _: False),
         ),
     )
-    app.router.add_get(ARTIFACTS_PATH, artifact_server.list_parts)
-    app.router.add_post(ARTIFACTS_PATH, artifact_server.receive_pieces)
-    app.router.add_get(ARTIFACT_PATH, artifact_server.serve_part)
+    app.router.add_get(ARTIFACTS_PATH, peers.list_parts)
+    app.router.add_post(ARTIFACTS_PATH, peers.receive_pieces)
+    app.router.add_get(ARTIFACT_PATH, peers.serve_part)
     app.router.add_get("/job-files/{path:.+}", artifacts.serve_artifact)
     app.router.add_get("/tail/{task_id}", responding(tasks.fetch_task_log_tail))
     try:

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.response_cache import ResponseCache
+from flamenco_p2p.api.streaming import ResponseCache
 
 
 class Source:

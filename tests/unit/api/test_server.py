@@ -11,8 +11,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from flamenco_p2p.api.one_port import OnePortRunner
-from flamenco_p2p.api.server import HttpServer
+from flamenco_p2p.api.server import HttpServer, OnePortRunner
 
 
 @pytest.mark.parametrize(

@@ -10,12 +10,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from flamenco_p2p.autostart.entries import (
-    desktop_entry,
-    launchd_entry,
-    systemd_unit,
-    windows_task,
-)
+from flamenco_p2p.autostart.entries import desktop_entry, launchd_entry, systemd_unit, windows_task
 
 WORDS = ("--data-dir", 'D:\\a "b" & <c>', "$HOME %h")
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.cli.lookup import connected_node, find_job, find_task, task_names
+from flamenco_p2p.cli.farm_requests import connected_node, find_job, find_task, task_names
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.errors import FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient

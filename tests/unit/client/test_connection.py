@@ -12,7 +12,7 @@ from aiohttp.test_utils import TestServer
 
 from flamenco_p2p.client.connection import Connection, node_url
 from flamenco_p2p.client.errors import FarmUnreachable
-from flamenco_p2p.system_errors import connection_error_text
+from flamenco_p2p.system.errors import connection_error_text
 from tests.unit.certificates import self_signed
 
 

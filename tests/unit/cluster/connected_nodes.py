@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 
 from aiohttp import web
 
-from flamenco_p2p.cluster.network.peers import PeerInfo
+from flamenco_p2p.cluster.network.connection import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.farm.ids import FarmId, NodeId
 from flamenco_p2p.wire.cluster.peer_protocol import MAX_FRAME_BYTES, PATH, Greeting, StateHash

@@ -12,19 +12,18 @@ from typing import TypeVar
 from flamenco_p2p.cluster.persistence.recovery import RAFT_DB, SNAPSHOT_FOLDER, RecoveredState
 from flamenco_p2p.cluster.replication.consistency_check import ConsistencyCheck
 from flamenco_p2p.cluster.replication.replica import Replica
-from flamenco_p2p.cluster.snapshots.schedule import SnapshotSchedule
-from flamenco_p2p.cluster.snapshots.store import SnapshotStore
+from flamenco_p2p.cluster.snapshots import SnapshotSchedule, SnapshotStore
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.errors import FarmError, NotManager
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import JobId, NodeId, new_job_id
 from flamenco_p2p.farm.jobs import JobSpec
-from flamenco_p2p.farm.proposer import Applied
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import GenerationId, SnapshotMetadata
-from flamenco_p2p.store.reader_lock import ReaderLock
+from flamenco_p2p.store.database import ReaderLock
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.snapshots import FARM_DB, check_snapshot
 from flamenco_p2p.wire.cluster.peer_protocol import StateHash

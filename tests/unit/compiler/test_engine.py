@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.compiler.engine import ScriptError
+from flamenco_p2p.compiler.script_runner import ScriptError
 from tests.jobtypes.in_this_process import JOB_ID, compile_here, run, script, value
 
 

@@ -60,7 +60,7 @@ async def test_the_child_of_one_request_answers_the_next_one(
     compiler: JobCompiler, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await compiler.job_types()
-    monkeypatch.setattr("flamenco_p2p.compiler.runner_process.RunnerProcess.start", None)
+    monkeypatch.setattr("flamenco_p2p.compiler.job_compiler.RunnerProcess.start", None)
     assert await compiler.job_types()
 
 

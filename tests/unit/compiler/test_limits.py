@@ -10,11 +10,10 @@ from pathlib import Path
 import psutil
 import pytest
 
-from flamenco_p2p.compiler.engine import Engine, ScriptError
-from flamenco_p2p.compiler.job_compiler import JobCompiler, Limits, ScriptFailed
+from flamenco_p2p.compiler.job_compiler import JobCompiler, Limits, RunnerProcess, ScriptFailed
 from flamenco_p2p.compiler.job_types import Script
 from flamenco_p2p.compiler.messages import Describe, JobType, ListNames, StartUp
-from flamenco_p2p.compiler.runner_process import RunnerProcess
+from flamenco_p2p.compiler.script_runner import Engine, ScriptError
 from tests.jobtypes.in_this_process import SHIPPED, request
 from tests.unit.compiler.conftest import SOUND, names_of_tasks
 

@@ -9,7 +9,7 @@ import pytest
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.wire.jobs import jobs
 from flamenco_p2p.wire.json import BadBody
-from flamenco_p2p.wire.workers import tags, workers
+from flamenco_p2p.wire.workers import workers
 
 WORKER = {"secret": "x", "platform": "linux", "supported_task_types": [], "software_version": ""}
 JOB = {"type": "echo-sleep-test", "submitter_platform": "linux"}
@@ -17,7 +17,7 @@ PARSERS = {
     "job": lambda name: jobs.parse_submitted_job(json.dumps(JOB | {"name": name}).encode()),
     "worker": lambda name: workers.parse_registration(json.dumps(WORKER | {"name": name}).encode()),
     "sign-on": lambda name: workers.parse_sign_on(json.dumps(WORKER | {"name": name}).encode()),
-    "tag": lambda name: tags.parse_tag(json.dumps({"name": name}).encode()),
+    "tag": lambda name: workers.parse_tag(json.dumps({"name": name}).encode()),
     "wanted tag": lambda name: jobs.parse_job_tag_change(json.dumps({"name": name}).encode()),
 }
 

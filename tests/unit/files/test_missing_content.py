@@ -7,8 +7,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.files.blend_file import check_blend_file
-from flamenco_p2p.files.missing_content import missing_content, placeholder_of
+from flamenco_p2p.files.blend_file import check_blend_file, missing_content, placeholder_of
 
 LFS = b"version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n"
 

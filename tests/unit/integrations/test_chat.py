@@ -20,7 +20,7 @@ from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
 from flamenco_p2p.integrations.chat import ChatChannel
 from flamenco_p2p.integrations.notifier import DeliveryState, Notifier
-from flamenco_p2p.rules.notifications.messages import WELCOME_MESSAGE
+from flamenco_p2p.rules.notifications import WELCOME_MESSAGE
 from tests.unit.certificates import self_signed
 from tests.unit.integrations.notifying_node import speaking, until
 from tests.unit.loopback import served

@@ -20,8 +20,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.integrations import smtp
 from flamenco_p2p.integrations.mail import MailChannel
 from flamenco_p2p.integrations.notifier import DeliveryFailed, Notifier
-from flamenco_p2p.rules.notifications.mail_format import parse_mail_server
-from flamenco_p2p.rules.notifications.messages import WELCOME_MESSAGE
+from flamenco_p2p.rules.notifications import WELCOME_MESSAGE, parse_mail_server
 from tests.unit.certificates import self_signed
 from tests.unit.integrations.notifying_node import speaking, until
 from tests.unit.loopback import HOME

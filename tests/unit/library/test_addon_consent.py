@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.library.addon_consent import with_consent
-from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile, UsedAddon
+from flamenco_p2p.wire.jobs.submissions import BlenderProfile, UsedAddon
 
 
 def profile(*modules: str) -> BlenderProfile:

@@ -28,7 +28,7 @@ from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, Job, JobSpec
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
-from flamenco_p2p.files.artifacts.folder import ArtifactFolder
+from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.files.blobs.store import BlobStore

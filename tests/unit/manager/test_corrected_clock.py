@@ -8,7 +8,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.store.reads.task_history import TaskHistory
+from flamenco_p2p.store.reads.history import TaskHistory
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 AHEAD_MS = 2 * 60 * 60 * 1000

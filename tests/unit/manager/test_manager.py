@@ -9,11 +9,10 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.decisions import AnyDecision
+from flamenco_p2p.farm.decisions import AnyDecision, Applied
 from flamenco_p2p.farm.errors import Conflict, NotManager
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import FailTask
-from flamenco_p2p.farm.proposer import Applied
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once, small_farm

@@ -10,9 +10,9 @@ from msgspec import json
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import decisions as d
+from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.events import SettingsChanged
-from flamenco_p2p.farm.proposer import Applied
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.settings.farm_settings import encode_value
 from tests.unit.manager.small_farm import SmallFarm, small_farm

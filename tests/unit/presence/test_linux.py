@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from flamenco_p2p.presence.x11 import display_number, find_cookie
+from flamenco_p2p.presence.display_servers import display_number, find_cookie
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from flamenco_p2p import clock, hardware
+from flamenco_p2p import clock
 from flamenco_p2p.presence import other_load
 from flamenco_p2p.presence.other_load import (
     OtherLoad,
@@ -23,6 +23,7 @@ from flamenco_p2p.presence.other_load import (
     is_high,
     waiting_cores,
 )
+from flamenco_p2p.system import hardware
 
 NODE, BLENDER, TERMINAL, COMPILER, BUILD = 10, 11, 20, 21, 22
 

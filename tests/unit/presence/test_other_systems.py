@@ -7,8 +7,7 @@ import pytest
 from flamenco_p2p.presence import macos, windows
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.presence.windows import WindowsPresence, WindowsState
-from flamenco_p2p.rules.workers.machine_use import Presence
-from flamenco_p2p.rules.workers.unknown_use import UnknownUse
+from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
 
 AT_WORK = WindowsState(
     tick=600_000, last_input_tick=597_500, notifications=5, session=1, console=1, is_remote=False

@@ -4,8 +4,14 @@ from __future__ import annotations
 
 from msgspec import structs
 
-from flamenco_p2p.farm.hooks import Happening, HookEvent, HookProgress, JobProgress, Position
-from flamenco_p2p.rules import hooks as rules
+from flamenco_p2p.features.hooks import rules
+from flamenco_p2p.features.hooks.records import (
+    Happening,
+    HookEvent,
+    HookProgress,
+    JobProgress,
+    Position,
+)
 
 FIRST = (("first", 0),)
 PROGRESS = HookProgress(scanned=100, lineage=FIRST, since_ms=0, newest_ms=50_000)

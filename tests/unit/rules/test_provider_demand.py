@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.features.provider.rules import Demand, Waiting, demand_of
 from flamenco_p2p.rules.jobs.estimates import Pace
-from flamenco_p2p.rules.provider.demand import Demand, Waiting, demand_of
 from flamenco_p2p.rules.queue.forecast import Remaining
-from flamenco_p2p.rules.queue.seats import QueuedJob
+from flamenco_p2p.rules.queue.order import QueuedJob
 
 
 def job(

@@ -33,7 +33,7 @@ from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId, SnapshotMetadata
-from flamenco_p2p.store.applied_state import save_metadata
+from flamenco_p2p.store.applied_state import open_pinned, save_metadata, state_hash
 from flamenco_p2p.store.database import (
     last_write_wins,
     newest_level,
@@ -43,7 +43,6 @@ from flamenco_p2p.store.database import (
 )
 from flamenco_p2p.store.farm_state import DecisionResult, FarmState
 from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
-from flamenco_p2p.store.state_hash import open_pinned, state_hash
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 from tests.unit.store.new_tables import create_farm_tables
 

@@ -15,7 +15,6 @@ from msgspec import UNSET, structs
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.conditions import ConditionsChange, Link
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import (
     JOB_INPUTS,
@@ -35,7 +34,7 @@ from flamenco_p2p.farm.ids import (
     TagId,
     WorkerId,
 )
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender
+from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, ConditionsChange, Link
 from flamenco_p2p.farm.statuses import AttemptOutcome as How
 from flamenco_p2p.farm.statuses import DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule

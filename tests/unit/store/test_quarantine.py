@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p import disk
 from flamenco_p2p.store import quarantine
 from flamenco_p2p.store.quarantine import move_to_quarantine, prune, unused_name
+from flamenco_p2p.system import disk
 
 NOW_S = 1_700_000_000.0
 DAY_S = 86_400.0

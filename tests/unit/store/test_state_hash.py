@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 
-from flamenco_p2p.store import state_hash as module
-from flamenco_p2p.store.database import level_of, raise_level
-from flamenco_p2p.store.farm_state import FarmState
-from flamenco_p2p.store.state_hash import (
+from flamenco_p2p.store import applied_state as module
+from flamenco_p2p.store.applied_state import (
     DERIVED_COLUMNS,
     LOCAL_TABLES,
     hashes_conflict,
     open_pinned,
     state_hash,
 )
+from flamenco_p2p.store.database import level_of, raise_level
+from flamenco_p2p.store.farm_state import FarmState
 from tests.unit.store.in_memory_farm import FarmOnPaper, hash_at
 from tests.unit.store.random_history import MOVES, Move, RandomHistory
 from tests.unit.store.test_random_history import apply_moves, farm_with_history

@@ -7,9 +7,9 @@ import pytest
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob, place_results
 from flamenco_p2p.rules.files.checkout_layout import CheckoutLayout
-from flamenco_p2p.submit.awaited_jobs import awaited_settings
-from flamenco_p2p.submit.blend.awaited_files import AwaitedPaths
-from flamenco_p2p.submit.blend.findings import FileReference
+from flamenco_p2p.submit.blend.data_blocks import FileReference
+from flamenco_p2p.submit.blend.file_finder import AwaitedPaths
+from flamenco_p2p.submit.context import awaited_settings
 
 SHOT = AwaitedJob(id="", name="shot", root=b"/film/render", folders=("shot/today",))
 MADE = ("shot/today/0001.png", "shot/today/shot.mp4", "shot/today/passes/z1.exr")

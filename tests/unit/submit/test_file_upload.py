@@ -11,17 +11,16 @@ from threading import Event
 
 import pytest
 
-from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.manifests import manifest_files
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.store.local.digest_cache import DigestCache
+from flamenco_p2p.store.local.database import DigestCache
 from flamenco_p2p.submit import file_upload as module
 from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile
-from flamenco_p2p.submit.file_upload import BlendChanged, FileUpload
-from flamenco_p2p.submit.progress import Progress
+from flamenco_p2p.submit.file_upload import BlendChanged, FileUpload, Progress
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
+from flamenco_p2p.system.disk import delete_file
 from tests.unit.submit.free_disk import Disk
 
 LONG_AGO_NS = 1_600_000_000 * 10**9

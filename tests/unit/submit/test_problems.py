@@ -14,16 +14,14 @@ from blender_asset_tracer.blendfile.exceptions import BlendFileError
 
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend import dependencies, file_finder
-from flamenco_p2p.submit.blend.data_blocks import TextSlot
+from flamenco_p2p.submit.blend.data_blocks import FileReference, ReferenceKind, TextSlot
 from flamenco_p2p.submit.blend.dependencies import LARGE_BYTES, DependencyTracer, ResolvedReference
 from flamenco_p2p.submit.blend.file_references import READERS
-from flamenco_p2p.submit.blend.findings import FileReference, ReferenceKind
 from flamenco_p2p.submit.blend.scan import ScanResult
 from flamenco_p2p.submit.blend.scan_child import PathRewriting, folder_problems
 from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile
 from flamenco_p2p.submit.preflight import complete_scan
-from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
-from flamenco_p2p.wire.jobs.submissions import Problem
+from flamenco_p2p.wire.jobs.submissions import BlenderProfile, Problem
 
 
 class Shot:

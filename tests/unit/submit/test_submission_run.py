@@ -20,9 +20,8 @@ from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.rules.files.head_start import ExpectedJob
-from flamenco_p2p.store.local.digest_cache import DigestCache
-from flamenco_p2p.submit import preparation
+from flamenco_p2p.rules.files.placement import ExpectedJob
+from flamenco_p2p.store.local.database import DigestCache
 from flamenco_p2p.submit import submission_run as module
 from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
 from flamenco_p2p.submit.context import SubmissionContext
@@ -30,11 +29,7 @@ from flamenco_p2p.submit.file_upload import OnStored
 from flamenco_p2p.submit.preflight import preflight
 from flamenco_p2p.submit.submission_run import SubmissionRun
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
-from flamenco_p2p.wire.jobs.submissions import (
-    ExpectedSubmission,
-    PreflightWanted,
-    SubmissionWanted,
-)
+from flamenco_p2p.wire.jobs.submissions import ExpectedSubmission, PreflightWanted, SubmissionWanted
 from tests.unit.loopback import served
 from tests.unit.submit.free_disk import Disk
 
@@ -208,14 +203,14 @@ async def test_a_scene_is_scanned_once_unless_it_changes_after_its_announcement(
     monkeypatch.setattr(module, "scan_blend", scan)
     async with asyncio.TaskGroup() as group:
         submission_run._preparation = group.create_task(
-            preparation.prepare(ExpectedSubmission(blendfile=scene), context)
+            module.prepare(ExpectedSubmission(blendfile=scene), context)
         )
     if is_saved_again:
         await asyncio.to_thread(os.utime, scene, (1, 1))
     await submission_run.run()
     assert submission_run.view().state == "done"
     assert len(farm.jobs) == 1
-    assert len(scans) == (1 if is_saved_again else 0)
+    assert len(scans) == (2 if is_saved_again else 1)
 
 
 async def test_blender_starts_for_expected_and_begun_submissions_but_not_for_paused_jobs(
@@ -228,7 +223,7 @@ async def test_blender_starts_for_expected_and_begun_submissions_but_not_for_pau
 
     context = msgspec.structs.replace(context, start_blender=start)
     _, saved_by = await asyncio.to_thread(check_blend_file, Path(scene))
-    early = await preparation.prepare(ExpectedSubmission(blendfile=scene), context)
+    early = await module.prepare(ExpectedSubmission(blendfile=scene), context)
     before_and_after_scan = [(saved_by, DeviceNeed()), (saved_by, early.result.device)]
     assert started == before_and_after_scan
     for status, count in (("paused", 1), ("queued", 2)):
@@ -245,7 +240,7 @@ async def test_a_file_that_is_no_scene_is_not_prepared(
 ) -> None:
     notes = tmp_path / "notes.blend"
     notes.write_text("not a scene")
-    assert await preparation.prepare(ExpectedSubmission(blendfile=str(notes)), context) is None
+    assert await module.prepare(ExpectedSubmission(blendfile=str(notes)), context) is None
 
 
 async def test_stored_files_are_offered_before_the_job_exists(

@@ -20,16 +20,15 @@ from typing import cast
 from aiohttp import web
 
 from flamenco_p2p import clock
+from flamenco_p2p.api import peers
 from flamenco_p2p.api.files import outputs, transfer_status, uploads
 from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.peers import blob_server, shared_folders
 from flamenco_p2p.api.request_context import FARM, Farm, responding
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.files import Blob, Checkout
+from flamenco_p2p.farm.files import Blob, Checkout, TaskFilesRequest
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.farm.task_file_provider import TaskFilesRequest
 from flamenco_p2p.files.blobs.manifests import put_manifest
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
@@ -37,13 +36,13 @@ from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
-from flamenco_p2p.wire.files.peer_blobs import (
+from flamenco_p2p.wire.files.peers import (
     AVAILABILITY_PATH,
     BLOBS_PATH,
     BUNDLE_PATH,
     OFFER_PATH,
+    SHARED_FOLDER_PATH,
 )
-from flamenco_p2p.wire.files.shared_folders import SHARED_FOLDER_PATH
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -247,11 +246,11 @@ def _app_of(member: Member) -> web.Application:
             cluster=SimpleNamespace(is_member_address=lambda _: False),
         ),
     )
-    app.router.add_post(AVAILABILITY_PATH, blob_server.list_available_blobs)
-    app.router.add_get(SHARED_FOLDER_PATH, responding(shared_folders.view_shared_folder))
-    app.router.add_post(OFFER_PATH, blob_server.accept_offered_blobs)
-    app.router.add_post(BUNDLE_PATH, blob_server.serve_small_blobs)
-    app.router.add_get(f"{BLOBS_PATH}/{{sha}}/{{size}}", blob_server.serve_blob)
+    app.router.add_post(AVAILABILITY_PATH, peers.list_available_blobs)
+    app.router.add_get(SHARED_FOLDER_PATH, responding(peers.view_shared_folder))
+    app.router.add_post(OFFER_PATH, peers.accept_offered_blobs)
+    app.router.add_post(BUNDLE_PATH, peers.serve_small_blobs)
+    app.router.add_get(f"{BLOBS_PATH}/{{sha}}/{{size}}", peers.serve_blob)
     app.router.add_post("/api/p2p/v1/holdings", responding(transfer_status.report_file_locations))
     app.router.add_post("/api/p2p/v1/files/needed", responding(uploads.list_missing_files))
     app.router.add_post("/api/p2p/v1/files/{sha}/{size}", responding(uploads.upload_file))

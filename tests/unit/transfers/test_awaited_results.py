@@ -9,12 +9,12 @@ from collections.abc import Sequence
 import msgspec
 import pytest
 
-from flamenco_p2p.farm.conditions import Link
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, format_id
+from flamenco_p2p.farm.jobs import Link
 from flamenco_p2p.rules.files.awaited_results import LIST_PLACE, AwaitedFiles, saved_folders
-from flamenco_p2p.rules.queue.frame_gate import task_frames
+from flamenco_p2p.rules.queue.waiting import task_frames
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.transfers.retention import RetentionFinder
 from tests.unit.manager.queue.test_conditions import change
@@ -78,7 +78,7 @@ async def test_the_frames_of_the_job_before_are_read_only_once(
         read.append(name)
         return task_frames(name, commands)
 
-    monkeypatch.setattr("flamenco_p2p.store.reads.awaited_results.task_frames", frames)
+    monkeypatch.setattr("flamenco_p2p.store.reads.results.task_frames", frames)
     assert await frames_of_next_task(carl) == await frames_of_next_task(carl)
     assert read == ["render-1", "render-2", "comp-2", "comp-2"]
 

@@ -13,13 +13,13 @@ from typing import BinaryIO
 import pytest
 from aiohttp import web
 
-from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
 from flamenco_p2p.files.blobs.staging import StagingArea
-from flamenco_p2p.transfers import download, file_locations, multi_source_download, uploads
+from flamenco_p2p.system.disk import delete_file
+from flamenco_p2p.transfers import download, file_locations, uploads
 from flamenco_p2p.transfers.file_locations import NoSource
-from flamenco_p2p.wire.files import peer_blobs
+from flamenco_p2p.wire.files import peers
 from tests.unit.transfers.nodes_with_blobs import Node, nodes
 
 MIB = 1024 * 1024
@@ -58,7 +58,7 @@ async def test_a_download_cancelled_at_once_releases_its_space(
             begun.set()
             go_on.wait()
 
-    monkeypatch.setattr(multi_source_download, "PartialBlob", Slow)
+    monkeypatch.setattr(download, "PartialBlob", Slow)
     async with asyncio.TaskGroup() as group:
         fetching = group.create_task(bert.fetching.fetch([blob]))
         await asyncio.to_thread(begun.wait)
@@ -233,7 +233,7 @@ async def test_a_node_that_sends_wrong_bytes_is_reported_and_avoided(
 def small_parts(monkeypatch: pytest.MonkeyPatch) -> int:
     """Divide files into many parts."""
     size = MIB // 4
-    monkeypatch.setattr(peer_blobs, "PART_BYTES", size)
+    monkeypatch.setattr(peers, "PART_BYTES", size)
     return size
 
 

@@ -18,11 +18,11 @@ from flamenco_p2p.farm.ids import TagId, format_id
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, InstalledBlender, Takes
-from flamenco_p2p.rules.files.head_start import MIN_BYTES, ExpectedJob
-from flamenco_p2p.submit.expected_job import expected_job
+from flamenco_p2p.rules.files.placement import MIN_BYTES, ExpectedJob
+from flamenco_p2p.submit.submission_run import expected_job
 from flamenco_p2p.transfers import head_start
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
-from flamenco_p2p.wire.files.peer_blobs import OFFER_PATH, encode_blob_query
+from flamenco_p2p.wire.files.peers import OFFER_PATH, encode_blob_query
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm
 from tests.unit.transfers.farm_with_transfers import Member

@@ -7,9 +7,9 @@ import asyncio
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.transfers import replication
 from tests.unit.manager.small_farm import SmallFarm
 from tests.unit.transfers.farm_with_transfers import SCENE, Member

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.system.disk import delete_file
 from tests.unit.manager.small_farm import Task
 from tests.unit.transfers.farm_with_transfers import Member
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from flamenco_p2p.transfers.traffic import WINDOW_S, TransferRate
+from flamenco_p2p.transfers.file_locations import WINDOW_S, TransferRate
 from tests.unit.transfers.nodes_with_blobs import nodes
 
 

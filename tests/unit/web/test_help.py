@@ -6,9 +6,8 @@ import re
 
 import pytest
 
-from flamenco_p2p.api.pages.documents import documents
+from flamenco_p2p.api.pages.documentation import documents, search, stem
 from flamenco_p2p.api.pages.farm_page import FOLDER
-from flamenco_p2p.api.pages.help_search import search, stem
 
 
 @pytest.mark.parametrize(

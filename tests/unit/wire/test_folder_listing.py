@@ -6,12 +6,7 @@ import pytest
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.wire.files.folder_listing import (
-    FolderListing,
-    ListedFile,
-    decode_listing,
-    encode_listing,
-)
+from flamenco_p2p.wire.files.peers import FolderListing, ListedFile, decode_listing, encode_listing
 
 BLOB = Blob("a" * 64, 1)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from flamenco_p2p.worker.keep_awake import KeepAwake, inhibitors
+from flamenco_p2p.worker.giving_way import KeepAwake, inhibitors
 
 LIMIT_S = 30.0
 
@@ -86,7 +86,7 @@ async def test_a_program_that_is_refused_is_followed_by_the_next_one(tmp_path: P
 async def test_a_machine_that_may_only_stop_loginds_timer_says_what_to_set(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.worker.keep_awake.REFUSES_WITHIN_S", 0.05)
+    monkeypatch.setattr("flamenco_p2p.worker.giving_way.REFUSES_WITHIN_S", 0.05)
     keep_awake = KeepAwake([("sh", "-c", "cat", "--what=idle")])
     async with asyncio.TaskGroup() as group, asyncio.timeout(LIMIT_S):
         running = group.create_task(keep_awake.run())

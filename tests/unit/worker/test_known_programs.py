@@ -9,9 +9,14 @@ from pathlib import Path
 import platformdirs
 import pytest
 
-from flamenco_p2p.worker import program_cache, programs
-from flamenco_p2p.worker.program_cache import MAX_WRAPPER_BYTES, cache_version, cached_version
-from flamenco_p2p.worker.programs import BlenderProgram, probe_blender
+from flamenco_p2p.worker import programs
+from flamenco_p2p.worker.programs import (
+    MAX_WRAPPER_BYTES,
+    BlenderProgram,
+    cache_version,
+    cached_version,
+    probe_blender,
+)
 
 
 @pytest.fixture(autouse=True)
@@ -96,11 +101,11 @@ def test_the_answer_of_a_small_program_is_remembered_until_libraries_of_the_syst
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, beginning: bytes, known: str
 ) -> None:
     path, libraries = tmp_path / "ffmpeg", tmp_path / "ld.so.cache"
-    monkeypatch.setattr(program_cache, "_SYSTEM_PROGRAMS", str(tmp_path.resolve()))
-    monkeypatch.setattr(program_cache, "_SYSTEM_LIBRARIES", str(libraries))
+    monkeypatch.setattr(programs, "_SYSTEM_PROGRAMS", str(tmp_path.resolve()))
+    monkeypatch.setattr(programs, "_SYSTEM_LIBRARIES", str(libraries))
     path.write_bytes(beginning)
     libraries.touch()
-    program_cache.cache_answer(str(path), "mpeg4")
-    assert program_cache.cached_answer(str(path)) == known
+    programs.cache_answer(str(path), "mpeg4")
+    assert programs.cached_answer(str(path)) == known
     os.utime(libraries, (1, 1))
-    assert program_cache.cached_answer(str(path)) == ""
+    assert programs.cached_answer(str(path)) == ""

@@ -16,12 +16,13 @@ import psutil
 import pytest
 
 from flamenco_p2p.client.answers import AssignedTask
-from flamenco_p2p.worker import farm_requests, process
-from flamenco_p2p.worker.credentials import Credentials, load_credentials, save_credentials
+from flamenco_p2p.worker import loop as farm_requests
+from flamenco_p2p.worker import process
 from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from flamenco_p2p.worker.protocol import Event, State, StopRequested
+from flamenco_p2p.worker.registration import Credentials, load_credentials, save_credentials
+from flamenco_p2p.worker.state_machine import Event, State, StopRequested
 from tests.unit.worker.fake_manager import CUT, WORKER, FakeManager, serve_fake_manager
 
 PROGRAMS = Programs(blenders=(BlenderProgram((4, 2, 1), "installed", ("/b",), "/b"),))

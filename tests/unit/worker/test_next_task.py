@@ -11,9 +11,8 @@ from typing import Any
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.files import OutputFile
+from flamenco_p2p.farm.files import OutputFile, ReportProgress, TaskFilesRequest, TaskFolders
 from flamenco_p2p.farm.ids import TaskKey, format_id, format_task_id
-from flamenco_p2p.farm.task_file_provider import ReportProgress, TaskFilesRequest, TaskFolders
 from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs

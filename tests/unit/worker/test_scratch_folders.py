@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.scratch_folders import delete_abandoned, keep_file, scratch_variables
+from flamenco_p2p.worker.process import delete_abandoned, keep_file, scratch_variables
 
 CRASH = """
 import os, tempfile

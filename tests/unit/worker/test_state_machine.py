@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.client.answers import AssignedTask, NothingToDo, StateWanted
-from flamenco_p2p.worker.protocol import (
+from flamenco_p2p.worker.state_machine import (
     AskForNextTask,
     AskForState,
     AskForTask,
@@ -39,8 +39,8 @@ from flamenco_p2p.worker.protocol import (
     StopRequested,
     TaskEnded,
     Wait,
+    WorkerStateMachine,
 )
-from flamenco_p2p.worker.state_machine import WorkerStateMachine
 
 TASK = AssignedTask("task-1", "job-1", "render-1")
 NEXT = AssignedTask("task-2", "job-1", "render-2")

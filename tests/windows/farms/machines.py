@@ -16,7 +16,7 @@ from typing import Any
 import psutil
 from PIL import Image, ImageChops
 
-from flamenco_p2p.node_search import read_address
+from flamenco_p2p.system.node_search import read_address
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.integration.api.requests import eventually
 from tests.windows.wine import LIMIT_S, USER, Program, Windows

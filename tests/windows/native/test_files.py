@@ -17,13 +17,13 @@ import pytest
 
 from blender_addon.core.setting_values import worked_out
 from flamenco_p2p.data_folder import DataFolder
-from flamenco_p2p.disk import flush, replace
 from flamenco_p2p.files.blobs.checkouts import Checkouts
 from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
 from flamenco_p2p.files.output_folder import DiskNotMounted, Unwritable
 from flamenco_p2p.library.arguments import path_text
 from flamenco_p2p.library.script_submission import _request
 from flamenco_p2p.store.local.output_folders import OutputFolders
+from flamenco_p2p.system.disk import flush, replace
 from tests.unit.files.blobs.test_store import blob_of
 from tests.unit.files.blobs.test_workspaces import Disk, content
 from tests.unit.files.test_output_folder import OutputFolder

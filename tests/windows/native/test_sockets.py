@@ -13,7 +13,7 @@ import pytest
 from aiohttp import web
 
 from flamenco_p2p.api.server import HttpServer
-from flamenco_p2p.datagrams import listen
+from flamenco_p2p.system.sockets import listen
 
 NETNAME_DELETED, PORT_UNREACHABLE, NO_BUFFERS = 64, 1234, 10055
 

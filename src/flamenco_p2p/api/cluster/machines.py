@@ -8,35 +8,49 @@ from __future__ import annotations
 import asyncio
 import base64
 from functools import partial
-from typing import Final
+from typing import TYPE_CHECKING, Any, Final
 
 import aiohttp
 import msgspec
 from aiohttp import web
-from msgspec import UNSET
+from msgspec import UNSET, structs
 
-from flamenco_p2p import hardware
-from flamenco_p2p.api.cluster.load_history import COMMAND_LOCK, LOAD_HISTORY, NODE_CLIENT
-from flamenco_p2p.api.cluster.machine_use import own_worker, render_use
-from flamenco_p2p.api.cluster.other_nodes import COMMAND_TIMEOUT_S, forward_to_node, node_url
+from flamenco_p2p.api.cluster.other_nodes import (
+    COMMAND_LOCK,
+    COMMAND_TIMEOUT_S,
+    LOAD_HISTORY,
+    NODE_CLIENT,
+    forward_to_node,
+    node_url,
+)
 from flamenco_p2p.api.local_user import is_from_this_machine
-from flamenco_p2p.api.request_context import FARM, json_response
-from flamenco_p2p.api.response_cache import cached_json_response
+from flamenco_p2p.api.request_context import FARM, json_response, read_json, read_record
+from flamenco_p2p.api.streaming import cached_json_response
+from flamenco_p2p.autostart import switch
 from flamenco_p2p.data_folder import read_start_command
-from flamenco_p2p.farm.errors import InternalError, NotAllowed
+from flamenco_p2p.distribution.installation import setup_files
+from flamenco_p2p.farm.errors import Conflict, InternalError, NotAllowed, Refused
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.installation import setup_files
-from flamenco_p2p.wire.json import encode
+from flamenco_p2p.farm.workers import UseSetting
+from flamenco_p2p.rules.units import parse_duration
+from flamenco_p2p.system import hardware
+from flamenco_p2p.wire.farm_info import Autostart
+from flamenco_p2p.wire.json import decode, encode
 from flamenco_p2p.wire.workers.machines import (
     Examination,
     Machine,
     Machines,
     Said,
     TestFrame,
+    UseChange,
+    UseSettings,
     WorkerPicture,
 )
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender import render_check
+
+if TYPE_CHECKING:
+    from flamenco_p2p.worker.service import WorkerService
 
 MACHINE_PATH: Final = "/api/p2p/v1/node/machine"
 NODE_TIMEOUT_S: Final = 2.0
@@ -156,3 +170,81 @@ async def _remote_machine(app: web.Application, url: str, *, past: bool) -> Mach
             return msgspec.json.decode(await response.read(), type=Machine)
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError):
         return None  # it is off, or its version lacks this operation
+
+
+# --- Handlers for when a machine renders for others: settings that people change from any machine.
+
+
+async def fetch_use(request: web.Request) -> web.Response:
+    """GET /api/p2p/v1/nodes/{node_id}/use"""
+    if (url := node_url(request)) is not None:
+        return await forward_to_node(request, url)
+    return json_response(render_use(own_worker(request)))
+
+
+async def change_use(request: web.Request) -> web.Response:
+    """PUT /api/p2p/v1/nodes/{node_id}/use"""
+    if (url := node_url(request)) is not None:
+        return await forward_to_node(request, url)
+    values, worker = _parse_change(await read_json(request)), own_worker(request)
+    await worker.change_use(values)
+    return json_response(render_use(worker))
+
+
+def own_worker(request: web.Request) -> WorkerService:
+    """Return this machine's worker. Raises `Conflict`."""
+    if (worker := request.app[FARM].worker()) is None:
+        raise Conflict(
+            "This machine does not render.", remedy="Start its node without --no-worker."
+        )
+    return worker
+
+
+def _parse_change(body: bytes) -> dict[str, Any]:
+    """Return the new values. Raises `Refused`."""
+    change = decode(body, UseChange, "change")
+    if change.away_after is not UNSET:
+        try:
+            parse_duration(change.away_after)
+        except ValueError as error:
+            raise Refused(f"{error}.", remedy="Write a time such as 10m or 1h.") from error
+    return {name: value for name, value in structs.asdict(change).items() if value is not UNSET}
+
+
+def render_use(worker: WorkerService) -> UseSettings:
+    """Return when this machine renders for others."""
+    config = worker.config
+    return UseSettings(
+        use=UseSetting(config.use),
+        away_after=config.away_after,
+        render_on_battery=config.render_on_battery,
+    )
+
+
+# --- Handlers for the start of this machine's node at login; only for browsers on this machine.
+
+
+async def fetch_autostart(request: web.Request) -> Autostart:
+    """GET /api/p2p/v1/node/autostart"""
+    _require_this_machine(request)
+    return await asyncio.to_thread(switch.read_state)
+
+
+async def set_autostart(request: web.Request) -> Autostart:
+    """PUT /api/p2p/v1/node/autostart"""
+    _require_this_machine(request)
+    wanted = await read_record(request, Autostart, "setting")
+    if wanted.is_on:
+        data_dir = request.app[FARM].files.root.parent
+        await asyncio.to_thread(switch.switch_on, data_dir, at_boot=wanted.at_boot)
+    else:
+        await asyncio.to_thread(switch.switch_off)
+    return await asyncio.to_thread(switch.read_state)
+
+
+def _require_this_machine(request: web.Request) -> None:
+    if not is_from_this_machine(request):
+        raise NotAllowed(
+            "What a machine starts can only be changed on that machine.",
+            remedy="Open the page of its own node there.",
+        )

@@ -9,16 +9,23 @@ from typing import Final
 
 from aiohttp import web
 
-from flamenco_p2p import clock, networks
-from flamenco_p2p.api.local_user import is_from_this_machine, require_local_user
-from flamenco_p2p.api.middleware.read_only_visitors import failure_for
-from flamenco_p2p.api.own_user import is_own_user, is_proxied
+from flamenco_p2p import clock
+from flamenco_p2p.api.local_user import (
+    is_from_this_machine,
+    is_own_user,
+    is_proxied,
+    require_local_user,
+)
+from flamenco_p2p.api.middleware.network_access import failure_for
+from flamenco_p2p.api.operations.query_parameters import parse_number
 from flamenco_p2p.api.request_context import FARM, read_id, read_record, request_id
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView
-from flamenco_p2p.farm.errors import FarmError, NotAllowed
+from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id, parse_id
-from flamenco_p2p.rules.cluster.node_urls import why_unreachable
+from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
+from flamenco_p2p.system import networks
+from flamenco_p2p.system.errors import connection_error_text
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
 from flamenco_p2p.wire.farm_info import (
     Cluster,
@@ -28,6 +35,7 @@ from flamenco_p2p.wire.farm_info import (
     ManagerNode,
     Network,
     Networks,
+    Reach,
     StrangeFarm,
 )
 from flamenco_p2p.wire.json import rfc3339
@@ -175,3 +183,41 @@ async def forget_machine(request: web.Request) -> None:
     for key, machine in request.app[FARM].lock.access.machines.items():
         if machine.node == format_id(node):
             await request.app[FARM].manager.access.remove(key)
+
+
+# --- Tell the doctor on another machine whether this node can connect to it.
+# The node connects only to the address of the caller, so nobody can make it probe other machines.
+
+CONNECT_TIMEOUT_S: Final = 3.0
+_LARGEST_PORT: Final = 65535
+
+
+async def check_reachability(request: web.Request) -> Reach:
+    """GET /api/p2p/v1/doctor/reach?port=…[&host=…]
+
+    `host`, if given, must be the address of the caller.
+    """
+    caller = request.remote or ""
+    if request.query.get("host", caller) != caller:
+        raise NotAllowed(
+            f"This node connects only back to the caller, {caller}.",
+            remedy="Omit `host`, or send the request from that machine.",
+        )
+    port = parse_number(request.query.get("port", ""))
+    if not port or port > _LARGEST_PORT:
+        raise Refused(
+            "The `port` must be a number from 1 to 65535.", remedy="Example: `port=8080`."
+        )
+    return await _try_connect(caller, port)
+
+
+async def _try_connect(address: str, port: int) -> Reach:
+    try:
+        async with asyncio.timeout(CONNECT_TIMEOUT_S):
+            _, writer = await asyncio.open_connection(address, port)
+    except TimeoutError:
+        return Reach(address=address, reached=False, why="no answer")
+    except OSError as error:
+        return Reach(address=address, reached=False, why=connection_error_text(error))
+    writer.close()
+    return Reach(address=address, reached=True)

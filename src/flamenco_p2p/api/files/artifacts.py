@@ -1,4 +1,4 @@
-"""Serve task logs and previews, with support for ranges.
+"""Handlers for task logs, previews and thumbnails.
 
 A log consists of parts if several managers wrote it. The parts are served as one file.
 """
@@ -7,17 +7,41 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Final
 
 from aiohttp import hdrs, web
 
-from flamenco_p2p.api.request_context import CHUNK_BYTES, FARM, Farm
+from flamenco_p2p import clock
+from flamenco_p2p.api.request_context import (
+    CHUNK_BYTES,
+    FARM,
+    Farm,
+    empty_response,
+    job_in_path,
+    read_body,
+    read_record,
+    task_in_path_or_404,
+)
 from flamenco_p2p.api.streaming import FileResponse, range_response, requested_range
-from flamenco_p2p.farm.errors import Unknown
-from flamenco_p2p.farm.ids import UUID, AttemptId, JobId, TaskKey, parse_id, parse_task_id
-from flamenco_p2p.files.artifacts.attempt_logs import find_attempt
+from flamenco_p2p.api.workers.protocol import require_worker
+from flamenco_p2p.farm.errors import Refused, Unknown
+from flamenco_p2p.farm.ids import (
+    UUID,
+    AttemptId,
+    JobId,
+    TaskKey,
+    WorkerId,
+    format_id,
+    format_task_id,
+    parse_id,
+    parse_task_id,
+)
 from flamenco_p2p.files.artifacts.previews import to_ppm
+from flamenco_p2p.files.artifacts.task_logs import find_attempt
+from flamenco_p2p.rules.frames.blender_arguments import frame_in_name, frames_of_task
+from flamenco_p2p.wire.files import artifacts as wire
 
 ARTIFACT_PATH = re.compile(
     rf"job-(?P<start>[0-9a-f]{{4}})/(?P<job>{UUID})/"
@@ -121,3 +145,119 @@ def _read_chunks(
             while first < last and (chunk := file.read(min(CHUNK_BYTES, last - first))):
                 first += len(chunk)
                 yield chunk
+
+
+# --- Handlers for the thumbnails of frames: workers upload them, pages show them.
+
+MAX_NEWEST: Final = 1000
+_DIGITS: Final = re.compile(r"[0-9]{1,18}")
+_MAX_FRAME: Final = 2**32 - 1
+_MAGIC_BYTES: Final = {b"RIFF": "image/webp", b"\xff\xd8\xff": "image/jpeg"}
+
+
+@require_worker
+async def store_thumbnail(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+    """POST /api/p2p/v1/worker/task/{task_id}/stills/{digits}"""
+    task, _ = await farm.manager.job_control.task(task_in_path_or_404(request))
+    thumbnail = wire.NewThumbnail(
+        task=format_task_id(task.key),
+        digits=request.match_info["digits"],
+        picture=await read_body(request),
+    )
+    await _store(farm, worker, [(task.key, thumbnail)], {task.key: task.commands})
+    return empty_response(202)
+
+
+@require_worker
+async def store_thumbnails(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+    """POST /api/p2p/v1/worker/thumbnails"""
+    body = await read_record(request, wire.NewThumbnails, "list of thumbnails")
+    thumbnails = [
+        (key, one) for one in body.thumbnails if (key := parse_task_id(one.task)) is not None
+    ]
+    commands = await farm.reads.commands_of({key for key, _ in thumbnails})
+    await _store(farm, worker, [one for one in thumbnails if one[0] in commands], commands)
+    return empty_response(202)
+
+
+async def _store(
+    farm: Farm,
+    worker: WorkerId,
+    thumbnails: Sequence[tuple[TaskKey, wire.NewThumbnail]],
+    commands: Mapping[TaskKey, bytes],
+) -> None:
+    farm.manager.live_state.mark_seen(worker, clock.now_ms())
+    kept = []
+    for task, thumbnail in thumbnails:
+        if not _DIGITS.fullmatch(thumbnail.digits):
+            raise Refused("The file's name must end in a number.")
+        if _image_type(thumbnail.picture) is None:
+            raise Refused("Only JPEG and WebP pictures are accepted.", remedy="Convert it first.")
+        frame = frame_in_name(thumbnail.digits, frames_of_task(commands[task]))
+        if frame is None or frame > _MAX_FRAME:
+            continue
+        if not await farm.manager.second_attempts.keep_picture(
+            worker, task, frame, thumbnail.picture
+        ):
+            kept.append((task, frame, thumbnail.picture))
+    await farm.thumbnails.add_each(kept)
+    await farm.manager.frame_checks.add_each(kept, worker)
+
+
+def _image_type(picture: bytes) -> str | None:
+    return next((kind for magic, kind in _MAGIC_BYTES.items() if picture.startswith(magic)), None)
+
+
+async def fetch_newest_thumbnails(request: web.Request) -> wire.NewestStills:
+    """GET /api/p2p/v1/stills"""
+    by_job = await request.app[FARM].thumbnails.newest()
+    newest = sorted(by_job.items(), key=lambda one: -one[1].at_ms)[:MAX_NEWEST]
+    return wire.NewestStills(
+        stills=[
+            wire.NewestStill(job_id=format_id(job), frame=one.frame, task=one.task, at=one.at_ms)
+            for job, one in newest
+        ]
+    )
+
+
+async def fetch_job_thumbnails(request: web.Request) -> wire.JobStills:
+    """GET /api/p2p/v1/jobs/{job_id}/stills"""
+    farm, job = request.app[FARM], job_in_path(request)
+    await farm.artifact_replication.fetch_thumbnails(job)
+    found = await farm.thumbnails.of_job(job)
+    return wire.JobStills(stills=[wire.Still(*one) for one in found])
+
+
+async def fetch_doubtful_frames(request: web.Request) -> wire.DoubtfulFrames:
+    """GET /api/p2p/v1/jobs/{job_id}/doubtful-frames"""
+    farm, job = request.app[FARM], job_in_path(request)
+    await farm.artifact_replication.fetch_thumbnails(job)
+    faults = await farm.manager.frame_checks.faults(job)
+    found = [wire.DoubtfulFrame(frame=frame, fault=fault) for frame, fault in faults.items()]
+    return wire.DoubtfulFrames(frames=found)
+
+
+async def fetch_thumbnail(request: web.Request) -> web.Response:
+    """GET /api/p2p/v1/jobs/{job_id}/stills/{frame}
+
+    With `?at=…`, the picture at this address never changes, so that browsers can cache it.
+    """
+    farm, job = request.app[FARM], job_in_path(request)
+    frame = request.match_info["frame"]
+    picture = None
+    if (
+        _DIGITS.fullmatch(frame)
+        and (picture := await farm.thumbnails.read(job, int(frame))) is None
+    ):
+        await farm.artifact_replication.fetch_thumbnails(job)
+        picture = await farm.thumbnails.read(job, int(frame))
+    if not picture or (content_type := _image_type(picture)) is None:
+        raise Unknown("There is no picture of this frame.")
+    cache_control = "private, max-age=604800, immutable" if "at" in request.query else "no-cache"
+    return web.Response(
+        body=picture,
+        headers={
+            hdrs.CONTENT_TYPE: content_type, hdrs.CACHE_CONTROL: cache_control,
+            "X-Content-Type-Options": "nosniff",
+        },
+    )  # fmt: skip

@@ -33,11 +33,16 @@ from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable,
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskState
-from flamenco_p2p.rules.frames.blender_arguments import frames_of_task, render_commands_of_task
-from flamenco_p2p.rules.frames.output_paths import expected_image_paths, is_image, is_video
+from flamenco_p2p.rules.frames.blender_arguments import (
+    expected_image_paths,
+    frames_of_task,
+    is_image,
+    is_video,
+    render_commands_of_task,
+)
 from flamenco_p2p.rules.frames.overrides import view_overrides
 from flamenco_p2p.rules.frames.video_inputs import VIDEO_COMMAND
-from flamenco_p2p.wire.files.thumbnails import Picture, Pictures
+from flamenco_p2p.wire.files.artifacts import Picture, Pictures
 from flamenco_p2p.worker.blender.picture_conversion import Conversion, convert
 from flamenco_p2p.worker.programs import BlenderProgram, find_blenders
 

@@ -1,17 +1,37 @@
-"""Handlers for job files from machines without a node: a node stores the files for them."""
+"""Handlers for uploads of job files: from machines without a node, and from Flamenco's add-on."""
 
 from __future__ import annotations
 
 import asyncio
+import binascii
+from collections import deque
+from collections.abc import AsyncIterator
+from email.errors import MessageError
+from email.header import decode_header, make_header
 from itertools import filterfalse
+from typing import Final, TypeVar
 
+import msgspec
 from aiohttp import web
 
-from flamenco_p2p.api.request_context import FARM, blob_in_path, iter_body, read_record
+from flamenco_p2p.api.request_context import (
+    FARM,
+    blob_in_path,
+    empty_response,
+    iter_body,
+    read_record,
+    request_id,
+    require_json,
+)
+from flamenco_p2p.api.streaming import stream_json_list
+from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.files.blobs.store import ContentMismatch
 from flamenco_p2p.transfers.disk_cache import DiskCache, DiskShareFull
-from flamenco_p2p.wire.files.client_uploads import (
+from flamenco_p2p.wire.files import uploads as wire
+from flamenco_p2p.wire.files.uploads import (
+    FileListReader,
     GivenFiles,
     NeededFiles,
     to_blobs,
@@ -43,3 +63,100 @@ async def upload_file(request: web.Request) -> None:
     farm, blob = request.app[FARM], blob_in_path(request)
     farm.transfers.disk_cache.retention.keep_offered([blob])
     await farm.blobs.put(blob, iter_body(request))
+
+
+# --- Handlers for the file uploads of Flamenco's add-on (Shaman).
+# Lists and files are processed while they arrive.
+
+T = TypeVar("T", bound=msgspec.Struct)
+
+READ_BYTES: Final = 16 * 1024  # of a list between two breaks: about a millisecond of work
+ITEMS_PER_TURN: Final = 500
+UPLOAD_PAUSE_S: Final = 600.0  # longest time between two requests of an upload
+BOOLEAN_VALUES: Final = frozenset(
+    ("1", "t", "T", "TRUE", "true", "True", "0", "f", "F", "FALSE", "false", "False")
+)
+CAN_DEFER: Final = "X-Shaman-Can-Defer-Upload"
+FILE_NAME: Final = "X-Shaman-Original-Filename"
+
+
+async def checkout_requirements(request: web.Request) -> web.StreamResponse:
+    """POST /api/v3/shaman/checkout/requirements"""
+    _keep_upload(request)
+    shaman = request.app[FARM].manager.shaman
+    await shaman.require_available()
+    seen: set[Blob] = set()
+    reader = FileListReader(wire.ShamanRequirementsRequest, "list of files")
+    missing: deque[wire.ShamanFileSpecWithStatus] = deque()
+    async for files in _read_files(request, reader):
+        missing += await shaman.lacking(files, seen)
+    return await stream_json_list(request, "files", _encode_files(missing))
+
+
+async def _encode_files(files: deque[wire.ShamanFileSpecWithStatus]) -> AsyncIterator[bytes]:
+    while files:  # freeing 100,000 of them at once would block the event loop
+        yield msgspec.json.encode(files.popleft())
+        if len(files) % ITEMS_PER_TURN == 0:
+            await asyncio.sleep(0)
+
+
+async def checkout(request: web.Request) -> wire.ShamanCheckoutResult:
+    """POST /api/v3/shaman/checkout/create"""
+    shaman = request.app[FARM].manager.shaman
+    reader = FileListReader(wire.ShamanCheckout, "checkout")
+    files = deque([file async for file in _read_files(request, reader)])
+    path = await shaman.create_checkout(reader.close()[0].checkoutPath, files, request_id(request))
+    return wire.ShamanCheckoutResult(checkoutPath=path)
+
+
+async def _read_files(
+    request: web.Request, reader: FileListReader[T]
+) -> AsyncIterator[list[wire.ShamanFileSpec]]:
+    """Yield the files of a list in batches, and let other requests run in between."""
+    require_json(request)
+    async for chunk in iter_body(request, READ_BYTES):
+        if files := reader.feed(chunk):
+            yield files
+        await asyncio.sleep(0)
+    if files := reader.close()[1]:
+        yield files
+
+
+async def file_store_check(request: web.Request) -> wire.ShamanSingleFileStatus:
+    """GET /api/v3/shaman/files/{checksum}/{filesize}"""
+    status = await request.app[FARM].manager.shaman.status(blob_in_path(request))
+    return wire.ShamanSingleFileStatus(status=status)
+
+
+async def file_store(request: web.Request) -> web.Response:
+    """POST /api/v3/shaman/files/{checksum}/{filesize}"""
+    blob = blob_in_path(request)
+    _keep_upload(request)
+    _check_headers(request)
+    if request.content_length not in (None, blob.size):
+        raise ContentMismatch(
+            f"The request has {request.content_length} bytes, but the file has {blob.size}.",
+            remedy="The file may have changed; submit the job again.",
+        )
+    body = iter_body(request)
+    if await request.app[FARM].manager.shaman.put(blob, body):
+        return empty_response(200)
+    return web.Response(status=208, content_type="text/plain", charset="UTF-8")
+
+
+def _keep_upload(request: web.Request) -> None:
+    """Keep files of uploads: they arrive one after the other, and their checkout comes last."""
+    request.app[FARM].transfers.disk_cache.retention.expect_upload(grace_s=UPLOAD_PAUSE_S)
+
+
+def _check_headers(request: web.Request) -> None:
+    """Raise `Refused` for headers that Flamenco's manager refuses. Uploads are never deferred."""
+    defer = request.headers.getall(CAN_DEFER, [])
+    if len(defer) > 1 or not BOOLEAN_VALUES.issuperset(defer):
+        raise Refused(f"{CAN_DEFER} is neither true nor false.", remedy="Send `true` or `false`.")
+    try:
+        str(make_header(decode_header(request.headers.get(FILE_NAME, ""))))
+    except (LookupError, UnicodeError, MessageError, binascii.Error):
+        raise Refused(
+            f"{FILE_NAME} cannot be read.", remedy="Encode it in UTF-8, as in RFC 2047."
+        ) from None

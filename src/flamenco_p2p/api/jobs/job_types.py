@@ -13,7 +13,7 @@ from flamenco_p2p.api.request_context import FARM, read_json
 from flamenco_p2p.compiler.messages import CompileRequest, JobType
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.manager.jobs.rerendering import decode_tasks
-from flamenco_p2p.wire.jobs import job_type_trials as wire
+from flamenco_p2p.wire.jobs import job_types as wire
 
 MAX_SHOWN_TASKS: Final = 100
 

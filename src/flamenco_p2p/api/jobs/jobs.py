@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from typing import Final
 
 import msgspec
 from aiohttp import web
 from msgspec import UNSET, Raw
 
-from flamenco_p2p.api.operations.query_parameters import read_job_query
+from flamenco_p2p.api.operations.query_parameters import parse_number, read_job_query
 from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
@@ -21,7 +22,7 @@ from flamenco_p2p.api.request_context import (
     suppress_if_resent,
 )
 from flamenco_p2p.api.streaming import stream_json_list
-from flamenco_p2p.compiler.errors import UnknownJobType
+from flamenco_p2p.compiler.job_compiler import UnknownJobType
 from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, format_task_id, parse_id
 from flamenco_p2p.farm.jobs import Job, JobSpec
@@ -29,12 +30,17 @@ from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.manager.jobs.control import NoSuchTag
 from flamenco_p2p.manager.jobs.submission import Submission
 from flamenco_p2p.rules.frames.overrides import check_overrides
-from flamenco_p2p.rules.jobs.actions import initial_state
+from flamenco_p2p.rules.jobs.status import initial_state
 from flamenco_p2p.wire.farm_info import AvailableJobTypes
-from flamenco_p2p.wire.files.artifact_urls import JobLastRenderedImageInfo, render_last_rendered
+from flamenco_p2p.wire.files.artifacts import JobLastRenderedImageInfo, render_last_rendered
 from flamenco_p2p.wire.files.transferred_files import parse_checkout
 from flamenco_p2p.wire.jobs import jobs as wire
-from flamenco_p2p.wire.jobs.conditions import read_conditions
+from flamenco_p2p.wire.jobs.jobs import (
+    JobOutlook,
+    parse_conditions_change,
+    read_conditions,
+    render_outlook,
+)
 from flamenco_p2p.wire.json import encode
 
 PAGE_SIZE = 100
@@ -336,3 +342,33 @@ async def rerender_frames(request: web.Request) -> wire.FramesAskedFor:
     return wire.FramesAskedFor(
         requeued=[*map(format_task_id, requeued)], added=[*map(format_task_id, added)]
     )
+
+
+# --- Handlers for a job's place in the queue: its conditions, and what another priority would do.
+
+MAX_PRIORITY: Final = 100
+
+
+async def set_conditions(request: web.Request) -> None:
+    """POST /api/p2p/v1/jobs/{job_id}/conditions"""
+    change = parse_conditions_change(await read_json(request))
+    changes = request.app[FARM].manager.condition_changes
+    await changes.change(job_in_path(request), change, request_id(request))
+
+
+async def continue_anyway(request: web.Request) -> None:
+    """POST /api/p2p/v1/jobs/{job_id}/continue"""
+    changes = request.app[FARM].manager.condition_changes
+    await changes.continue_anyway(job_in_path(request), request_id(request))
+
+
+async def fetch_priority_outlook(request: web.Request) -> JobOutlook:
+    """GET /api/p2p/v1/jobs/{job_id}/outlook?priority=…"""
+    manager = request.app[FARM].manager
+    job = await manager.job_control.job(job_in_path(request))
+    priority = job.priority
+    if "priority" in request.query:
+        if (wanted := parse_number(request.query["priority"])) is None or wanted > MAX_PRIORITY:
+            raise Refused(f"The `priority` must be a number from 0 to {MAX_PRIORITY}.")
+        priority = wanted
+    return render_outlook(await manager.forecast.with_priority(job, priority))

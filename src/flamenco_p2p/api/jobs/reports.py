@@ -18,19 +18,23 @@ from flamenco_p2p.api.request_context import (
     read_id,
     task_in_path,
 )
-from flamenco_p2p.api.response_cache import cached_json_response
+from flamenco_p2p.api.streaming import cached_json_response
 from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import AttemptId, format_id
-from flamenco_p2p.files.artifacts.log_search import search_logs
+from flamenco_p2p.features.software.service import with_causes
+from flamenco_p2p.files.artifacts.task_logs import search_logs
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.rules.workers.timeline import TIMELINE_SLOTS
-from flamenco_p2p.software.obstacles import with_causes
-from flamenco_p2p.wire.files.artifact_urls import SaidInLogs
+from flamenco_p2p.wire.files.artifacts import SaidInLogs
 from flamenco_p2p.wire.jobs import job_reports as wire
-from flamenco_p2p.wire.jobs.attempts import JobErrors, TaskAttempts, render_attempts, render_errors
+from flamenco_p2p.wire.jobs.job_reports import (
+    JobErrors,
+    TaskAttempts,
+    render_attempts,
+    render_errors,
+)
 from flamenco_p2p.wire.json import encode
-from flamenco_p2p.wire.workers.running_tasks import RunningTasks
-from flamenco_p2p.wire.workers.timeline import render_timeline
+from flamenco_p2p.wire.workers.machines import RunningTasks, render_timeline
 
 MAX_HOURS: Final = 24 * 31
 FUTURE_FRACTION: Final = 1 / 6

@@ -22,10 +22,10 @@ from flamenco_p2p.api.request_context import (
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.files.existing_output import existing_output
 from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
-from flamenco_p2p.submit import scene_questions
+from flamenco_p2p.submit import submissions as scene_questions
 from flamenco_p2p.submit.preflight import preflight as run_preflight
 from flamenco_p2p.submit.submissions import Submissions
-from flamenco_p2p.wire.files.existing_output import ExistingOutput, ExistingOutputWanted
+from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
 from flamenco_p2p.wire.jobs.submissions import (
     ExpectedSubmission,
     Preflight,

@@ -23,10 +23,10 @@ from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, JobId, TaskKey, WorkerId, format_task_id
 from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.manager.context import find_task
 from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.lookup import find_task
 from flamenco_p2p.store.reads.lists import ListedTask, TaskQuery
-from flamenco_p2p.wire.files.artifact_urls import TaskLogInfo, render_task_log_info
+from flamenco_p2p.wire.files.artifacts import TaskLogInfo, render_task_log_info
 from flamenco_p2p.wire.jobs import tasks as wire
 from flamenco_p2p.wire.json import encode, rfc3339
 

@@ -1,4 +1,4 @@
-"""Decide which machines may use the API.
+"""Decide which machines and web pages may use the API, and which may only read.
 
 Allowed are this machine, its networks, those of the farm's members, and those in the setting
 `callers`. The request must address this machine by one of its names, and must not come from a page
@@ -7,20 +7,29 @@ of another site. The nodes of a locked farm, and those with a code for it, may b
 
 from __future__ import annotations
 
+import asyncio
 import ipaddress
-from collections.abc import Callable
+import socket
+from collections.abc import Callable, Mapping
+from functools import lru_cache
+from typing import Final
 from urllib.parse import urlsplit
 
-from aiohttp import web
+import msgspec
+from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
-from flamenco_p2p.api.middleware.cross_origin import CrossOriginPolicy
-from flamenco_p2p.api.middleware.host_names import HostNames
-from flamenco_p2p.api.request_context import caller_of
+from flamenco_p2p import clock
+from flamenco_p2p.api.local_user import has_valid_token
+from flamenco_p2p.api.operations.table import OPERATIONS
+from flamenco_p2p.api.request_context import Farm, caller_of, context_of
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.farm.errors import NotAllowed
+from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.networks import Networks
+from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
+from flamenco_p2p.rules.secrets import without_quotes
+from flamenco_p2p.system.networks import Networks
 
 
 class NetworkAccess:
@@ -93,3 +102,276 @@ def network_access_middleware(
         return await handler(request)
 
     return check_access
+
+
+# --- Decide whether the header `Host` of a request names this machine.
+# This prevents DNS rebinding: a page whose domain points at this machine sends that domain, and its
+# browser lets it read the responses. Only browsers can be misled in this way, and only with a
+# domain that anybody can register.
+
+LOOKUP_TIMEOUT_S: Final = 5.0
+REMEMBER_S: Final = 3600.0
+MAX_ALIASES: Final = 100
+
+# The Internet has no such domains: RFC 6761, 6762 (with appendix G) and 8375.
+_PRIVATE_DOMAINS: Final = (
+    *(".local", ".localhost", ".localdomain", ".home.arpa", ".internal", ".intranet"),
+    *(".private", ".corp", ".home", ".lan"),
+)
+# A page can change some of them, but it cannot make its browser leave out all.
+_HEADERS_OF_BROWSERS: Final = ("Origin", "Referer", "Sec-Fetch-Site", "Accept-Language")
+
+
+@lru_cache(maxsize=100)
+def is_local_host_name(host: str, names: frozenset[str]) -> bool:
+    """Return whether a Host header names a machine of this network, not a site on the Internet."""
+    name = _name_in(host)
+    try:
+        ipaddress.ip_address(name.partition("%")[0])
+    except ValueError:
+        return "." not in name or name.endswith(_PRIVATE_DOMAINS) or name in names
+    return True
+
+
+def is_from_browser(headers: Mapping[str, str]) -> bool:
+    """Return whether a request may come from a web page."""
+    return any(name in headers for name in _HEADERS_OF_BROWSERS) or headers.get(
+        "User-Agent", ""
+    ).startswith("Mozilla/")
+
+
+class HostNames:
+    """The names of this machine.
+
+    `names`: those that it knows, in lower case. `is_own`: whether an IP address belongs to it.
+    """
+
+    def __init__(self, names: frozenset[str], is_own: Callable[[str], bool]) -> None:
+        self._names = names
+        self._is_own = is_own
+        self._resolved_s: dict[str, float] = {}
+
+    async def accepts(self, host: str, headers: Mapping[str, str]) -> bool:
+        """Return whether a request means this machine. Programs may use any alias of it."""
+        if is_local_host_name(host, self._names):
+            return True
+        return not is_from_browser(headers) and await self._is_alias(_name_in(host))
+
+    async def _is_alias(self, name: str) -> bool:
+        now_s, resolved_s = clock.steady_s(), self._resolved_s.get(name)
+        if resolved_s is not None and now_s - resolved_s < REMEMBER_S:
+            return True
+        try:
+            async with asyncio.timeout(LOOKUP_TIMEOUT_S):
+                found = await asyncio.get_running_loop().getaddrinfo(
+                    name, None, type=socket.SOCK_STREAM
+                )
+        except (OSError, ValueError):
+            # Flamenco's worker ends when it is refused, so it must outlast a silent name server.
+            is_alias = resolved_s is not None
+        else:
+            addresses = [str(where[0]).partition("%")[0] for *_, where in found]
+            is_alias = any(self._is_own(one) or one.startswith("127.") for one in addresses)
+        self._resolved_s.pop(name, None)
+        if is_alias and len(self._resolved_s) < MAX_ALIASES:
+            self._resolved_s[name] = now_s
+        return is_alias
+
+
+def _name_in(host: str) -> str:
+    name = host if host.endswith("]") else host.rsplit(":", 1)[0]
+    return name.strip("[]").rstrip(".").lower()
+
+
+# --- Recognise requests from web pages of other sites, and answer OPTIONS requests.
+# `CrossOriginPolicy` applies to every route, WebSockets and event streams included. As in Flamenco,
+# only pages of its web developers may use the API from another origin: those from port 8081 of this
+# machine.
+
+SAFE_METHODS: Final = frozenset({hdrs.METH_GET, hdrs.METH_HEAD, hdrs.METH_OPTIONS})
+CROSS_ORIGIN_ROUTES: Final = frozenset({"getVersion"})
+"""Routes that pages of all sites may request, without reading the response. The farm's page uses
+them to find another node when its own node is off."""
+
+_DEV_SERVER_PORT: Final = 8081
+_ALLOWED_METHODS: Final = "POST,GET,OPTIONS,PUT,DELETE"
+_ALLOWED_HEADERS: Final = (
+    "Accept,Accept-Encoding,Accept-Language,Authorization,Cache-Control,Content-Language,"
+    "Content-Length,Content-Type,Idempotency-Key,Origin,Prefer,X-CSRF-Token,X-Requested-With"
+)
+_DEFAULT_PORTS: Final = {"http": ":80", "https": ":443"}
+_SEC_FETCH_SITE: Final = "Sec-Fetch-Site"
+_SEC_FETCH_MODE: Final = "Sec-Fetch-Mode"
+_SEC_FETCH_DEST: Final = "Sec-Fetch-Dest"
+_RESOURCE_POLICY: Final = "Cross-Origin-Resource-Policy"
+
+
+class CrossOriginPolicy:
+    """Tells the farm's own page from pages of other sites.
+
+    `names`: the names of this machine, in lower case. Browsers send `Origin` with each WebSocket,
+    each write and each event stream of another site. They send `Sec-Fetch-Site` with every request,
+    but only over HTTPS or on the same machine. Requests for pictures and scripts over plain HTTP
+    have neither header, so the response forbids the browser to use it on another site.
+    """
+
+    def __init__(self, networks: Networks, names: frozenset[str]) -> None:
+        self._networks = networks
+        self._names = names
+
+    def is_cross_site(self, request: web.Request) -> bool:
+        """Return whether a page of another site sends a request; followed links do not count."""
+        headers = request.headers
+        if self._is_dev_server(headers.get(hdrs.ORIGIN) or headers.get(hdrs.REFERER, "")):
+            return False
+        origin, site = headers.get(hdrs.ORIGIN), headers.get(_SEC_FETCH_SITE, "none")
+        if site in ("none", "same-origin"):
+            return origin is not None and not (
+                _is_same_host(origin, request.host)
+                # A reverse proxy may have put another address into `Host`.
+                or (site == "same-origin" and _host_of(origin) in self._names)
+            )
+        if origin is not None or request.method not in SAFE_METHODS:
+            return True
+        is_followed = (headers.get(_SEC_FETCH_MODE), headers.get(_SEC_FETCH_DEST)) == (
+            "navigate",
+            "document",
+        )
+        return not is_followed and request.match_info.route.name not in CROSS_ORIGIN_ROUTES
+
+    async def add_cors_headers(self, request: web.Request, response: web.StreamResponse) -> None:
+        """Tell the browser which pages may read the response."""
+        headers = response.headers
+        headers.setdefault(hdrs.VARY, hdrs.ORIGIN)
+        origin = request.headers.get(hdrs.ORIGIN, "")
+        if self._is_dev_server(origin):
+            headers[hdrs.ACCESS_CONTROL_ALLOW_ORIGIN] = origin
+            if request.method == hdrs.METH_OPTIONS:
+                headers[hdrs.ACCESS_CONTROL_ALLOW_METHODS] = _ALLOWED_METHODS
+                headers[hdrs.ACCESS_CONTROL_ALLOW_HEADERS] = _ALLOWED_HEADERS
+        elif request.match_info.route.name not in CROSS_ORIGIN_ROUTES and not self._is_dev_server(
+            request.headers.get(hdrs.REFERER, "")
+        ):
+            headers[_RESOURCE_POLICY] = "same-origin"
+
+    def _is_dev_server(self, page: str) -> bool:
+        """Return whether a page is from port 8081 of this machine."""
+        try:
+            url = urlsplit(page)
+            port = url.port
+        except ValueError:
+            return False
+        host = url.hostname or ""
+        return (
+            url.scheme == "http"
+            and port == _DEV_SERVER_PORT
+            and (host == "localhost" or self._networks.is_own(host))
+        )
+
+
+def _is_same_host(origin: str, host: str) -> bool:
+    """Return whether an origin is the address in the header `Host`; default ports are optional."""
+    scheme, _, address = origin.lower().partition("://")
+    default_port = _DEFAULT_PORTS.get(scheme, "")
+    return bool(default_port) and address.removesuffix(default_port) == host.lower().removesuffix(
+        default_port
+    )
+
+
+def _host_of(origin: str) -> str:
+    try:
+        return urlsplit(origin).hostname or "?"
+    except ValueError:
+        return "?"
+
+
+@web.middleware
+async def options_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Answer OPTIONS requests for all addresses."""
+    if request.method != hdrs.METH_OPTIONS:
+        return await handler(request)
+    response = web.Response(status=204)
+    no_such_method = request.match_info.http_exception
+    if isinstance(no_such_method, web.HTTPMethodNotAllowed):
+        # A fixed path such as /jobs/types does not have the methods of /jobs/{job_id}.
+        methods_of_path = {
+            route.method
+            for route in request.app.router.routes()
+            if route.resource is not None and route.resource.canonical == request.path
+        }
+        methods = {*(methods_of_path or no_such_method.allowed_methods), hdrs.METH_OPTIONS}
+        response.headers[hdrs.ALLOW] = ",".join(sorted(methods))
+    return response
+
+
+@web.middleware
+async def pretty_json_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Indent JSON if the query has `pretty`. `stream_json_list` indents long lists itself."""
+    response = await handler(request)
+    if (
+        "pretty" in request.query
+        and isinstance(response, web.Response)
+        and isinstance(response.body, bytes)
+        and response.content_type == "application/json"
+    ):
+        response.body = msgspec.json.format(response.body.strip(), indent=2) + b"\n"
+    return response
+
+
+# --- Refuse changes by read-only visitors: machines outside the farm, if a setting says so.
+# They have the role `look`. A locked farm has no such visitors; there, links have roles.
+
+WRITE_OPERATIONS: Final = frozenset(
+    op.operation_id
+    for op in OPERATIONS
+    if op.method not in SAFE_METHODS and not op.worker_auth and not op.read_only
+)
+
+
+class ReadOnlyVisitors:
+    """Recognises read-only visitors, and refuses their changes."""
+
+    def __init__(self, farm: Farm, networks: Networks) -> None:
+        self._farm = farm
+        self._networks = networks
+
+    def is_read_only(self, request: web.Request) -> bool:
+        """Return whether a request comes from a read-only visitor."""
+        if (caller := caller_of(request)).checked:
+            return caller.role <= Role.LOOK
+        manager, address = self._farm.manager, context_of(request).client_address
+        return manager.settings.now.visitors_read_only and not (
+            parse_ip(address).is_loopback
+            or self._networks.is_own(address)
+            or self._farm.cluster.is_member_address(address)
+            or any(worker.address == address for worker in manager.live_state.workers.values())
+        )
+
+    @web.middleware
+    async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Raise `NotAllowed` for changes by read-only visitors."""
+        if has_valid_token(request):
+            context_of(request).client_address = "127.0.0.1"  # the token makes it a local client
+        is_change = request.match_info.route.name in WRITE_OPERATIONS
+        if is_change and not caller_of(request).checked and self.is_read_only(request):
+            raise NotAllowed(
+                "This machine is a read-only visitor and cannot change anything.",
+                remedy="Use one of the farm's own machines. There you can also allow changes by "
+                "visitors: flamenco-p2p settings guests_only_look false",
+            )
+        return await handler(request)
+
+
+READ_ONLY_VISITORS: web.AppKey[ReadOnlyVisitors] = web.AppKey(
+    "read_only_visitors", ReadOnlyVisitors
+)
+
+
+def only_looks(request: web.Request) -> bool:
+    """Return whether the caller has the role `look`, as a visitor or by a link."""
+    return request.app[READ_ONLY_VISITORS].is_read_only(request)
+
+
+def failure_for(request: web.Request, failure: str) -> str:
+    """Return why a hook, provider or notification has failed, as the caller may read it."""
+    return without_quotes(failure) if only_looks(request) else failure

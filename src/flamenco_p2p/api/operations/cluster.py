@@ -1,12 +1,20 @@
-"""Operations on the farm's machines, and on this node."""
+"""Operations on the farm's machines and on this node, and those for other nodes."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from flamenco_p2p.api.operations.definition import CSV, EVENT_STREAM, Operation, RoutingPolicy
+from flamenco_p2p.api.operations.definition import (
+    ANY_JSON,
+    BYTES,
+    CSV,
+    EVENT_STREAM,
+    TEXT,
+    Operation,
+    RoutingPolicy,
+)
 from flamenco_p2p.api.operations.query_parameters import JOURNAL_PARAMETERS
-from flamenco_p2p.farm.access import Role
+from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.wire.farm_info import (
     Autostart,
     Cluster,
@@ -16,6 +24,7 @@ from flamenco_p2p.wire.farm_info import (
     Networks,
     Reach,
 )
+from flamenco_p2p.wire.files.peers import ExpectedScene, SharedFolder
 from flamenco_p2p.wire.journal import JournalLines
 from flamenco_p2p.wire.workers.machines import (
     Examination,
@@ -23,10 +32,10 @@ from flamenco_p2p.wire.workers.machines import (
     Machines,
     Said,
     TestFrame,
+    Timeline,
     UseChange,
     UseSettings,
 )
-from flamenco_p2p.wire.workers.timeline import Timeline
 
 # fmt: off
 MACHINES: Final[tuple[Operation, ...]] = (
@@ -34,11 +43,11 @@ MACHINES: Final[tuple[Operation, ...]] = (
               "List what each worker did in the last hours.",
               {200: Timeline}, routing=RoutingPolicy.FRESH_REPLICA,
               query={"hours": "How many hours; default 12."}, role=Role.LOOK),
-    Operation("journal.fetch_journal", "GET", "/api/p2p/v1/journal",
+    Operation("meta.fetch_journal", "GET", "/api/p2p/v1/journal",
               "List the journal's entries, newest first.",
               {200: JournalLines}, routing=RoutingPolicy.FRESH_REPLICA, query=JOURNAL_PARAMETERS,
               role=Role.LOOK),
-    Operation("journal.export_journal", "GET", "/api/p2p/v1/journal.csv",
+    Operation("meta.export_journal", "GET", "/api/p2p/v1/journal.csv",
               "Export the journal as CSV.",
               {200: CSV}, routing=RoutingPolicy.FRESH_REPLICA, query=JOURNAL_PARAMETERS,
               role=Role.LOOK),
@@ -60,11 +69,11 @@ MACHINES: Final[tuple[Operation, ...]] = (
               "/api/p2p/v1/nodes/{node_id}/test-frame",
               "Render a frame of the bundled test scene on a machine.",
               {200: TestFrame, 404: Error, 409: Error}, role=Role.EVERYTHING),
-    Operation("cluster.machine_use.fetch_use", "GET", "/api/p2p/v1/nodes/{node_id}/use",
+    Operation("cluster.machines.fetch_use", "GET", "/api/p2p/v1/nodes/{node_id}/use",
               "Get when a machine renders for others.",
               {200: UseSettings, 404: Error, 409: Error}, released_as="fetchMachineUse",
               role=Role.LOOK),
-    Operation("cluster.machine_use.change_use", "PUT", "/api/p2p/v1/nodes/{node_id}/use",
+    Operation("cluster.machines.change_use", "PUT", "/api/p2p/v1/nodes/{node_id}/use",
               "Change when a machine renders for others; its node keeps that in its settings file.",
               {200: UseSettings, 404: Error, 409: Error}, body=UseChange,
               released_as="changeMachineUse", role=Role.EVERYTHING),
@@ -106,24 +115,79 @@ NODE: Final[tuple[Operation, ...]] = (
     Operation("cluster.membership.quit_node", "POST", "/api/p2p/v1/node/quit",
               "Stop this node; only for its user's browser on this machine.",
               {204: None, 403: Error}, role=Role.MACHINE),
-    Operation("cluster.autostart.fetch_autostart", "GET", "/api/p2p/v1/node/autostart",
+    Operation("cluster.machines.fetch_autostart", "GET", "/api/p2p/v1/node/autostart",
               "Get whether this node starts by itself; only for a browser on this machine.",
               {200: Autostart, 403: Error}, role=Role.MACHINE),
-    Operation("cluster.autostart.set_autostart", "PUT", "/api/p2p/v1/node/autostart",
+    Operation("cluster.machines.set_autostart", "PUT", "/api/p2p/v1/node/autostart",
               "Let this node start by itself, or not; only for a browser on this machine.",
               {200: Autostart, 403: Error}, body=Autostart, role=Role.MACHINE),
-    Operation("cluster.reachability.check_reachability", "GET", "/api/p2p/v1/doctor/reach",
+    Operation("cluster.membership.check_reachability", "GET", "/api/p2p/v1/doctor/reach",
               "Check whether this node can connect to the caller's `port`.",
               {200: Reach}, released_as="reach", role=Role.MACHINE),
-    Operation("events.event_stream.stream_events", "GET", "/api/p2p/v1/events",
+    Operation("events.stream_events", "GET", "/api/p2p/v1/events",
               "Stream events.",
               {200: EVENT_STREAM}, routing=RoutingPolicy.FRESH_REPLICA, released_as="events",
               role=Role.LOOK),
-    Operation("events.state_sync.stream_state", "GET", "/api/p2p/v1/follow",
+    Operation("events.stream_state", "GET", "/api/p2p/v1/follow",
               "Stream the state of the farm, then its changes, as `News`.",
               {200: EVENT_STREAM}, routing=RoutingPolicy.FRESH_REPLICA,
               query={"job": "Include the task changes of the job with this id.",
                      "since": "The id of the last event received: send only later changes."},
               released_as="followFarm", role=Role.LOOK),
+)
+# fmt: on
+
+# --- Operations for other nodes of the farm.
+
+# fmt: off
+PEERS: Final[tuple[Operation, ...]] = (
+    Operation("peers.connect_peer", "GET", "/api/p2p/v1/peer",
+              "Connect as a node, over a WebSocket.",
+              {101: None}, released_as="peer", role=Role.NODE),
+    Operation("peers.relay_line", "GET", "/api/p2p/v1/peer/relay/{node_id}",
+              "Connect with another node through this one; only for the nodes of a locked farm.",
+              {101: None}, role=Role.NODE),
+    Operation("peers.take_call", "GET", "/api/p2p/v1/peer/call-back/{call}",
+              "Call this node back; only for the nodes of a locked farm.",
+              {101: None}, role=Role.NODE),
+    Operation("peers.serve_snapshot", "GET", "/api/p2p/v1/peer/snapshot",
+              "Download a snapshot of the farm's database; only for connected nodes.",
+              {200: BYTES, 206: BYTES, 403: Error, 404: Error}, released_as="peerSnapshot",
+              role=Role.NODE),
+    Operation("peers.list_parts", "GET", "/api/p2p/v1/peer/files",
+              "List the logs and pictures on this node; only for connected nodes.",
+              {200: TEXT, 403: Error}, released_as="peerFiles", role=Role.NODE),
+    Operation("peers.receive_pieces", "POST", "/api/p2p/v1/peer/files",
+              "Store copies of parts of logs and pictures; only for connected nodes.",
+              {200: ANY_JSON, 403: Error}, body=BYTES, released_as="takePieces", role=Role.NODE),
+    Operation("peers.serve_part", "GET", "/api/p2p/v1/peer/file",
+              "Download a log or picture, as far as this node has it; only for connected nodes.",
+              {200: BYTES, 206: BYTES, 403: Error, 404: Error, 416: Error}, released_as="peerFile",
+              role=Role.NODE),
+    Operation("peers.view_shared_folder", "GET", "/api/p2p/v1/peer/shared-folder",
+              "Get what this node sees in a shared folder; only for connected nodes.",
+              {200: SharedFolder, 403: Error, 404: Error},
+              query={"name": "The name of its two-way variable; empty: the shared storage."},
+              role=Role.NODE),
+    Operation("peers.expect_scene", "POST", "/api/p2p/v1/peer/expected-scenes",
+              "Start Blender for a scene that is being submitted; only for connected nodes.",
+              {204: None, 403: Error}, body=ExpectedScene, role=Role.NODE),
+    Operation("peers.list_available_blobs", "POST", "/api/p2p/v1/peer/blobs/which",
+              "List which of these job files are on this node; only for connected nodes.",
+              {200: BYTES, 403: Error}, body=BYTES, released_as="whichBlobs", role=Role.NODE),
+    Operation("peers.serve_small_blobs", "POST", "/api/p2p/v1/peer/blobs/some",
+              "Download several small job files; only for connected nodes.",
+              {200: BYTES, 403: Error, 503: Error}, body=BYTES, released_as="someBlobs",
+              role=Role.NODE),
+    Operation("peers.accept_offered_blobs", "POST", "/api/p2p/v1/peer/blobs/offer",
+              "Download these files of a job that is being submitted, while this request stays "
+              "open; only for connected nodes. The response breaks off if that fails.",
+              {200: BYTES, 403: Error}, body=BYTES,
+              query={"job_bytes": "The size of all files of the job."}, role=Role.NODE),
+    Operation("peers.serve_blob", "GET", "/api/p2p/v1/peer/blobs/{sha}/{size}",
+              "Download a job file, or a range of it; only for connected nodes. 503: the node is "
+              "busy.",
+              {200: BYTES, 206: BYTES, 403: Error, 404: Error, 416: Error, 503: Error},
+              released_as="peerBlob", role=Role.NODE),
 )
 # fmt: on

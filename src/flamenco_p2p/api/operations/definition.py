@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.access import Role
+from flamenco_p2p.features.lock.records import Role
 
 
 class MediaBody(NamedTuple):
@@ -58,7 +58,7 @@ class RoutingPolicy(Enum):
 class Operation(NamedTuple):
     """One operation of the API.
 
-    `handler`: its function, below `flamenco_p2p.api`. `responses`: the body for each status; None
+    `handler`: its function, in `api` or `features`. `responses`: the body for each status; None
     for an empty one. All other statuses have an `Error`. `worker_auth`: only for workers, with id
     and secret. `read_only`: it changes nothing, although its method is POST. `query`: the query
     parameters and their descriptions. `released_as`: its id, if that is not the handler's name;

@@ -6,24 +6,26 @@ from typing import Final
 
 from flamenco_p2p.api.operations.definition import BYTES, TEXT, Operation, RoutingPolicy
 from flamenco_p2p.api.operations.query_parameters import MAX_LIMIT
-from flamenco_p2p.farm.access import Role
+from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.wire.farm_info import Error
-from flamenco_p2p.wire.files.client_uploads import GivenFiles, NeededFiles
-from flamenco_p2p.wire.files.existing_output import ExistingOutput, ExistingOutputWanted
-from flamenco_p2p.wire.files.shaman import (
-    ShamanCheckout,
-    ShamanCheckoutResult,
-    ShamanRequirementsRequest,
-    ShamanRequirementsResponse,
-    ShamanSingleFileStatus,
-)
-from flamenco_p2p.wire.files.thumbnails import Pictures
+from flamenco_p2p.wire.files.artifacts import Pictures
 from flamenco_p2p.wire.files.transferred_files import (
+    ExistingOutput,
+    ExistingOutputWanted,
     FramesFolder,
     Holdings,
     JobFiles,
     MadeFiles,
     NodeFiles,
+)
+from flamenco_p2p.wire.files.uploads import (
+    GivenFiles,
+    NeededFiles,
+    ShamanCheckout,
+    ShamanCheckoutResult,
+    ShamanRequirementsRequest,
+    ShamanRequirementsResponse,
+    ShamanSingleFileStatus,
 )
 from flamenco_p2p.wire.jobs.submissions import (
     ExpectedSubmission,
@@ -40,11 +42,13 @@ JOB_FILES: Final[tuple[Operation, ...]] = (
     Operation("files.transfer_status.fetch_job_files", "GET", "/api/p2p/v1/jobs/{job_id}/files",
               "Get the status of a job's files: which machines have them, how many are delivered.",
               {200: JobFiles, 404: Error}, routing=RoutingPolicy.FRESH_REPLICA, role=Role.LOOK),
-    Operation("files.frames_folder.fetch_frames_folder", "GET", "/api/p2p/v1/jobs/{job_id}/folder",
+    Operation("files.transfer_status.fetch_frames_folder", "GET",
+              "/api/p2p/v1/jobs/{job_id}/folder",
               "Get the folder on this machine that gets the job's frames; only for a browser on "
               "this machine.",
               {200: FramesFolder}, role=Role.LOOK),
-    Operation("files.frames_folder.open_frames_folder", "POST", "/api/p2p/v1/jobs/{job_id}/folder",
+    Operation("files.transfer_status.open_frames_folder", "POST",
+              "/api/p2p/v1/jobs/{job_id}/folder",
               "Open that folder in the file manager; only for a browser on this machine.",
               {204: None, 403: Error, 404: Error}, role=Role.MACHINE),
     Operation("files.outputs.fetch_job_outputs", "GET", "/api/p2p/v1/jobs/{job_id}/outputs",
@@ -55,7 +59,7 @@ JOB_FILES: Final[tuple[Operation, ...]] = (
                      "after": "The `next` of the previous page.",
                      "ranges": "`true`: also list the ranges of which images are made."},
               role=Role.LOOK),
-    Operation("files.output_archive.fetch_output_archive", "GET",
+    Operation("files.outputs.fetch_output_archive", "GET",
               "/api/p2p/v1/jobs/{job_id}/outputs.zip",
               "Download all output files of a job as a zip archive, whose files are copied.",
               {200: BYTES, 404: Error}, routing=RoutingPolicy.FRESH_REPLICA, role=Role.LOOK),
@@ -93,20 +97,20 @@ JOB_FILES: Final[tuple[Operation, ...]] = (
 )
 
 UPLOADS: Final[tuple[Operation, ...]] = (
-    Operation("files.shaman.checkout_requirements", "POST", "/api/v3/shaman/checkout/requirements",
+    Operation("files.uploads.checkout_requirements", "POST", "/api/v3/shaman/checkout/requirements",
               "List which of these files are missing on the farm.",
               {200: ShamanRequirementsResponse}, body=ShamanRequirementsRequest,
               routing=RoutingPolicy.MANAGER_UPLOAD, released_as="shamanCheckoutRequirements",
               read_only=True, role=Role.SUBMIT),
-    Operation("files.shaman.checkout", "POST", "/api/v3/shaman/checkout/create",
+    Operation("files.uploads.checkout", "POST", "/api/v3/shaman/checkout/create",
               "Create a checkout: a folder of uploaded files. 424: some files are missing.",
               {200: ShamanCheckoutResult, 424: Error}, body=ShamanCheckout,
               routing=RoutingPolicy.MANAGER_UPLOAD, released_as="shamanCheckout", role=Role.SUBMIT),
-    Operation("files.shaman.file_store_check", "GET", "/api/v3/shaman/files/{checksum}/{filesize}",
+    Operation("files.uploads.file_store_check", "GET", "/api/v3/shaman/files/{checksum}/{filesize}",
               "Check whether the farm has a file.",
               {200: ShamanSingleFileStatus}, routing=RoutingPolicy.MANAGER_UPLOAD,
               released_as="shamanFileStoreCheck", role=Role.SUBMIT),
-    Operation("files.shaman.file_store", "POST", "/api/v3/shaman/files/{checksum}/{filesize}",
+    Operation("files.uploads.file_store", "POST", "/api/v3/shaman/files/{checksum}/{filesize}",
               "Upload a file. 208: the farm has it already. 417: the content does not match.",
               {200: None, 208: TEXT, 417: Error, 507: Error}, body=BYTES,
               routing=RoutingPolicy.MANAGER_UPLOAD, released_as="shamanFileStore",

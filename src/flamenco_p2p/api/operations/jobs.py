@@ -12,34 +12,37 @@ from flamenco_p2p.api.operations.definition import (
     RoutingPolicy,
 )
 from flamenco_p2p.api.operations.query_parameters import JOB_PARAMETERS, TASK_PARAMETERS
-from flamenco_p2p.farm.access import Role
+from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.wire.farm_info import AvailableJobTypes, Error
-from flamenco_p2p.wire.files.artifact_urls import JobLastRenderedImageInfo, SaidInLogs, TaskLogInfo
-from flamenco_p2p.wire.files.thumbnails import (
+from flamenco_p2p.wire.files.artifacts import (
     DoubtfulFrames,
+    JobLastRenderedImageInfo,
     JobStills,
     NewestStills,
     NewThumbnails,
+    SaidInLogs,
+    TaskLogInfo,
 )
-from flamenco_p2p.wire.jobs.attempts import JobErrors, TaskAttempts
-from flamenco_p2p.wire.jobs.conditions import JobConditions
 from flamenco_p2p.wire.jobs.job_reports import (
     FarmOutlook,
     JobCounts,
     JobDetails,
+    JobErrors,
     JobGroups,
     JobMachineTime,
+    TaskAttempts,
     WhyWaiting,
 )
-from flamenco_p2p.wire.jobs.job_type_trials import JobTypeStates, Trial, TrialWanted
-from flamenco_p2p.wire.jobs.job_types import AvailableJobType
+from flamenco_p2p.wire.jobs.job_types import AvailableJobType, JobTypeStates, Trial, TrialWanted
 from flamenco_p2p.wire.jobs.jobs import (
     FramesAskedFor,
     FramesWanted,
     Job,
     JobBlocklistEntry,
+    JobConditions,
     JobDeletionInfo,
     JobMassDeletionSelection,
+    JobOutlook,
     JobOverrides,
     JobPriorityChange,
     JobRepair,
@@ -48,10 +51,14 @@ from flamenco_p2p.wire.jobs.jobs import (
     JobTagChange,
     SubmittedJob,
 )
-from flamenco_p2p.wire.jobs.priority_outlook import JobOutlook
-from flamenco_p2p.wire.jobs.task_grid import JobCells
-from flamenco_p2p.wire.jobs.tasks import JobTasksSummary, Task, TasksStatusChange, TaskStatusChange
-from flamenco_p2p.wire.workers.running_tasks import RunningTasks
+from flamenco_p2p.wire.jobs.tasks import (
+    JobCells,
+    JobTasksSummary,
+    Task,
+    TasksStatusChange,
+    TaskStatusChange,
+)
+from flamenco_p2p.wire.workers.machines import RunningTasks
 
 BLOCKLIST: Final = NamedSchema(
     "JobBlocklist", list[JobBlocklistEntry], "Workers that are blocked from a job, by task type."
@@ -175,42 +182,42 @@ JOBS: Final[tuple[Operation, ...]] = (
               "Render what is left of a job with these overrides instead of its earlier ones.",
               {204: None, 404: Error, 409: Error, 422: Error}, body=JobOverrides,
               routing=RoutingPolicy.MANAGER_WRITE, released_as="setJobOverrides", role=Role.SUBMIT),
-    Operation("jobs.queue.set_conditions", "POST", "/api/p2p/v1/jobs/{job_id}/conditions",
+    Operation("jobs.jobs.set_conditions", "POST", "/api/p2p/v1/jobs/{job_id}/conditions",
               "Change which jobs or which time a job waits for, or its limits of machines.",
               {204: None, 404: Error, 409: Error}, body=JobConditions,
               routing=RoutingPolicy.MANAGER_WRITE, role=Role.SUBMIT),
-    Operation("jobs.queue.continue_anyway", "POST", "/api/p2p/v1/jobs/{job_id}/continue",
+    Operation("jobs.jobs.continue_anyway", "POST", "/api/p2p/v1/jobs/{job_id}/continue",
               "Let a job no longer wait for the jobs that hold it up; if none does, for anything.",
               {204: None, 404: Error, 409: Error}, routing=RoutingPolicy.MANAGER_WRITE,
               role=Role.SUBMIT),
-    Operation("events.state_sync.fetch_task_summaries", "GET", "/api/p2p/v1/jobs/{job_id}/cells",
+    Operation("events.fetch_task_summaries", "GET", "/api/p2p/v1/jobs/{job_id}/cells",
               "List a job's tasks in compact form, with their frames and durations.",
               {200: JobCells, 404: Error}, routing=RoutingPolicy.FRESH_REPLICA,
               query={name: TASK_PARAMETERS[name] for name in ("limit", "after")},
               released_as="fetchJobCells", role=Role.LOOK),
-    Operation("files.thumbnails.fetch_newest_thumbnails", "GET", "/api/p2p/v1/stills",
+    Operation("files.artifacts.fetch_newest_thumbnails", "GET", "/api/p2p/v1/stills",
               "List the newest thumbnail of each job.",
               {200: NewestStills}, routing=RoutingPolicy.MANAGER_READ,
               released_as="fetchNewestStills", role=Role.LOOK),
-    Operation("files.thumbnails.fetch_job_thumbnails", "GET", "/api/p2p/v1/jobs/{job_id}/stills",
+    Operation("files.artifacts.fetch_job_thumbnails", "GET", "/api/p2p/v1/jobs/{job_id}/stills",
               "List the frames of a job that have thumbnails.",
               {200: JobStills}, routing=RoutingPolicy.MANAGER_READ, released_as="fetchJobStills",
               role=Role.LOOK),
-    Operation("files.thumbnails.fetch_doubtful_frames", "GET",
+    Operation("files.artifacts.fetch_doubtful_frames", "GET",
               "/api/p2p/v1/jobs/{job_id}/doubtful-frames",
               "List the frames of a job that look wrong beside their neighbours.",
               {200: DoubtfulFrames}, routing=RoutingPolicy.MANAGER_READ, role=Role.LOOK),
-    Operation("files.thumbnails.fetch_thumbnail", "GET", "/api/p2p/v1/jobs/{job_id}/stills/{frame}",
+    Operation("files.artifacts.fetch_thumbnail", "GET", "/api/p2p/v1/jobs/{job_id}/stills/{frame}",
               "Get a frame's thumbnail.",
               {200: THUMBNAIL, 404: Error}, routing=RoutingPolicy.MANAGER_READ,
               released_as="fetchStill", role=Role.LOOK),
-    Operation("files.thumbnails.store_thumbnail", "POST",
+    Operation("files.artifacts.store_thumbnail", "POST",
               "/api/p2p/v1/worker/task/{task_id}/stills/{digits}",
               "Upload a frame's thumbnail; `digits` are the digits at the end of the frame's "
               "file name.",
               {202: None, 404: Error}, body=THUMBNAIL, worker_auth=True,
               routing=RoutingPolicy.WORKER_REPORT, released_as="keepStill"),
-    Operation("files.thumbnails.store_thumbnails", "POST", "/api/p2p/v1/worker/thumbnails",
+    Operation("files.artifacts.store_thumbnails", "POST", "/api/p2p/v1/worker/thumbnails",
               "Upload the thumbnails of several frames.",
               {202: None}, body=NewThumbnails, worker_auth=True,
               routing=RoutingPolicy.WORKER_REPORT),
@@ -235,7 +242,7 @@ JOB_REPORTS: Final[tuple[Operation, ...]] = (
               "Estimate when all pending work will be done; 204 if there is none.",
               {200: FarmOutlook, 204: None}, routing=RoutingPolicy.MANAGER_READ,
               released_as="fetchOutlook", role=Role.LOOK),
-    Operation("jobs.queue.fetch_priority_outlook", "GET", "/api/p2p/v1/jobs/{job_id}/outlook",
+    Operation("jobs.jobs.fetch_priority_outlook", "GET", "/api/p2p/v1/jobs/{job_id}/outlook",
               "Estimate when a job would be done with a priority, and which others later.",
               {200: JobOutlook, 404: Error}, routing=RoutingPolicy.MANAGER_READ,
               query={"priority": "From 0 to 100; by default the job's own."}, role=Role.LOOK),

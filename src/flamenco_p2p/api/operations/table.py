@@ -11,19 +11,18 @@ from typing import Final
 
 from aiohttp import web
 
-from flamenco_p2p.api.operations.access import ACCESS
-from flamenco_p2p.api.operations.cluster import MACHINES, MEMBERSHIP, NODE
+from flamenco_p2p.api.operations.cluster import MACHINES, MEMBERSHIP, NODE, PEERS
 from flamenco_p2p.api.operations.definition import ANY_JSON, Operation, RoutingPolicy
 from flamenco_p2p.api.operations.files import JOB_FILES, UPLOADS
-from flamenco_p2p.api.operations.hooks import HOOKS
 from flamenco_p2p.api.operations.jobs import FLAMENCO_JOBS, JOB_REPORTS, JOB_TYPES, JOBS
-from flamenco_p2p.api.operations.migration import MIGRATION
-from flamenco_p2p.api.operations.peers import PEERS
-from flamenco_p2p.api.operations.provider import PROVIDER
 from flamenco_p2p.api.operations.settings import FLAMENCO_SETTINGS, SETTINGS
-from flamenco_p2p.api.operations.software import PEER_SOFTWARE, UPDATES
 from flamenco_p2p.api.operations.workers import WORKERS
-from flamenco_p2p.farm.access import Role
+from flamenco_p2p.features.hooks.routes import HOOKS
+from flamenco_p2p.features.lock.records import Role
+from flamenco_p2p.features.lock.routes import ACCESS
+from flamenco_p2p.features.migration.routes import MIGRATION
+from flamenco_p2p.features.provider.routes import PROVIDER
+from flamenco_p2p.features.software.routes import PEER_SOFTWARE, UPDATES
 
 OPERATIONS: Final[tuple[Operation, ...]] = (
     *FLAMENCO_SETTINGS,

@@ -6,11 +6,9 @@ from typing import Final
 
 from flamenco_p2p.api.operations.definition import PICTURE, Operation, RoutingPolicy
 from flamenco_p2p.api.operations.query_parameters import WORKER_PARAMETERS
-from flamenco_p2p.farm.access import Role
+from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.jobs.tasks import AssignedTask, MayKeepRunning, TaskUpdate
-from flamenco_p2p.wire.workers.sleep_schedules import WorkerSleepSchedule
-from flamenco_p2p.wire.workers.tags import WorkerTag, WorkerTagChangeRequest, WorkerTagList
 from flamenco_p2p.wire.workers.workers import (
     AvailabilityReport,
     RegisteredWorker,
@@ -18,9 +16,13 @@ from flamenco_p2p.wire.workers.workers import (
     WorkerList,
     WorkerRegistration,
     WorkerSignOn,
+    WorkerSleepSchedule,
     WorkerStateChange,
     WorkerStateChanged,
     WorkerStatusChangeRequest,
+    WorkerTag,
+    WorkerTagChangeRequest,
+    WorkerTagList,
 )
 
 _BATCH: Final = {"batch": "How many short frames the worker wants to render in one go."}
@@ -109,24 +111,24 @@ WORKERS: Final[tuple[Operation, ...]] = (
               {204: None, 404: Error}, body=WorkerSleepSchedule,
               routing=RoutingPolicy.MANAGER_WRITE, released_as="setWorkerSleepSchedule",
               role=Role.EVERYTHING),
-    Operation("workers.tags.fetch_tags", "GET", "/api/v3/worker-mgt/tags",
+    Operation("workers.management.fetch_tags", "GET", "/api/v3/worker-mgt/tags",
               "List the worker tags.",
               {200: WorkerTagList}, routing=RoutingPolicy.FRESH_REPLICA,
               released_as="fetchWorkerTags", role=Role.LOOK),
-    Operation("workers.tags.create_tag", "POST", "/api/v3/worker-mgt/tags",
+    Operation("workers.management.create_tag", "POST", "/api/v3/worker-mgt/tags",
               "Create a worker tag.",
               {200: WorkerTag, 409: Error}, body=WorkerTag, routing=RoutingPolicy.MANAGER_WRITE,
               released_as="createWorkerTag", role=Role.EVERYTHING),
-    Operation("workers.tags.fetch_tag", "GET", "/api/v3/worker-mgt/tag/{tag_id}",
+    Operation("workers.management.fetch_tag", "GET", "/api/v3/worker-mgt/tag/{tag_id}",
               "Get a worker tag.",
               {200: WorkerTag, 404: Error}, routing=RoutingPolicy.FRESH_REPLICA,
               released_as="fetchWorkerTag", role=Role.LOOK),
-    Operation("workers.tags.update_tag", "PUT", "/api/v3/worker-mgt/tag/{tag_id}",
+    Operation("workers.management.update_tag", "PUT", "/api/v3/worker-mgt/tag/{tag_id}",
               "Change a worker tag's name and description.",
               {204: None, 404: Error, 409: Error}, body=WorkerTag,
               routing=RoutingPolicy.MANAGER_WRITE, released_as="updateWorkerTag",
               role=Role.EVERYTHING),
-    Operation("workers.tags.delete_tag", "DELETE", "/api/v3/worker-mgt/tag/{tag_id}",
+    Operation("workers.management.delete_tag", "DELETE", "/api/v3/worker-mgt/tag/{tag_id}",
               "Delete a worker tag; its jobs stay restricted to the workers that had it.",
               {204: None, 404: Error}, routing=RoutingPolicy.MANAGER_WRITE,
               released_as="deleteWorkerTag", role=Role.EVERYTHING),

@@ -17,7 +17,7 @@ from aiohttp import web
 
 from flamenco_p2p.api.operations.openapi import openapi_document
 from flamenco_p2p.api.operations.table import REFERENCE_PATH
-from flamenco_p2p.api.pages.text_page import text_page
+from flamenco_p2p.api.pages.farm_page import text_page
 from flamenco_p2p.api.request_context import FARM
 from flamenco_p2p.farm.errors import Unknown
 

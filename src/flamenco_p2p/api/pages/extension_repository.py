@@ -12,9 +12,9 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
-from flamenco_p2p.addon_archive import Archive, addon_archive
 from flamenco_p2p.api.local_user import is_from_this_machine
 from flamenco_p2p.api.request_context import FARM, json_response
+from flamenco_p2p.distribution.addon_archive import Archive, addon_archive
 from flamenco_p2p.farm.errors import Unknown
 
 REPOSITORY_PATH: Final = "/blender"

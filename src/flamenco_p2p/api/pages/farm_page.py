@@ -19,10 +19,10 @@ from urllib.parse import urlsplit
 from aiohttp import hdrs, web
 from msgspec import Struct
 
-from flamenco_p2p.addon_archive import is_installed
 from flamenco_p2p.api.local_user import is_from_this_machine
 from flamenco_p2p.api.pages.extension_repository import drag_and_drop_link
 from flamenco_p2p.api.request_context import FARM, Farm, is_stranger
+from flamenco_p2p.distribution.addon_archive import is_installed
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.presence.person import user_name
@@ -144,3 +144,68 @@ def add_routes(app: web.Application) -> None:
         if view:
             app.router.add_get(f"/{view}/{{path:.*}}", serve_page)
     app.router.add_get(f"{FILES_PATH}/{{version}}/{{path:.+}}", serve_file)
+
+
+# --- Render pages with text in the design of the farm's page: documents, API, downloads.
+
+_TEMPLATE: Final = """\
+<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1, viewport-fit=cover">
+<meta name="color-scheme" content="dark light">
+<title>{title} · {farm}</title>
+<link rel="icon" href="{files}/icon.svg" type="image/svg+xml">
+{styles}
+<script type="module" src="{files}/text-page.js"></script>
+</head>
+<body class="text-page">
+<a class="skip" href="#main">Skip to content</a>
+<header class="bar">
+<a class="farm" href="/"><img src="{files}/icon.svg" alt="" width="22" height="22">\
+<span class="ellipsis">{farm}</span></a>
+<nav aria-label="Views"><a href="/">Farm</a><a href="/jobs">Jobs</a>\
+<a href="/machines">Machines</a><a href="/settings">Settings</a>\
+<a href="/docs" aria-current="{is_help}">Help</a></nav>
+<form role="search" action="/docs"><input type="search" name="q" value="{query}" \
+placeholder="Search the help" aria-label="Search the help"></form>
+</header>
+<div class="text-columns">{sidebar}<main id="main" tabindex="-1">{body}</main></div>
+</body>
+</html>
+"""
+_STYLES: Final = ("tokens", "base", "controls", "shell", "text-page")
+_TEXT_PAGE_POLICY: Final = (
+    "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; "
+    "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; "
+    "require-trusted-types-for 'script'; trusted-types template"
+)
+
+
+async def text_page(
+    request: web.Request,
+    title: str,
+    body: str,
+    *,
+    sidebar: str = "",
+    query: str = "",
+    is_help: bool = True,
+) -> web.Response:
+    """Return a page. `body` and `sidebar` are HTML; `query`: what is in the search field."""
+    farm = request.app[FARM]
+    files = f"{FILES_PATH}/{(await asyncio.to_thread(read_page)).version}"
+    styles = "\n".join(
+        f'<link rel="stylesheet" href="{files}/styles/{name}.css">' for name in _STYLES
+    )
+    name = farm.name
+    text = _TEMPLATE.format(
+        title=escape(title), farm=escape(name), files=files, styles=styles, sidebar=sidebar,
+        body=body, query=escape(query), is_help="page" if is_help else "false",
+    )  # fmt: skip
+    headers = {
+        hdrs.CACHE_CONTROL: "no-cache",
+        "Content-Security-Policy": _TEXT_PAGE_POLICY,
+        "X-Content-Type-Options": "nosniff",
+    }
+    return web.Response(text=text, content_type="text/html", headers=headers)

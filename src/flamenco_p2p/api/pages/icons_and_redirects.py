@@ -13,7 +13,7 @@ from flamenco_p2p.api.operations.table import REFERENCE_PATH
 from flamenco_p2p.api.pages import extension_repository
 from flamenco_p2p.api.request_context import FARM, is_stranger
 from flamenco_p2p.farm.errors import Unknown
-from flamenco_p2p.wire.access import LOCKED_NAME
+from flamenco_p2p.features.lock.wire import LOCKED_NAME
 from flamenco_p2p.wire.cluster import ssdp
 
 ICONS: Final = Path(__file__).parents[2] / "icons"

@@ -11,7 +11,6 @@ import msgspec
 from aiohttp import web
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.access.joining import wait_until_admitted
 from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
@@ -29,7 +28,6 @@ from flamenco_p2p.api.request_context import (
     task_in_path_or_404,
     worker_credentials,
 )
-from flamenco_p2p.farm.access import Role
 from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import NotManager, Refused, TemporarilyUnavailable
@@ -37,9 +35,11 @@ from flamenco_p2p.farm.files import OutputFile, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId, parse_id, parse_task_id
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.workers import StatusRequest
+from flamenco_p2p.features.lock.handlers import wait_until_admitted
+from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.files.artifacts.previews import make_thumbnail
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
-from flamenco_p2p.rules.files.checkout_paths import validate_file_path
+from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.image_slices import frame_of_slice
 from flamenco_p2p.store.database import FAIR_FAILURES

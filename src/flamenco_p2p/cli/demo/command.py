@@ -16,12 +16,16 @@ from PIL import Image
 
 from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import example_scene
-from flamenco_p2p.cli.demo.local_farm import DemoFarm, Takeover, demo_farm, stop_nodes_on_exit
-from flamenco_p2p.cli.demo.required_programs import programs_for_scene
-from flamenco_p2p.cli.jobs.progress import JobProgress
-from flamenco_p2p.cli.jobs.progress_display import Display, display
+from flamenco_p2p.cli.demo.local_farm import (
+    DemoFarm,
+    Takeover,
+    demo_farm,
+    programs_for_scene,
+    stop_nodes_on_exit,
+)
+from flamenco_p2p.cli.farm_requests import connected_node
+from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
-from flamenco_p2p.cli.lookup import connected_node
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.farm.text import is_or_has
@@ -29,8 +33,8 @@ from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.submission import prepare_job
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.submit.job_submission import submit_job
+from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import Programs
-from flamenco_p2p.worker.scratch_folders import folder_of_this_process
 
 DEFAULT_FOLDER: Final = "flamenco-demo"
 DEFAULT_FRAMES: Final = "1-16"

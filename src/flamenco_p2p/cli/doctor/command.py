@@ -11,24 +11,31 @@ from dataclasses import replace
 import click
 
 from flamenco_p2p import __version__
-from flamenco_p2p.cli.doctor.machine_facts import inspect_machine, macos_version, may_stay_awake
-from flamenco_p2p.cli.doctor.peers import ANSWER_TIMEOUT_S, port_of, probe_peers, query_own_node
+from flamenco_p2p.cli.doctor.facts import (
+    ANSWER_TIMEOUT_S,
+    inspect_machine,
+    macos_version,
+    may_stay_awake,
+    port_of,
+    probe_peers,
+    query_own_node,
+)
 from flamenco_p2p.cli.farm_requests import as_json_option
 from flamenco_p2p.cli.hints import with_command
 from flamenco_p2p.cli.output import print_json, print_line, print_note
 from flamenco_p2p.cli.tables import coloured, console
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
-from flamenco_p2p.cli.workers.trouble import wake_command
+from flamenco_p2p.cli.workers.summary import wake_command
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import DEFAULT_PORT, load_config
 from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.features.software.copy_folder import CopyFolder
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.doctor.checks import run_checks
 from flamenco_p2p.rules.doctor.facts import BlenderDevices, DoctorFacts, FailingWorker
 from flamenco_p2p.rules.workers.machine_use import Presence
-from flamenco_p2p.software.copy_folder import CopyFolder
 from flamenco_p2p.worker.blender.devices import with_known_devices
 from flamenco_p2p.worker.programs import find_programs, format_version
 

@@ -1,4 +1,4 @@
-"""Changes jobs: `pause`, `resume`, `cancel`, `requeue`, `delete`, `restore` and `priority`."""
+"""Commands that change jobs."""
 
 from __future__ import annotations
 
@@ -8,10 +8,19 @@ from typing import Final
 
 import click
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options, yes_option
+from flamenco_p2p.cli.farm_requests import (
+    AnyJson,
+    call_farm,
+    farm_options,
+    find_job,
+    find_tag,
+    find_task,
+    label,
+    task_names,
+    yes_option,
+)
 from flamenco_p2p.cli.jobs.conditions import waiting_note
 from flamenco_p2p.cli.jobs.summary import state_phrase
-from flamenco_p2p.cli.lookup import AnyJson, find_job, find_task, label
 from flamenco_p2p.cli.output import (
     confirm,
     print_json,
@@ -21,10 +30,13 @@ from flamenco_p2p.cli.output import (
     short_id,
 )
 from flamenco_p2p.cli.shell_completion import complete_job
+from flamenco_p2p.cli.tables import print_table
+from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.text import is_or_has, list_some
+from flamenco_p2p.farm.errors import Conflict, Refused
+from flamenco_p2p.farm.text import is_or_has, join_names, list_some
+from flamenco_p2p.rules.frames.overrides import describe_overrides, parse_overrides
 from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
 
 _REASON: Final = "asked for in a terminal"
@@ -287,3 +299,153 @@ async def _find_jobs(
         raise Refused("Which job?", remedy='Give its id, its name, or "last".')
     candidates = await list_candidates(farm)
     return [await find_job(farm, text, candidates) for text in jobs]
+
+
+# --- `repair` and `dismiss`: what people can do about a job's failure.
+
+
+@click.command()
+@click.argument("job", shell_complete=complete_job)
+@node_options
+def repair(*, job: str) -> None:
+    """Remove why JOB failed, and render what is missing.
+
+    `flamenco-p2p status` and `flamenco-p2p jobs JOB` say what that changes.
+    """
+    job_data = call_farm(find_job, job)
+    if (offered := job_data.get("summary", {}).get("repair")) is None:
+        raise Conflict(
+            f"The farm cannot repair {label(job_data)} by itself.",
+            remedy=f"See what went wrong: flamenco-p2p errors {short_id(job_data['id'])}",
+        )
+    call_farm(FarmClient.repair_job, job_data["id"], offered["kind"])
+    print_line(f"{label(job_data)}: {offered['label']}.")
+
+
+@click.command()
+@click.argument("job", shell_complete=complete_job)
+@node_options
+def dismiss(*, job: str) -> None:
+    """Let the failure of JOB need no attention any more.
+
+    This happens by itself when a later job of the same file is done.
+    """
+    job_data = call_farm(find_job, job)
+    call_farm(FarmClient.dismiss_failure, job_data["id"])
+    print_line(f"The failure of {label(job_data)} is dismissed.")
+
+
+# --- `flamenco-p2p frames`: re-renders frames of a job, or adds frames to it.
+
+_MOST_NAMES = 12
+
+
+@click.command()
+@click.argument("job", shell_complete=complete_job)
+@click.argument("numbers", metavar="FRAMES")
+@farm_options
+def frames(*, job: str, numbers: str, as_json: bool) -> None:
+    """Re-render or add frames of a job.
+
+    FRAMES is, for example, "12, 40-45". Frames that the job has are rendered again, others are
+    added to it. Files made from frames, such as a preview video, are made again.
+    """
+    job_data = call_farm(find_job, job)
+    answer = call_farm(FarmClient.ask_for_frames, job_data["id"], numbers)
+    if as_json:
+        print_json(answer)
+        return
+    names = call_farm(task_names, job_data["id"], [*answer["requeued"], *answer["added"]])
+    for change, ids in (("requeued", answer["requeued"]), ("added", answer["added"])):
+        if ids:
+            shown = join_names([names.get(one, one) for one in ids], _MOST_NAMES)
+            print_line(f"{label(job_data)}, {change}: {shown}.")
+
+
+# --- `override`: shows and changes the values with which a job is rendered instead of its file's.
+
+
+@click.command()
+@click.argument("job", shell_complete=complete_job)
+@click.argument("assignments", metavar="[NAME=VALUE]...", nargs=-1)
+@click.option("--none", "remove_all", is_flag=True, help="Render what the file says again.")
+@farm_options
+def override(*, job: str, assignments: tuple[str, ...], remove_all: bool, as_json: bool) -> None:
+    """Render what is left of JOB with other values than its file has.
+
+    NAME is samples, size, device, camera, view_layers or engine, or the path of any property, such
+    as cycles.max_bounces. Without VALUE, the file's own one counts again. Frames that are being
+    rendered start anew; finished ones stay as they are. Without NAME, this lists the overrides.
+    """
+    removed = {text.removesuffix("=").strip() for text in assignments if text.endswith("=")}
+    changes = parse_overrides([text for text in assignments if not text.endswith("=")])
+    job_data = call_farm(find_job, job)
+    before = {} if remove_all else job_data.get("overrides", {})
+    overrides = {name: value for name, value in before.items() if name not in removed} | changes
+    if assignments or remove_all:
+        call_farm(FarmClient.set_job_overrides, job_data["id"], overrides)
+    if as_json:
+        print_json(overrides)
+    elif job_data["status"] == "completed" and (assignments or remove_all):
+        print_line(
+            f"{label(job_data)} is completed, so this applies to what `frames` renders again."
+        )
+    elif overrides:
+        print_line(
+            f"The rest of {label(job_data)} is rendered with {describe_overrides(overrides)}."
+        )
+    else:
+        print_line(f"{label(job_data)} is rendered as its file says.")
+
+
+# --- `tag`, `allow-cpu` and `blocklist`: show and change which workers may work on a job.
+
+
+@click.command()
+@click.argument("job", shell_complete=complete_job)
+@click.argument("name", metavar="TAG", required=False)
+@click.option("--none", "no_tag", is_flag=True, help="Allow all machines.")
+@farm_options
+def tag(*, job: str, name: str | None, no_tag: bool, as_json: bool) -> None:
+    """Assign JOB to the machines with TAG.
+
+    TAG is a name, or an id or its beginning; `flamenco-p2p tags` lists them.
+    """
+    if (name is None) is not no_tag:
+        raise Refused("Which tag?", remedy="Give its name, or --none.")
+    job_data = call_farm(find_job, job)
+    job_data.pop("worker_tag", None)
+    if name is not None:
+        job_data["worker_tag"] = call_farm(find_tag, name)["id"]
+    call_farm(FarmClient.set_job_tag, job_data["id"], job_data.get("worker_tag"))
+    who = "All machines" if no_tag else f"Only machines with the tag {name}"
+    print_result(job_data, f"{who} can work on {label(job_data)}.", as_json=as_json)
+
+
+@click.command("allow-cpu")
+@click.argument("job", shell_complete=complete_job)
+@node_options
+def allow_cpu(*, job: str) -> None:
+    """Let machines without a suitable graphics card render JOB with their processor."""
+    job_data = call_farm(find_job, job)
+    call_farm(FarmClient.allow_cpu, job_data["id"])
+    print_line(f"Processors may render {label(job_data)}.")
+
+
+@click.command()
+@click.argument("job", shell_complete=complete_job)
+@click.option("--clear", is_flag=True, help="Unblock these machines.")
+@farm_options
+def blocklist(*, job: str, clear: bool, as_json: bool) -> None:
+    """List the machines that are blocked from JOB after failures."""
+    job_data = call_farm(find_job, job)
+    blocked = call_farm(FarmClient.job_blocklist, job_data["id"])
+    if clear and blocked:
+        call_farm(FarmClient.clear_job_blocklist, job_data["id"], blocked)
+    if as_json:
+        print_json(blocked)
+        return
+    rows = [(short_id(one["worker_id"]), one["worker_name"], one["task_type"]) for one in blocked]
+    print_table(("machine", "name", "type"), rows, f"No machine is blocked from {label(job_data)}.")
+    if clear and blocked:
+        print_line("These machines are unblocked.")

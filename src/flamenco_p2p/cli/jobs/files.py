@@ -8,9 +8,14 @@ from pathlib import Path
 
 import click
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.farm_requests import (
+    AnyJson,
+    call_farm,
+    farm_options,
+    find_job_or_deleted,
+    label,
+)
 from flamenco_p2p.cli.jobs.summary import state_text
-from flamenco_p2p.cli.lookup import AnyJson, find_job_or_deleted, label
 from flamenco_p2p.cli.output import (
     ProgressNotes,
     count_text,
@@ -25,9 +30,9 @@ from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.results import FetchCount, fetch_job
-from flamenco_p2p.rules.file_sizes import size_text
-from flamenco_p2p.rules.files.checkout_paths import safe_checkout_path
-from flamenco_p2p.rules.files.undelivered import delivery_trouble
+from flamenco_p2p.rules.files.file_names import safe_checkout_path
+from flamenco_p2p.rules.files.placement import delivery_trouble
+from flamenco_p2p.rules.units import size_text
 
 
 @click.command()

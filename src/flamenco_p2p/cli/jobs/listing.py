@@ -1,13 +1,22 @@
-"""`flamenco-p2p jobs`: lists the jobs, or shows the details of one."""
+"""`jobs`, `tasks` and `job-types`: list them, or show the details of one."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Final
+from typing import Any, Final
 
 import click
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options
+from flamenco_p2p.cli.farm_requests import (
+    AnyJson,
+    call_farm,
+    farm_options,
+    find_job,
+    find_tag,
+    label,
+    task_id,
+    title,
+)
 from flamenco_p2p.cli.jobs.conditions import condition_lines
 from flamenco_p2p.cli.jobs.summary import (
     StateFilter,
@@ -16,19 +25,22 @@ from flamenco_p2p.cli.jobs.summary import (
     progress_text,
     speed_up_lines,
     state_text,
+    why_waiting,
 )
-from flamenco_p2p.cli.lookup import AnyJson, find_job, find_tag, label, title
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, print_note, short_id
-from flamenco_p2p.cli.shell_completion import complete_job
-from flamenco_p2p.cli.tables import coloured, print_table
+from flamenco_p2p.cli.shell_completion import complete_job, complete_job_type
+from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
+from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.library.job_builder import find_job_type
+from flamenco_p2p.rules.files.placement import delivery_trouble
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,
     local_path,
 )
-from flamenco_p2p.rules.files.undelivered import delivery_trouble
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.frames.overrides import describe_overrides
 from flamenco_p2p.rules.jobs.repairs import first_sentence
@@ -215,3 +227,94 @@ def _blender_requirement(job: AnyJson) -> str:
     if "chosen" in blender:
         return f", Blender {blender['chosen']}"
     return f", Blender {blender['version']}{' or newer' if blender['newer_allowed'] else ''}"
+
+
+# --- `flamenco-p2p tasks`: lists the tasks of a job.
+
+
+@click.command()
+@click.argument("job", shell_complete=complete_job)
+@click.option(
+    "--status", "statuses", multiple=True, type=click.Choice([str(one) for one in TaskStatus]),
+    help="Only tasks with this status; may be repeated.",
+)  # fmt: skip
+@click.option(
+    "--after", type=click.IntRange(0, MAX_TASK_NUMBER), default=0, metavar="NUMBER",
+    help="Only tasks after the one with this number.",
+)  # fmt: skip
+@farm_options
+def tasks(*, job: str, statuses: tuple[str, ...], after: int, as_json: bool) -> None:
+    """List the tasks of JOB.
+
+    JOB is a name, an id or its beginning, or "last" for the newest job. A terminal gets the first
+    500 tasks; a pipe, a file and --json get all.
+    """
+    limit = None if as_json else rows_for_reader()
+    job_data = call_farm(find_job, job)
+    query: dict[str, str | int] = {
+        "status": ",".join(statuses),
+        "after": task_id(job_data["id"], after),
+        "limit": "" if limit is None else limit + 1,
+    }
+    job_tasks = call_farm(FarmClient.job_tasks, job_data["id"], query)
+    if as_json:
+        print_json({"tasks": job_tasks})
+        return
+    why = call_farm(why_waiting, job_data["id"]) if job_data["status"] == "queued" else ""
+    print_line(
+        f"{title(job_data)}, {state_text(job_data)}. {why or activity_text(job_data)}".rstrip()
+    )
+    rows = [
+        (
+            str(task["index_in_job"]),
+            task["name"],
+            coloured(task["status"]),
+            f"{task['steps_completed']}/{task['steps_total']}",
+            task["worker"]["name"],
+            ago(task["updated"]),
+        )
+        for task in job_tasks[:limit]
+    ]
+    columns = ("no", "task", "status", "steps", "machine", "changed")
+    print_table(columns, rows, f"The job has no {'such ' if statuses or after else ''}tasks.")
+    if len(job_tasks) > len(rows):
+        print_note(f"There are more tasks. Add --after {rows[-1][0]} or --status, or use a pipe.")
+
+
+# --- `flamenco-p2p job-types`: lists the job types and their settings.
+
+
+@click.command("job-types")
+@click.argument("name", required=False, shell_complete=complete_job_type)
+@farm_options
+def job_types(*, name: str | None, as_json: bool) -> None:
+    """List the job types, or the settings of the job type NAME."""
+    if name is None:
+        all_types = call_farm(FarmClient.job_types)
+        if as_json:
+            print_json({"job_types": all_types})
+            return
+        rows = [(one["name"], one["label"], one.get("description", "")) for one in all_types]
+        print_table(("name", "label", "description"), rows, "The farm has no job types.")
+        return
+    job_type = call_farm(find_job_type, name)
+    if as_json:
+        print_json(job_type)
+        return
+    print_line(f"{job_type['label']}. {job_type.get('description', '')}".rstrip())
+    settings = [_setting_row(one) for one in job_type.get("settings") or ()]
+    print_table(("setting", "type", "default", "description"), settings, "It has no settings.")
+
+
+def _setting_row(setting: AnyJson) -> tuple[str, str, str, str]:
+    kind = " | ".join(setting["choices"]) if setting.get("choices") else setting["type"]
+    return setting["key"], kind, _default_text(setting), setting.get("description", "")
+
+
+def _default_text(setting: AnyJson) -> str:
+    if setting.get("eval"):
+        return "from the scene"
+    default: Any = setting.get("default")
+    if default is not None:
+        return str(default).lower() if isinstance(default, bool) else str(default)
+    return "required" if setting.get("required") else ""

@@ -7,18 +7,24 @@ from typing import Final
 
 import click
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options
-from flamenco_p2p.cli.jobs.summary import state_phrase
-from flamenco_p2p.cli.jobs.waiting_reasons import reason_text
-from flamenco_p2p.cli.lookup import AnyJson, NoMatch, find_job, find_task, label
+from flamenco_p2p.cli.farm_requests import (
+    AnyJson,
+    NoMatch,
+    call_farm,
+    farm_options,
+    find_job,
+    find_task,
+    label,
+)
+from flamenco_p2p.cli.jobs.summary import reason_text, state_phrase
 from flamenco_p2p.cli.output import ago, duration, print_json, print_line, short_id
 from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import coloured, print_table
-from flamenco_p2p.cli.workers.presence import print_if_disconnected
+from flamenco_p2p.cli.workers.summary import print_if_disconnected
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.text import is_or_has
-from flamenco_p2p.rules.files.undelivered import delivery_trouble
+from flamenco_p2p.rules.files.placement import delivery_trouble
 
 _LACKS_PROGRAM: Final = ("no-type", "no-blender", "no-device")
 

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from flamenco_p2p.cli.lookup import AnyJson
+from flamenco_p2p.cli.farm_requests import AnyJson
 from flamenco_p2p.cli.output import short_id
+from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.jobs import job_summary
-from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.rules.jobs.repairs import first_sentence
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 
 _IN_BLENDER: Final = "Render Properties > Performance > Final Render"
 _STATUSES_OF: Final = {
@@ -109,3 +111,31 @@ class StateFilter:
     def fits(self, job: AnyJson) -> bool:
         """Return whether a job has one of the statuses or states."""
         return bool(self._words & {job["status"], state_text(job)})
+
+
+# --- Explains why a submitted job does not start, unless the reason is a normal one.
+
+_NORMAL_REASONS: Final = frozenset({"soon", "running", "dependencies", "completed"})
+
+
+async def why_waiting(farm: FarmClient, job: str) -> str:
+    """Return why a job does not start; empty if it soon will, or if the farm cannot say."""
+    try:
+        text = reasons_text((await farm.why_job(job))["reasons"])
+    except FarmSaid:
+        return ""  # an older farm, or the job is gone
+    return text.replace("resume JOB", f"resume {short_id(job)}")
+
+
+def reasons_text(reasons: Sequence[AnyJson]) -> str:
+    """Return the reasons that are not normal, with their remedies."""
+    is_running = any(reason["code"] == "running" for reason in reasons)
+    normal = _NORMAL_REASONS | {"limit", "busy"} if is_running else _NORMAL_REASONS
+    unusual = [reason for reason in reasons if reason["code"] not in normal]
+    return " ".join(map(reason_text, unusual))
+
+
+def reason_text(reason: AnyJson) -> str:
+    """Return a reason with its remedy; a terminal has a command in place of the button."""
+    remedy = reason.get("remedy", "").replace("choose Render All", "run `flamenco-p2p resume JOB`")
+    return f"{reason['sentence']} {remedy}".rstrip()

@@ -12,8 +12,15 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options
-from flamenco_p2p.cli.lookup import AnyJson, NoMatch, find_job, find_task, task_names
+from flamenco_p2p.cli.farm_requests import (
+    AnyJson,
+    NoMatch,
+    call_farm,
+    farm_options,
+    find_job,
+    find_task,
+    task_names,
+)
 from flamenco_p2p.cli.output import LogOutput, print_json, print_note
 from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import print_table
@@ -21,7 +28,7 @@ from flamenco_p2p.cli.target import TargetNode, target_node
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.library.events import NO_NODE_NOTICE, polling_pause_s
+from flamenco_p2p.library.members import NO_NODE_NOTICE, polling_pause_s
 from flamenco_p2p.library.results import read_log
 
 _STATUS_PREFERENCE: Final = ("failed", "soft-failed", "active", "completed", "canceled")

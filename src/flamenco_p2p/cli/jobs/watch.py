@@ -11,17 +11,15 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, JobProgress, Task
-from flamenco_p2p.cli.jobs.progress_display import Display, TaskFailure
-from flamenco_p2p.cli.jobs.summary import offers_speed_up, speed_up_lines
-from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
+from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, Display, JobProgress, Task, TaskFailure
+from flamenco_p2p.cli.jobs.summary import offers_speed_up, speed_up_lines, why_waiting
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.library.events import NO_NODE_NOTICE, Event, event_queue, polling_pause_s
+from flamenco_p2p.library.members import NO_NODE_NOTICE, Event, event_queue, polling_pause_s
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.rules.errors.groups import cause_in
 

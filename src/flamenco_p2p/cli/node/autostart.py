@@ -14,7 +14,7 @@ from flamenco_p2p.cli.output import print_json, print_line, print_note
 from flamenco_p2p.cli.target import data_dir_option, target_node
 from flamenco_p2p.data_folder import read_start_options
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.rules.workers.sleep_inhibitors import ALLOW_AWAKE
+from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE
 
 _WINDOWS_BEFORE_LOGIN: Final = (
     "Windows gives programs that start before a login neither a graphics card nor your network "

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from flamenco_p2p.cli.output import print_note
 from flamenco_p2p.data_folder import LOCK_FILE, NODE_FILE, default_folder, was_on_this_computer
-from flamenco_p2p.disk import lock, replace, unlock
-from flamenco_p2p.node_search import OWN_FOLDER
+from flamenco_p2p.system.disk import lock, replace, unlock
+from flamenco_p2p.system.node_search import OWN_FOLDER
 
 
 def adopt_data_folder(folder: Path) -> None:

@@ -27,7 +27,7 @@ _FILE_FORMAT: Final = "%(asctime)s.%(msecs)03d %(levelname)-7s %(name)s: %(messa
 # They log the start of each task, and that the farm does not answer.
 _TASK_LOGGERS: Final = (
     "flamenco_p2p.worker.tasks.task_runner",
-    "flamenco_p2p.worker.farm_requests",
+    "flamenco_p2p.worker.loop",
 )
 
 

@@ -8,27 +8,23 @@ import socket
 import sys
 import tempfile
 import time
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import ExitStack, asynccontextmanager, contextmanager
 from pathlib import Path
 from threading import Thread
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import urlsplit
 
 import click
 from msgspec.structs import replace
 
-from flamenco_p2p import __version__, clock, networks
+from flamenco_p2p import __version__, clock
 from flamenco_p2p.autostart.windows import continue_without_window
-from flamenco_p2p.background import background
 from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, find_farm_error
 from flamenco_p2p.cli.libraries import use_less_memory
-from flamenco_p2p.cli.node import supervisor
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
-from flamenco_p2p.cli.node.farm_line import farm_line
 from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
 from flamenco_p2p.cli.node.signals import StopSignals, wake_loop_on_signals
-from flamenco_p2p.cli.node.temporary_start import check_temporary
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
 from flamenco_p2p.config import (
@@ -39,15 +35,22 @@ from flamenco_p2p.config import (
     write_template,
 )
 from flamenco_p2p.data_folder import DataFolder
+from flamenco_p2p.distribution.installation import installation, program_command
+from flamenco_p2p.farm.cluster import ClusterView, NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError, NodeRestarting, Refused
-from flamenco_p2p.farm.software import UpdateOrder
-from flamenco_p2p.installation import installation, program_command
+from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.text import list_some
+from flamenco_p2p.features.provider.rules import distinct_name, why_alone
+from flamenco_p2p.features.software import supervisor
+from flamenco_p2p.features.software.records import UpdateOrder
+from flamenco_p2p.features.software.updates import delete_unused_builds, read_state
 from flamenco_p2p.library.target import NodeNotResponding
-from flamenco_p2p.node_search import read_address
-from flamenco_p2p.rules.cluster.temporary_nodes import distinct_name, why_alone
-from flamenco_p2p.rules.durations import describe_duration, parse_duration
-from flamenco_p2p.system_errors import is_disk_full
-from flamenco_p2p.updates import delete_unused_builds, read_state
+from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
+from flamenco_p2p.rules.units import describe_duration, parse_duration
+from flamenco_p2p.system import networks
+from flamenco_p2p.system.background import background
+from flamenco_p2p.system.errors import is_disk_full
+from flamenco_p2p.system.node_search import read_address
 
 if TYPE_CHECKING:
     from flamenco_p2p.node import RunningNode
@@ -399,3 +402,69 @@ def _lan_addresses() -> list[str]:
         for each in networks.interfaces()
         if each.up and not each.loopback and not each.network.is_link_local
     ]
+
+
+# --- Tells a person who starts a node which farm it belongs to, or why it is alone.
+
+
+def farm_line(
+    view: ClusterView, others: Sequence[NodeView], join: Sequence[str], host: str = ""
+) -> str:
+    """Return a sentence about a node's farm.
+
+    `others`: its other machines. `join`: those that the node was told to join. `host`: the address
+    on which it listens.
+    """
+    if online := [node for node in others if node.online]:
+        manager = next((f"“{one.name}”" for one in online if one.id == view.manager), None)
+        names = list_some([node.name for node in online])
+        return f"“{view.farm}”, with {names}; {manager or 'this machine'} manages it"
+    if view.refusals:
+        return f"“{view.farm}”, alone. {view.refusals[0]}"
+    if view.strangers:
+        other = view.strangers[0]
+        return (
+            f"“{view.farm}”, alone. Another farm, “{other.name}”, is at {other.url}. To become "
+            f"part of it: flamenco-p2p accept {format_id(other.farm)[:8]}"
+        )
+    if others:
+        return f"“{view.farm}”, whose other machines cannot be reached"
+    if join:
+        return f"“{view.farm}”, alone: no node answers at {', '.join(join)}, so it keeps trying"
+    if why := why_unreachable(host):
+        return f"“{view.farm}”, alone. {why}"
+    return f"“{view.farm}”, alone until other machines start flamenco-p2p"
+
+
+# --- Refuses to start a temporary node that could not work, or that would harm a farm.
+
+MARK: Final = "temporary"
+
+
+def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) -> None:
+    """Mark the data folder of a temporary node. Raises `Refused`."""
+    mark = data_dir / MARK
+    if not config.temporary:
+        if flags.get("leave_after") or flags.get("warning_url"):
+            raise Refused(
+                "--leave-after and --warning-url are for temporary nodes.",
+                remedy="Add --temporary.",
+            )
+        mark.unlink(missing_ok=True)
+        return
+    if not config.worker:
+        raise Refused(
+            "A temporary node is only there to render.",
+            remedy="Leave out --no-worker, or correct the setting that forbids rendering.",
+        )
+    if config.solo or not (config.discovery or config.join):
+        raise Refused(
+            "A temporary node needs a farm to join.",
+            remedy="Name one of its machines with --join HOST, and leave out --solo.",
+        )
+    if (data_dir / "farm.db").exists() and not mark.exists():
+        raise Refused(  # the farm may count on its vote and its copies
+            f"The data folder {data_dir} belongs to a permanent node.",
+            remedy="Give the temporary one a folder of its own with --data-dir.",
+        )
+    mark.touch()

@@ -15,7 +15,7 @@ from typing import Final, Self
 import psutil
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli import EXIT_INTERRUPTED, STOP_SIGNALS
+from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED, STOP_SIGNALS
 
 START_LIMIT_S: Final = 5.0
 _ECHO_S: Final = 1.0  # a SIGTERM to all processes of a service also comes through the supervisor

@@ -14,7 +14,7 @@ import click
 import msgspec
 from msgspec import Raw
 
-from flamenco_p2p.cli.help_groups import OptionGroupsCommand
+from flamenco_p2p.cli.command_list import OptionGroupsCommand
 from flamenco_p2p.cli.jobs.condition_options import condition_options
 from flamenco_p2p.cli.libraries import lean_imports
 from flamenco_p2p.cli.output import can_ask, escape_controls, print_json, print_note
@@ -22,11 +22,10 @@ from flamenco_p2p.cli.target import TargetNode, node_options, target_node
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library import job_builder, scene_output
 from flamenco_p2p.library.conditions import TypedConditions
-from flamenco_p2p.rules.durations import format_duration, parse_duration
 from flamenco_p2p.rules.frames.overrides import parse_overrides
+from flamenco_p2p.rules.units import format_duration, parse_duration
 from flamenco_p2p.submit.job_settings import IDLE_S
-from flamenco_p2p.wire.jobs.blender_profile import BlenderProfile
-from flamenco_p2p.wire.jobs.submissions import SubmissionWanted, WantedWay
+from flamenco_p2p.wire.jobs.submissions import BlenderProfile, SubmissionWanted, WantedWay
 from flamenco_p2p.worker.programs import Programs
 
 if TYPE_CHECKING:

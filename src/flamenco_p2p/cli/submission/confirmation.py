@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from flamenco_p2p.cli.farm_requests import call_node
-from flamenco_p2p.cli.jobs.summary import speed_up_lines
-from flamenco_p2p.cli.jobs.waiting_reasons import why_waiting
-from flamenco_p2p.cli.lookup import AnyJson, title
+from flamenco_p2p.cli.farm_requests import AnyJson, call_node, title
+from flamenco_p2p.cli.jobs.summary import speed_up_lines, why_waiting
 from flamenco_p2p.cli.output import duration, print_note, short_id
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.answers import Job

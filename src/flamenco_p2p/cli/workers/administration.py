@@ -1,24 +1,37 @@
-"""`workers` and `worker`: list the workers, and change the status of one or delete it."""
+"""`workers`, `worker`, `tags` and `use`: list the workers, and change them."""
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Any, Final
 
 import click
 import msgspec
 from rich.text import Text
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options
-from flamenco_p2p.cli.lookup import AnyJson, find_tag, find_worker, label, worker_details
+from flamenco_p2p.cli.farm_requests import (
+    AnyJson,
+    call_farm,
+    farm_options,
+    find_tag,
+    find_worker,
+    label,
+    worker_details,
+    yes_option,
+)
 from flamenco_p2p.cli.output import ago, confirm, print_json, print_line, print_result, short_id
 from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.tables import coloured, print_table
-from flamenco_p2p.cli.workers.presence import presence_line, print_if_disconnected, state_of
-from flamenco_p2p.cli.workers.trouble import trouble_line
+from flamenco_p2p.cli.workers.summary import (
+    presence_line,
+    print_if_disconnected,
+    state_of,
+    trouble_line,
+)
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import RenderDevices
+from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.workers import MachineState
+from flamenco_p2p.farm.workers import MachineState, UseSetting
 from flamenco_p2p.rules.workers.render_devices import PROCESSOR, describe_cycles
 
 STATUS_BY_ACTION: Final = {
@@ -185,3 +198,144 @@ def _delete(name: str, *, yes: bool, as_json: bool) -> None:
     call_farm(FarmClient.delete_worker, worker["id"])
     text = f"{label(worker)} is deleted. If it still runs, the farm rejects it."
     print_result({"id": worker["id"], "was_deleted": True}, text, as_json=as_json)
+
+
+# --- `flamenco-p2p tags`: lists, creates, renames, deletes and assigns the tags of workers.
+
+description_option = click.option("--description", metavar="TEXT", help="What the tag is for.")
+
+
+@click.group(invoke_without_command=True)
+@farm_options
+@click.pass_context
+def tags(context: click.Context, /, *, as_json: bool) -> None:
+    """List, create, rename, delete or assign machine tags.
+
+    A job with a tag runs only on machines with this tag.
+    """
+    if context.invoked_subcommand is not None:
+        return
+    all_tags = call_farm(FarmClient.tags)
+    if as_json:
+        print_json({"tags": all_tags})
+        return
+    rows = []
+    for tag in all_tags:
+        names = ", ".join(one["name"] for one in call_farm(FarmClient.workers, {"tag": tag["id"]}))
+        rows.append((short_id(tag["id"]), tag["name"], names, tag.get("description", "")))
+    no_tags = "There are no tags. Create one: flamenco-p2p tags create NAME"
+    print_table(("tag", "name", "workers", "description"), rows, no_tags)
+
+
+@tags.command()
+@click.argument("name")
+@description_option
+@farm_options
+def create(*, name: str, description: str | None, as_json: bool) -> None:
+    """Create a tag."""
+    tag = call_farm(FarmClient.create_tag, name, description or "")
+    text = f"The tag “{tag['name']}” is created. Assign it: flamenco-p2p tags assign MACHINE TAG…"
+    print_result(tag, text, as_json=as_json)
+
+
+@tags.command()
+@click.argument("tag")
+@click.argument("name")
+@description_option
+@farm_options
+def rename(*, tag: str, name: str, description: str | None, as_json: bool) -> None:
+    """Rename TAG to NAME."""
+    old = call_farm(find_tag, tag)
+    call_farm(FarmClient.update_tag, old["id"], name, description)
+    new = call_farm(find_tag, old["id"])
+    print_result(new, f"The tag “{old['name']}” is renamed to “{new['name']}”.", as_json=as_json)
+
+
+@tags.command()
+@click.argument("tag")
+@yes_option
+@farm_options
+def delete(*, tag: str, yes: bool, as_json: bool) -> None:
+    """Delete TAG.
+
+    Jobs with this tag stay with the machines that had it.
+    """
+    tag_data = call_farm(find_tag, tag)
+    confirm(f"Delete the tag “{tag_data['name']}”?", yes=yes)
+    call_farm(FarmClient.delete_tag, tag_data["id"])
+    text = f"The tag “{tag_data['name']}” is deleted."
+    print_result({"id": tag_data["id"], "was_deleted": True}, text, as_json=as_json)
+
+
+@tags.command()
+@click.argument("worker", metavar="MACHINE", shell_complete=complete_worker)
+@click.argument("wanted", nargs=-1, metavar="[TAG]…")
+@click.option("--none", "no_tags", is_flag=True, help="Remove all tags.")
+@farm_options
+def assign(*, worker: str, wanted: tuple[str, ...], no_tags: bool, as_json: bool) -> None:
+    """Assign tags to MACHINE, replacing its present ones."""
+    if bool(wanted) == no_tags:
+        raise Refused("Which tags?", remedy="Give one or several, or `--none` for no tags.")
+    worker_id = call_farm(find_worker, worker)["id"]
+    ids = [call_farm(find_tag, text)["id"] for text in wanted]
+    call_farm(FarmClient.set_worker_tags, worker_id, ids)
+    worker_data = call_farm(FarmClient.worker, worker_id)
+    names = ", ".join(f"“{tag['name']}”" for tag in worker_data.get("tags", ()))
+    text = f"{label(worker_data)} has {f'the tags {names}' if names else 'no tags'}."
+    print_result(worker_data, text, as_json=as_json)
+
+
+# --- `flamenco-p2p use`: shows or changes when a machine renders the jobs of others.
+
+SENTENCES = {
+    UseSetting.AUTO: "renders for others while nobody uses it, and at once when it is started",
+    UseSetting.IDLE: "renders for others while nobody uses it",
+    UseSetting.ALWAYS: "always renders for others",
+    UseSetting.NEVER: "never renders",
+}
+
+
+@click.command()
+@click.argument("worker", metavar="MACHINE", shell_complete=complete_worker)
+@click.argument("when", type=click.Choice([one.value for one in UseSetting]), required=False)
+@click.option(
+    "--away-after", metavar="TIME", help="How long nobody has to touch the machine, such as 10m."
+)
+@click.option(
+    "--battery/--no-battery",
+    "render_on_battery",
+    default=None,
+    help="Whether it also renders while it is not plugged in.",
+)
+@farm_options
+def use(*, worker: str, when: str | None, as_json: bool, **changes: Any) -> None:
+    """Show when MACHINE renders for others, or change it.
+
+    idle: when nobody uses it; until then it renders only its own person's jobs. auto: the same, but
+    at once after somebody has started the program. The machine keeps this in its settings file.
+    """
+    values = {key: value for key, value in {"use": when, **changes}.items() if value is not None}
+    details = call_farm(find_worker, worker)
+    if (node := details.get("node")) is None:
+        raise Refused(
+            f"{label(details)} does not belong to a node.",
+            remedy="Run flamenco-p2p on its machine.",
+        )
+    settings = call_farm(
+        lambda farm: farm.change_machine_use(node, values) if values else farm.machine_use(node)
+    )
+    if as_json:
+        print_json({"worker": details["id"], **settings})
+        return
+    name = label(details)
+    print_line(f"{name} {SENTENCES[UseSetting(settings['use'])]}.")
+    if settings["use"] in (UseSetting.AUTO, UseSetting.IDLE):
+        print_line(f"Nobody uses it after {settings['away_after']} without a touch.")
+    if settings["render_on_battery"]:
+        print_line("It also renders on battery.")
+    if (
+        not values
+        and settings["use"] != UseSetting.NEVER
+        and (reason := details.get("availability", {}).get("reason"))
+    ):
+        print_line(f"Now it is {reason}.")

@@ -7,16 +7,15 @@ from http import HTTPStatus
 import click
 import msgspec
 
-from flamenco_p2p.cli.farm_requests import call_farm, farm_options
-from flamenco_p2p.cli.lookup import AnyJson, find_worker, label
+from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options, find_worker, label
 from flamenco_p2p.cli.output import print_json, print_line
 from flamenco_p2p.cli.shell_completion import complete_worker
 from flamenco_p2p.cli.workers.administration import sleep_times
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.rules.workers.sleep_schedule import PRESETS
-from flamenco_p2p.wire.workers.sleep_schedules import render_sleep_schedule
+from flamenco_p2p.rules.workers.sleep import PRESETS
+from flamenco_p2p.wire.workers.workers import render_sleep_schedule
 
 DEFAULT_SCHEDULE = {
     "is_active": True, "days_of_week": "", "start_time": "", "end_time": "", "is_lazy": True,

@@ -18,9 +18,9 @@ from msgspec import Struct, field
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.discovery.problem_log import ProblemLog
 from flamenco_p2p.config import PEERS_FILE
-from flamenco_p2p.disk import read_json, write_quickly
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.system.disk import read_json, write_quickly
 from flamenco_p2p.wire.cluster.peer_protocol import Address
 
 log = logging.getLogger(__name__)

@@ -9,32 +9,35 @@ from pathlib import Path
 
 from msgspec import Struct, structs
 
-from flamenco_p2p import __version__, clock, networks
+from flamenco_p2p import __version__, clock
 from flamenco_p2p.cluster.discovery.address_book import AddressBook
-from flamenco_p2p.cluster.membership.affiliation import FarmAffiliation, former_member
-from flamenco_p2p.cluster.membership.identity import FarmInfo, NodeIdentity
-from flamenco_p2p.cluster.membership.lock_state import LockState
+from flamenco_p2p.cluster.membership.identity import (
+    FarmAffiliation,
+    FarmInfo,
+    NodeIdentity,
+    former_member,
+)
 from flamenco_p2p.cluster.network import wake_on_lan
-from flamenco_p2p.cluster.network.peers import PeerInfo
+from flamenco_p2p.cluster.network.connection import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.config import DEFAULT_FARM_NAME
-from flamenco_p2p.farm.access import Access
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.decisions import is_removed
 from flamenco_p2p.farm.events import FarmIdAdded, LevelRaised, NodeChanged, TrustedNetworkAdded
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
-from flamenco_p2p.networks import NearbyNetworks
-from flamenco_p2p.raft import effects as e
-from flamenco_p2p.raft.messages import AccessRecord
-from flamenco_p2p.rules.access.newcomers import (
+from flamenco_p2p.features.lock.records import Access
+from flamenco_p2p.features.lock.rules import (
     ended_by_others,
     is_newcomer,
+    may_introduce,
     presumed_record,
     record_of,
 )
-from flamenco_p2p.rules.access.rows import may_introduce
-from flamenco_p2p.rules.cluster.join_policy import (
+from flamenco_p2p.features.lock.state import LockState
+from flamenco_p2p.raft import effects as e
+from flamenco_p2p.raft.messages import AccessRecord
+from flamenco_p2p.rules.cluster.members import (
     FarmIdentityCard,
     FarmRelation,
     is_trusted_network,
@@ -42,6 +45,8 @@ from flamenco_p2p.rules.cluster.join_policy import (
 )
 from flamenco_p2p.store.database import FAIR_FAILURES, newest_level
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.system import networks
+from flamenco_p2p.system.networks import NearbyNetworks
 from flamenco_p2p.wire.cluster.announcements import DiscoveredNode
 from flamenco_p2p.wire.cluster.peer_protocol import MAX_CARDS, Address, Greeting
 

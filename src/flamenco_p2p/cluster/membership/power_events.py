@@ -18,10 +18,10 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.hardware import is_plugged_in
+from flamenco_p2p.rules.cluster.members import MachineTraits
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.cluster.voter_weight import MachineTraits
-from flamenco_p2p.system_tools import runs_on
+from flamenco_p2p.system.hardware import is_plugged_in
+from flamenco_p2p.system.tools import runs_on
 
 log = logging.getLogger(__name__)
 

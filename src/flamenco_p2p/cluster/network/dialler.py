@@ -6,18 +6,24 @@ import asyncio
 import logging
 from collections.abc import Callable
 from contextlib import suppress
+from http import HTTPStatus
+from typing import Final
 
 import aiohttp
+import msgspec
 from yarl import URL
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.lines import LockedOut, NotAMember, lines_of
 from flamenco_p2p.cluster.network.admission import HANDSHAKE_TIMEOUT_S, PeerAdmission
-from flamenco_p2p.cluster.network.connection import Connection, WebSocket
+from flamenco_p2p.cluster.network.connection import (
+    Connection,
+    MembershipPolicy,
+    PeerConnections,
+    WebSocket,
+)
 from flamenco_p2p.cluster.network.dial_targets import DialTarget, DialTargets
 from flamenco_p2p.cluster.network.ip_addresses import resolve, url_of
-from flamenco_p2p.cluster.network.peers import MembershipPolicy, PeerConnections
-from flamenco_p2p.cluster.network.refusals import Refusals
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.cluster.peer_protocol import (
@@ -139,3 +145,40 @@ def _connection(websocket: WebSocket, greeting: Greeting, at: Address, key: byte
 def _is_connection_refused(error: Exception) -> bool:
     cause = error.os_error if isinstance(error, aiohttp.ClientConnectorError) else error
     return isinstance(cause, ConnectionRefusedError)
+
+
+# --- Why nodes that a person has named (`--join`) do not let this machine in.
+
+MAX_ANSWER_BYTES: Final = 2000
+
+
+class _Answer(msgspec.Struct):
+    message: str
+
+
+class Refusals:
+    """`sentences`: for each address that refuses, its reason and remedy."""
+
+    def __init__(self) -> None:
+        self.sentences: dict[Address, str] = {}
+
+    async def on_failed(
+        self, session: aiohttp.ClientSession, url: URL, at: Address, error: Exception
+    ) -> None:
+        """Ask for the reason of a refusal, as the error of a WebSocket does not have it."""
+        if getattr(error, "status", None) != HTTPStatus.FORBIDDEN:
+            self.forget(at)
+            return
+        if at in self.sentences:
+            return
+        with suppress(aiohttp.ClientError, OSError, msgspec.MsgspecError, UnicodeError):
+            asking = session.get(url.with_scheme("http"), allow_redirects=False)
+            async with asyncio.timeout(HANDSHAKE_TIMEOUT_S), asking as response:
+                body = await response.content.read(MAX_ANSWER_BYTES)
+            why = msgspec.json.decode(body, type=_Answer).message
+            self.sentences[at] = f"The farm at {at.host} refuses this machine: {why}"
+            log.warning("%s", self.sentences[at])
+
+    def forget(self, at: Address) -> None:
+        """Record that an address does not refuse any more."""
+        self.sentences.pop(at, None)

@@ -16,15 +16,17 @@ from yarl import URL
 from flamenco_p2p import clock
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.network.admission import PeerAdmission
-from flamenco_p2p.cluster.network.connection import Connection, WebSocket, close_socket
-from flamenco_p2p.cluster.network.dial_targets import DialTarget, DialTargets
-from flamenco_p2p.cluster.network.dialler import Dialler
-from flamenco_p2p.cluster.network.ip_addresses import is_lost, normalize_ip, url_of
-from flamenco_p2p.cluster.network.peers import (
+from flamenco_p2p.cluster.network.connection import (
+    Connection,
     MembershipPolicy,
     PeerConnections,
     TransportListener,
+    WebSocket,
+    close_socket,
 )
+from flamenco_p2p.cluster.network.dial_targets import DialTarget, DialTargets
+from flamenco_p2p.cluster.network.dialler import Dialler
+from flamenco_p2p.cluster.network.ip_addresses import is_lost, normalize_ip, url_of
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip

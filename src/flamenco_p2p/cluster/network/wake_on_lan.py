@@ -12,10 +12,10 @@ from typing import Final
 
 import psutil
 
-from flamenco_p2p import networks
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
+from flamenco_p2p.system import networks
 
 PORT: Final = 9
 # Since version 27, macOS shows 02:00:00:00:00:00 in place of each address.

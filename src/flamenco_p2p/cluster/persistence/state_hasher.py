@@ -12,8 +12,8 @@ from collections.abc import Callable
 from contextlib import ExitStack, closing
 from pathlib import Path
 
-from flamenco_p2p.store.reader_lock import ReaderLock
-from flamenco_p2p.store.state_hash import open_pinned, state_hash
+from flamenco_p2p.store.applied_state import open_pinned, state_hash
+from flamenco_p2p.store.database import ReaderLock
 
 log = logging.getLogger(__name__)
 

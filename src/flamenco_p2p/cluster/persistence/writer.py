@@ -12,31 +12,26 @@ from __future__ import annotations
 
 import logging
 import sqlite3
+import tempfile
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
+from typing import IO, TypeVar
+
+from msgspec import Struct, field
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
-from flamenco_p2p.cluster.persistence.log_compaction import LogCompaction
 from flamenco_p2p.cluster.persistence.recovery import (
     RecoveredState,
     mark_untrusted,
     open_databases,
     rebuild_tables,
 )
-from flamenco_p2p.cluster.persistence.row_spool import RowSpool
 from flamenco_p2p.cluster.persistence.state_hasher import StateHasher
-from flamenco_p2p.cluster.persistence.writer_queue import (
-    RebuildTables,
-    WriterAnswer,
-    WriteResult,
-    WriterQueue,
-    WriterRequest,
-)
 from flamenco_p2p.farm.errors import (
     FarmError,
     InternalError,
@@ -57,14 +52,13 @@ from flamenco_p2p.raft.effects import (
     ReadRows,
     RowsRead,
 )
-from flamenco_p2p.raft.types import Entry, MemberId, node_id_of
-from flamenco_p2p.store.database import is_disk_full, require_damage
+from flamenco_p2p.raft.types import Entry, MemberId, SnapshotMetadata, node_id_of
+from flamenco_p2p.store.database import ReaderLock, is_disk_full, require_damage
 from flamenco_p2p.store.farm_state import DecisionResult, FarmState
-from flamenco_p2p.store.merge.newcomers import record_in
+from flamenco_p2p.store.merge.payloads import collect_changes, record_in
 from flamenco_p2p.store.quarantine import prune
 from flamenco_p2p.store.raft_log import RaftLog
-from flamenco_p2p.store.reader_lock import ReaderLock
-from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase, install_snapshot
+from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase, install_snapshot, is_in_lineage
 
 log = logging.getLogger(__name__)
 
@@ -381,3 +375,204 @@ def _write_failed(error: Exception) -> NodeRestarting:
         f"This node can no longer write its data ({name_error(error)}), so it restarts.",
         remedy=f"Try again in a moment; nothing accepted is lost. {how_to_report()}",
     )
+
+
+# --- The queue of requests for the writer thread, and their results.
+# While one batch is written the next one gathers, so a slow disk means larger batches, not a longer
+# queue.
+
+MAX_APPLY_BATCH = 200
+
+
+class RebuildTables(Struct, frozen=True):
+    """Rebuild the tables, because they are damaged. `done`: whether that was possible.
+
+    `received`: see `recovery.rebuild_tables`.
+    """
+
+    damage: str
+    received: Path | None = None
+    done: Future[bool] = field(default_factory=Future)
+
+
+WriterRequest = Persist | InstallSnapshot | Apply | ReadLog | ReadRows | RebuildTables
+
+
+WriterAnswer = Persisted | LogEntriesRead | RowsRead | LogCompacted
+
+
+class WriteResult(Struct):
+    """Results of writer requests. `outcomes`: of the decisions in applied entries, by index.
+
+    `state_hash`: an index, and the hash of the rows at that index.
+    """
+
+    answers: list[WriterAnswer] = field(default_factory=list)
+    applied: Sequence[Entry] = ()
+    outcomes: dict[int, list[DecisionResult]] = field(default_factory=dict)
+    events: Sequence[Event] = ()
+    last_hlc: int = 0
+    installed: SnapshotMetadata | None = None
+    disk_full: bool | None = None
+    snapshot_due: bool = False
+    state_hash: tuple[int, bytes] | None = None
+    error: FarmError | None = None
+
+
+class WriterQueue:
+    """Waiting requests. `halted`: no request is done any more."""
+
+    def __init__(self) -> None:
+        self._waiting: deque[WriterRequest] = deque()
+        self._wake = threading.Condition()
+        self._stopping = False
+        self.halted = False
+
+    def put(self, request: WriterRequest) -> None:
+        """Add a request; the writer reports its result."""
+        with self._wake:
+            self._waiting.append(request)
+            self._wake.notify()
+
+    def stop(self) -> None:
+        """End after the waiting requests are done."""
+        with self._wake:
+            self._stopping = True
+            self._wake.notify()
+
+    def halt(self) -> None:
+        """End at once, because the files contradict what others have committed."""
+        with self._wake:
+            self.halted = True
+            self._wake.notify()
+
+    def wait_for_stop(self, pause_s: float) -> bool:
+        """Wait; return whether the queue is ending, so that a retry makes no sense."""
+        with self._wake:
+            self._wake.wait(pause_s)
+            return self._stopping or self.halted
+
+    def has_new_row_transfer(self) -> bool:
+        """Return whether a new row transfer is requested, which replaces the present one."""
+        with self._wake:
+            return any(isinstance(o, ReadRows) and o.number == 0 for o in self._waiting)
+
+    def next_batch(self) -> list[WriterRequest]:
+        """Wait; return requests of one kind that can be done together; empty at the end."""
+        with self._wake:
+            while not (self._waiting or self._stopping or self.halted):
+                self._wake.wait()
+            if self.halted or not self._waiting:
+                return []
+            return self._take_batch()
+
+    def _take_batch(self) -> list[WriterRequest]:
+        # Persist goes before Apply, because other nodes wait for it. Requests that change both
+        # databases keep their place.
+        kind = type(self._waiting[0])
+        if kind is Apply and self._persist_comes_first():
+            kind = Persist
+        batch: list[WriterRequest] = []
+        remaining: deque[WriterRequest] = deque()
+        while self._waiting:
+            request = self._waiting.popleft()
+            full = kind is not Persist and len(batch) >= (MAX_APPLY_BATCH if kind is Apply else 1)
+            if type(request) is kind and not full:
+                batch.append(request)
+                continue
+            remaining.append(request)
+            if type(request) not in (Persist, Apply, ReadLog) or kind not in (Persist, Apply):
+                break
+        remaining.extend(self._waiting)
+        self._waiting = remaining
+        return batch
+
+    def _persist_comes_first(self) -> bool:
+        others = (one for one in self._waiting if not isinstance(one, Apply | ReadLog))
+        return isinstance(next(others, None), Persist)
+
+
+# --- Decides when the tables need a new snapshot, and deletes the log entries that one contains.
+
+SNAPSHOT_AFTER_LOG_BYTES = 64 * 1024 * 1024
+SNAPSHOT_AFTER_ENTRIES = 50_000
+MAX_LOG_FOR_SLOW_MEMBERS_BYTES = 256 * 1024 * 1024
+
+
+class LogCompaction:
+    """The event loop sets the attributes; the writing thread calls the methods."""
+
+    newest_snapshot: SnapshotMetadata | None = None
+    keep_from = 0  # the first index that members still need; 0: none
+
+    def is_snapshot_due(self, raft_log: RaftLog, state: FarmState) -> bool:
+        """Return whether the log has grown much since the newest snapshot."""
+        new = raft_log.last - max(self._snapshot_index(state), raft_log.first)
+        return new > SNAPSHOT_AFTER_ENTRIES or (
+            raft_log.size_bytes * new > SNAPSHOT_AFTER_LOG_BYTES * len(raft_log)
+        )
+
+    def compact(self, raft_log: RaftLog, state: FarmState, durable: int) -> int:
+        """Delete entries that the newest snapshot has; slow members keep them for a while."""
+        before = min(durable, self._snapshot_index(state))
+        if self.keep_from and raft_log.size_bytes < MAX_LOG_FOR_SLOW_MEMBERS_BYTES:
+            before = min(before, self.keep_from)
+        return raft_log.compact(before)
+
+    def _snapshot_index(self, state: FarmState) -> int:
+        """Return the last index in the newest snapshot, or 0.
+
+        A snapshot may be reported only after the tables were replaced. If it belongs to another
+        generation, it does not count.
+        """
+        snapshot = self.newest_snapshot
+        return (
+            snapshot.index
+            if snapshot is not None and is_in_lineage(snapshot, state.base.lineage)
+            else 0
+        )
+
+
+# --- Rows for another generation, kept in a temporary file while they are sent.
+# All rows are collected at once, because the transaction that shows uncommitted entries must not
+# stay open for as long as the other side takes.
+
+
+class RowSpool:
+    """The rows of the present transfer. All methods block."""
+
+    def __init__(self, folder: Path) -> None:
+        """`folder`: on whose disk the rows are kept; the file has no name there."""
+        self._folder = folder
+        self._transfer: int | None = None
+        self._file: IO[bytes] | None = None
+        self._offsets: list[int] = []  # where each chunk begins, and where the last one ends
+
+    def fill(self, transfer: int, db: sqlite3.Connection, known_index: int) -> None:
+        """Collect the rows changed after `known_index`; forget those of an earlier transfer."""
+        self.close()
+        self._file = tempfile.TemporaryFile(dir=self._folder)  # noqa: SIM115 -- closed by `close`
+        self._offsets = [0]
+        for chunk in collect_changes(db, known_index):
+            self._file.write(chunk)
+            self._offsets.append(self._file.tell())
+        self._transfer = transfer
+
+    def read_chunk(self, transfer: int, number: int) -> tuple[bytes, bool] | None:
+        """Return a chunk, and whether it is the last one; without any rows, one empty chunk.
+
+        Return None if another transfer has begun since.
+        """
+        count = len(self._offsets) - 1
+        if self._file is None or transfer != self._transfer or number >= max(1, count):
+            return None
+        if not count:
+            return b"", True
+        start = self._file.seek(self._offsets[number])
+        return self._file.read(self._offsets[number + 1] - start), number == count - 1
+
+    def close(self) -> None:
+        """Forget the rows."""
+        if self._file is not None:
+            self._file.close()
+        self._file, self._transfer = None, None

@@ -6,37 +6,41 @@ import asyncio
 import logging
 import random
 import secrets
-from collections.abc import Coroutine
+from collections import deque
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from itertools import takewhile
 from pathlib import Path
-from typing import assert_never
+from typing import Protocol, assert_never
 
 from msgspec.structs import replace
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence.recovery import RecoveredState
-from flamenco_p2p.cluster.persistence.writer import DatabaseWriter, disk_full
-from flamenco_p2p.cluster.persistence.writer_queue import RebuildTables, WriteResult
-from flamenco_p2p.cluster.replication.applied_tables import AppliedTables
-from flamenco_p2p.cluster.replication.catch_up import CatchUp, SnapshotFetcher
-from flamenco_p2p.cluster.replication.leader_observer import LeaderObserver
-from flamenco_p2p.cluster.replication.listener import ReplicaListener
-from flamenco_p2p.cluster.replication.pending_messages import PendingMessages, RaftMessageSender
-from flamenco_p2p.cluster.replication.pending_reads import PendingReads
-from flamenco_p2p.cluster.replication.proposals import Proposals
-from flamenco_p2p.cluster.replication.ticker import Ticker
+from flamenco_p2p.cluster.persistence.writer import (
+    DatabaseWriter,
+    RebuildTables,
+    WriteResult,
+    disk_full,
+)
+from flamenco_p2p.cluster.replication.applied_tables import AppliedTables, CatchUp, SnapshotFetcher
+from flamenco_p2p.cluster.replication.pending import (
+    PendingMessages,
+    PendingReads,
+    Proposals,
+    RaftMessageSender,
+)
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.decisions import AnyDecision
+from flamenco_p2p.farm.decisions import AnyDecision, Applied
 from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, ProgramTooOld
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.job_decisions import BeginJob
-from flamenco_p2p.farm.proposer import Applied
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import MemberId, node_id_of
-from flamenco_p2p.store.reader_lock import ReaderLock
+from flamenco_p2p.store.database import ReaderLock
 from flamenco_p2p.store.reads.farm import FarmReads
 
 log = logging.getLogger(__name__)
@@ -424,3 +428,112 @@ class Replica:
         )
         self.too_old = error
         self.ticker.stop()
+
+
+# --- What the replica needs from its node.
+
+
+class ReplicaListener(Protocol):
+    """Handles the replica's events."""
+
+    def on_status(self, status: e.RaftStatus) -> None:
+        """Handle a new consensus status."""
+
+    async def on_snapshot_installed(self) -> None:
+        """Reload everything, because this node's copy of the farm's data was replaced."""
+
+    def on_snapshot_due(self) -> None:
+        """Make a snapshot of the tables soon."""
+
+    def on_own_state_hash(self, index: int, state: bytes) -> None:
+        """Handle the hash of this node's rows at an index."""
+
+    def fail(self, error: FarmError) -> None:
+        """Stop this node because of an error."""
+
+
+# --- Wakes the consensus core when it needs a tick, and measures how late the event loop is.
+
+STALL_S = 0.2
+DELAYS_S = 10.0
+RARE_DELAYS = 4
+
+
+class Ticker:
+    """Calls a function whenever a tick is due, and records the delays."""
+
+    def __init__(self, tick: Callable[[], None]) -> None:
+        """`tick` must call `plan`."""
+        self._tick = tick
+        self._due_s = float("-inf")
+        self._timer: asyncio.TimerHandle | None = None
+        self._is_due = asyncio.Event()
+        self._is_stopped = False
+        self._delays: deque[tuple[float, float]] = deque(maxlen=500)
+
+    async def run(self) -> None:
+        """Tick until `stop` is called."""
+        self._due_s = clock.steady_s()
+        while not self._is_stopped:
+            self._is_due.clear()
+            now_s = clock.steady_s()
+            late_s = now_s - self._due_s
+            self._delays.append((now_s, late_s))
+            if late_s > STALL_S:
+                await _drain_event_loop()
+            self._due_s = float("inf")
+            self._tick()
+            await self._is_due.wait()
+
+    def plan(self, due_s: float) -> None:
+        """Set when the next tick is due. An overdue one stays due, so that stalls are noticed."""
+        now_s = clock.steady_s()
+        if due_s == self._due_s or self._due_s <= now_s:
+            return
+        if self._timer is not None:
+            self._timer.cancel()
+        self._due_s = max(due_s, now_s)
+        loop = asyncio.get_running_loop()
+        self._timer = loop.call_later(self._due_s - now_s, self._is_due.set)
+
+    def stop(self) -> None:
+        """End `run`."""
+        self._is_stopped = True
+        self._is_due.set()
+
+    @property
+    def event_loop_delay_s(self) -> float:
+        """Delay of the event loop: in the last ten seconds only four ticks were later."""
+        since_s = clock.steady_s() - DELAYS_S
+        recent = takewhile(lambda delay: delay[0] > since_s, reversed(self._delays))
+        longest = sorted((late_s for _, late_s in recent), reverse=True)
+        return longest[RARE_DELAYS] if len(longest) > RARE_DELAYS else 0.0
+
+
+async def _drain_event_loop() -> None:
+    """After a stall, handle messages that have arrived before the core looks at the time."""
+    for _ in range(20):
+        await asyncio.sleep(0)
+
+
+# --- Finds the leader for a node that takes no part in consensus, by the beacons of the leaders.
+
+LEADER_SILENT_S = 1.5
+
+
+class LeaderObserver:
+    """Tracks the leader. `leader`: the last one heard; times in steady seconds."""
+
+    def __init__(self) -> None:
+        self.leader: NodeId | None = None
+        self._heard_s = float("-inf")
+
+    def on_beacon(self, leader: NodeId, now_s: float) -> None:
+        """Handle a leader's beacon; of several leaders, keep to one while it is heard."""
+        if leader == self.leader or self.leader_silence_s(now_s) > LEADER_SILENT_S:
+            self.leader = leader
+            self._heard_s = now_s
+
+    def leader_silence_s(self, now_s: float) -> float:
+        """Return how long the leader has not been heard."""
+        return now_s - self._heard_s

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import struct
 from collections import OrderedDict, defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec import Struct, field
 
@@ -21,14 +21,12 @@ from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import ThumbnailStored
 from flamenco_p2p.farm.ids import JobId, TaskKey
-from flamenco_p2p.files.artifacts.folder import ArtifactFolder
-from flamenco_p2p.files.artifacts.frame_looks import READ_BYTES
-from flamenco_p2p.files.artifacts.store import PartWriter, append
-from flamenco_p2p.wire.files.artifact_replication import (
-    ArtifactPart,
-    is_thumbnails_part,
-    thumbnails_part,
-)
+from flamenco_p2p.files.artifacts.store import ArtifactFolder, PartWriter, append
+from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook
+from flamenco_p2p.wire.files.artifacts import ArtifactPart, is_thumbnails_part, thumbnails_part
+
+if TYPE_CHECKING:
+    from PIL import Image
 
 BUDGET_BYTES: Final = 1 << 30
 _TIDY_EVERY_BYTES: Final = BUDGET_BYTES // 64
@@ -193,3 +191,52 @@ class Thumbnails(PartWriter):
                 with suppress(OSError):
                     self._files.part(part).unlink()
             self._deleted_until = max(self._deleted_until, job)
+
+
+# --- What a frame looks like travels in its thumbnail, as the comment of the JPEG.
+# The machine that rendered the frame writes it there. So no other machine has to decode pictures to
+# compare frames.
+
+_LOOK_HEAD: Final = struct.Struct(">5sIIf")  # mark, width, height, share of invalid pixels
+_MARK: Final = b"look1"
+_CELLS: Final = WIDTH * HEIGHT * 3
+_COMMENT: Final = 0xFE
+_STREAM_BEGINS: Final = 0xDA
+READ_BYTES: Final = 4096
+"""The comment lies within these first bytes of a thumbnail."""
+
+
+def look_at(image: Image.Image, size: Sequence[int], invalid: float = 0.0) -> FrameLook:
+    """Return what a frame looks like. `image`: in RGB, possibly smaller than the frame's `size`."""
+    from PIL import Image
+
+    cells = image.resize((WIDTH, HEIGHT), Image.Resampling.BOX, reducing_gap=2.0)
+    return FrameLook(cells.tobytes(), (size[0], size[1]), invalid)
+
+
+def format_look(look: FrameLook) -> bytes:
+    """Return the comment for a thumbnail."""
+    return _LOOK_HEAD.pack(_MARK, *look.size, look.invalid) + look.cells
+
+
+def read_look(thumbnail: bytes) -> FrameLook | None:
+    """Return what a frame looks like, from the beginning of its thumbnail; None if that is missing.
+
+    Flamenco's own workers and older versions of this program do not write it.
+    """
+    at = 2
+    while at + 4 <= len(thumbnail) and thumbnail[at] == 0xFF:
+        kind, length = thumbnail[at + 1], int.from_bytes(thumbnail[at + 2 : at + 4], "big")
+        if kind == _STREAM_BEGINS:
+            break
+        if kind == _COMMENT:
+            return _parse_look(thumbnail[at + 4 : at + 2 + length])
+        at += 2 + length
+    return None
+
+
+def _parse_look(comment: bytes) -> FrameLook | None:
+    if not comment.startswith(_MARK) or len(comment) != _LOOK_HEAD.size + _CELLS:
+        return None
+    _, width, height, invalid = _LOOK_HEAD.unpack_from(comment)
+    return FrameLook(comment[_LOOK_HEAD.size :], (width, height), invalid)

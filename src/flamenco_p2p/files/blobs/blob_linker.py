@@ -20,7 +20,6 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import Any, Final
 
-from flamenco_p2p.disk import clone, copy, delete_file, link
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.blobs.integrity_mark import (
@@ -29,7 +28,8 @@ from flamenco_p2p.files.blobs.integrity_mark import (
     sha256_of,
 )
 from flamenco_p2p.files.blobs.staging import Reservation, StagingArea
-from flamenco_p2p.system_tools import user_id
+from flamenco_p2p.system.disk import clone, copy, delete_file, link
+from flamenco_p2p.system.tools import user_id
 
 _BAKED: Final = lazy_pattern(r"/meta/[^/]*[.]json\Z")
 

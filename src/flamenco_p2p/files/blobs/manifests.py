@@ -1,7 +1,7 @@
 """Store manifests, the lists of jobs' files, and read them line by line.
 
 A manifest is a blob that is read repeatedly instead of being kept in memory.
-wire/files/checkout_manifest has its format, rules/files/checkout_paths the rules for its paths.
+wire/files/checkout_manifest has its format, rules/files/file_names the rules for its paths.
 
 Everything here blocks.
 """
@@ -9,10 +9,13 @@ Everything here blocks.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import takewhile
+from pathlib import Path
 
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.rules.files.checkout_paths import InvalidPath, validate_file_path
+from flamenco_p2p.rules.files.awaited_results import LIST_PLACE, AwaitedFiles, read_list
+from flamenco_p2p.rules.files.file_names import InvalidPath, validate_file_path
 from flamenco_p2p.wire.files.checkout_manifest import (
     MAX_LINE_BYTES,
     BadManifest,
@@ -22,6 +25,7 @@ from flamenco_p2p.wire.files.checkout_manifest import (
     decode_files,
     decode_header,
     encode_manifest,
+    sort_key,
 )
 
 
@@ -61,3 +65,15 @@ def manifest_files(path: str) -> Iterator[ManifestFile]:
             except InvalidPath as error:
                 raise BadManifest(error.problem.rstrip(".")) from error
             yield each
+
+
+# --- Read from a checkout which results of other jobs it needs; see `rules/files/awaited_results`.
+
+
+def awaited_files(blobs: BlobStore, manifest: Blob) -> list[AwaitedFiles]:
+    """Return what a stored checkout lists. Blocks. Raises `Refused` and `OSError`."""
+    files = manifest_files(blobs.path(manifest))
+    for file in takewhile(lambda one: sort_key(one.path) <= LIST_PLACE, files):
+        if file.path == LIST_PLACE:
+            return read_list(Path(blobs.path(file.blob)).read_bytes())
+    return []

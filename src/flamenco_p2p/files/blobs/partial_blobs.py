@@ -19,10 +19,10 @@ from pathlib import Path
 from threading import Lock
 from typing import BinaryIO, Final
 
-from flamenco_p2p.disk import O_BINARY, PIECE_BYTES, delete_file, flush, write_all
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.staging import Reservation, StagingArea
-from flamenco_p2p.wire.files.peer_blobs import count_parts, part_bytes, part_range
+from flamenco_p2p.system.disk import O_BINARY, PIECE_BYTES, delete_file, flush, write_all
+from flamenco_p2p.wire.files.peers import count_parts, part_bytes, part_range
 
 PARTS_PER_FLUSH: Final = 16  # spreads the disk's work over the download
 

@@ -19,15 +19,15 @@ from pathlib import Path
 from threading import Lock
 from typing import Final, NamedTuple
 
-from flamenco_p2p.disk import replace
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.blob_linker import BlobLinker, delete_folder
 from flamenco_p2p.files.blobs.manifests import manifest_files, read_manifest_head
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.rules.files.platform_file_names import PlatformFileNames
+from flamenco_p2p.rules.files.file_names import PlatformFileNames
 from flamenco_p2p.rules.files.windows_names import without_stand_ins
-from flamenco_p2p.rules.frames.output_paths import is_backup
+from flamenco_p2p.rules.frames.blender_arguments import is_backup
+from flamenco_p2p.system.disk import replace
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
 
 _MANIFEST: Final = "manifest"

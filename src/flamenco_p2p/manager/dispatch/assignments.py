@@ -26,10 +26,9 @@ from flamenco_p2p.manager.dispatch.reservations import Reservations
 from flamenco_p2p.manager.frames.persistent_data import Comparisons
 from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
-from flamenco_p2p.manager.workers.trials import Trials
+from flamenco_p2p.manager.workers.availability import Trials
 from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_video
-from flamenco_p2p.rules.jobs.reservations import is_outdated, reserved_attempt
-from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, is_outdated, reserved_attempt
 from flamenco_p2p.rules.jobs.worker_commands import commands_for_worker, has_braces_in_path
 from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.store.reads.farm import RejectionReason

@@ -10,7 +10,7 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.rules.jobs.approval import PendingPause
-from flamenco_p2p.rules.queue.frame_gate import FrameGate
+from flamenco_p2p.rules.queue.waiting import FrameGate
 from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
 
 WINDOW = 1000

@@ -20,12 +20,11 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
+from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges, WholeImages
 from flamenco_p2p.manager.dispatch.job_queue import Candidate, Queue
-from flamenco_p2p.manager.dispatch.whole_images import WholeImages
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.frame_links import FrameLinks
-from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
+from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable
 from flamenco_p2p.store.reads.farm import FarmReads
 

@@ -23,7 +23,7 @@ from flamenco_p2p.manager.dispatch.job_queue import Candidate
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
-from flamenco_p2p.rules.jobs.reservations import are_last_tasks, reserved_epoch
+from flamenco_p2p.rules.jobs.scheduling import are_last_tasks, reserved_epoch
 
 RESERVED_S: Final = 12.0
 """Workers renew a reservation long before, while they need it."""

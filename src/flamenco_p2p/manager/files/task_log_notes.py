@@ -1,6 +1,6 @@
 """The manager's own lines in task logs: which worker got a task, and how its status changed.
 
-The first line of each attempt names it, so that files/artifacts/attempt_logs finds its part.
+The first line of each attempt names it, so that files/artifacts/task_logs finds its part.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged
 from flamenco_p2p.farm.ids import AttemptId, JobId
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.files.artifacts.attempt_logs import attempt_marker
+from flamenco_p2p.files.artifacts.task_logs import attempt_marker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 
 

@@ -17,15 +17,14 @@ from msgspec import Struct, field
 
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.files.artifacts.frame_looks import read_look
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnail, Thumbnails
+from flamenco_p2p.files.artifacts.thumbnails import Thumbnail, Thumbnails, read_look
 from flamenco_p2p.rules.frames.frame_faults import (
     FrameLook,
+    Neighbours,
     find_fault,
     is_black,
     is_suddenly_black,
 )
-from flamenco_p2p.rules.frames.picture_choice import Neighbours
 
 MAX_FRAMES: Final = 100_000
 """So many frames are kept in memory; each takes 0.7 KB. The job used last is always kept."""

@@ -23,30 +23,25 @@ from flamenco_p2p.farm.job_decisions import UseSecondAttempt
 from flamenco_p2p.farm.jobs import Assignment, Job, Task
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.files.artifacts.frame_looks import read_look
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
+from flamenco_p2p.files.artifacts.thumbnails import Thumbnails, read_look
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.reservations import Reservations
 from flamenco_p2p.manager.files.task_log_notes import assignment_note
 from flamenco_p2p.manager.frames.frame_checks import FrameChecks
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
-from flamenco_p2p.manager.workers.availability import WorkerAvailability
-from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
+from flamenco_p2p.manager.workers.availability import CapableWorkers, WorkerAvailability
 from flamenco_p2p.rules.frames.batches import LONGEST_BATCH_S
-from flamenco_p2p.rules.frames.picture_choice import Choice, choose_picture
-from flamenco_p2p.rules.frames.second_attempts import (
+from flamenco_p2p.rules.frames.frame_faults import (
     BAD_FRAMES,
     FALSE_ALARMS,
     FALSE_ALARMS_WHILE_IDLE,
+    Choice,
+    choose_picture,
     is_slow,
 )
+from flamenco_p2p.rules.jobs.estimates import MIN_SUSPICIOUS_MS, suspicious_reason, usual_step_ms
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, can_render, is_schedulable
-from flamenco_p2p.rules.jobs.stalled_tasks import (
-    MIN_SUSPICIOUS_MS,
-    suspicious_reason,
-    usual_step_ms,
-)
 from flamenco_p2p.store.database import SECOND_ATTEMPTS
 
 log = logging.getLogger(__name__)

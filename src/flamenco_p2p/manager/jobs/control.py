@@ -12,12 +12,15 @@ from contextlib import suppress
 
 import msgspec
 
+from flamenco_p2p import clock
 from flamenco_p2p.farm.activity import TEST_REPEATED
-from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AnyDecision
+from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AnyDecision, Proposer
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
+from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import FarmId, JobId, RequestId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import (
+    AbandonJob,
     AddDeviceNeed,
     CancelTasks,
     ClearBlock,
@@ -35,20 +38,20 @@ from flamenco_p2p.farm.job_decisions import (
     SetTaskOutcome,
 )
 from flamenco_p2p.farm.jobs import Job, Overrides, Task
+from flamenco_p2p.farm.journal import CURRENT_REQUESTER
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.jobs.repeated_tests import resume_for_test
-from flamenco_p2p.manager.lookup import find_job, find_task
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job, find_task
+from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.overrides import check_changed_overrides
-from flamenco_p2p.rules.jobs.actions import (
+from flamenco_p2p.rules.jobs.approval import is_in_review
+from flamenco_p2p.rules.jobs.status import (
     JobAction,
     TaskAction,
     action_text,
     job_action,
     task_action,
 )
-from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.store.database import DEVICE_NEEDS, OVERRIDES
 from flamenco_p2p.store.reads.farm import FarmReads
 
@@ -383,3 +386,76 @@ class JobControl(ManagerPart):
             await self._proposer.propose(
                 AddTrustedNetwork(fingerprint=fingerprint), request=part_request
             )
+
+
+# --- Removes jobs that were deleted permanently or never submitted completely, and their logs.
+
+MAX_REMOVAL_S = 0.5
+INCOMPLETE_JOB_TIMEOUT_MS = 10 * 60 * 1000
+
+
+class JobRemoval(ManagerPart):
+    """A deleted job can be restored until it is deleted permanently; then its rows are removed."""
+
+    def __init__(self, context: ManagerContext, shaman: ShamanStorage) -> None:
+        super().__init__(context)
+        self._shaman = shaman
+        self._removed: list[JobId] = []
+
+    def on_event(self, event: JobRemoved) -> None:
+        """Update from an event."""
+        self._removed.append(event.job)
+
+    async def check(self) -> None:
+        """Remove permanently deleted jobs for half a second; the next round continues.
+
+        Those with undelivered results stay until these have arrived.
+        """
+        until_s = clock.steady_s() + MAX_REMOVAL_S
+        deleted = [
+            job for job in self._live_state.jobs.values() if job.delete_requested_ms is not None
+        ]
+        if not deleted:
+            return
+        awaited = await self._files.awaiting_delivery([job.id for job in deleted])
+        for job in deleted:
+            if job.id not in awaited and self._shaman.is_checkout_released(job):
+                await self._logs.delete_job(job.id)
+                await self._proposer.propose(RemoveJob(job=job.id))
+                if clock.steady_s() >= until_s:
+                    return
+
+    async def delete_expired(self, now_ms: int) -> None:
+        """Abandon unfinished submissions; permanently delete jobs that were deleted long ago."""
+        for job in await self._reads.unfinished_jobs():
+            if not job.complete and now_ms - job.updated_ms > INCOMPLETE_JOB_TIMEOUT_MS:
+                await self._proposer.propose(AbandonJob(job=job.id))
+        kept_since_ms = max(0, now_ms - self._settings.now.keep_deleted_ms)
+        for job_id in await self._lists.deleted_before(kept_since_ms << 16):
+            await self._proposer.propose(RequestDeletion(job=job_id))
+
+    async def delete_logs(self) -> None:
+        """Delete the logs of removed jobs.
+
+        Any node may have such logs from a time when it was the manager. The manager itself may have
+        received lines while it removed the job.
+        """
+        while self._removed:
+            await self._logs.delete_job(self._removed.pop())
+
+
+# --- Lets a job that waits for approval render test frames again.
+# They are requeued together with their pause, whose activity `TEST_REPEATED` makes it pause the job
+# once more. Then the job is resumed.
+
+
+async def resume_for_test(proposer: Proposer, job: JobId, request: RequestId) -> None:
+    """Resume a job whose test frames and pause were requeued."""
+    decision = SetDesiredState(
+        job=job, desired=DesiredState.ACTIVE, activity=TEST_REPEATED, by_itself=True
+    )
+    token = CURRENT_REQUESTER.set(None)  # in the journal, a person's resuming reads as approval
+    try:
+        await proposer.propose(decision, request=derive_request_id(request, b"test"))
+    finally:
+        CURRENT_REQUESTER.reset(token)

@@ -15,18 +15,16 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from msgspec import structs
 
-from flamenco_p2p.compiler.errors import UnknownJobType
-from flamenco_p2p.compiler.job_compiler import JobCompiler
+from flamenco_p2p.compiler.job_compiler import JobCompiler, UnknownJobType
 from flamenco_p2p.farm.activity import TEST_REPEATED
 from flamenco_p2p.farm.errors import Conflict, Refused, TooLarge
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.jobs.repeated_tests import resume_for_test
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job
+from flamenco_p2p.manager.jobs.control import resume_for_test
 from flamenco_p2p.manager.jobs.submission import compile_request
-from flamenco_p2p.manager.lookup import find_job
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
@@ -39,7 +37,7 @@ from flamenco_p2p.rules.jobs.rerendering import (
     plan_rerender,
 )
 from flamenco_p2p.store.apply.jobs import unpack_tasks
-from flamenco_p2p.store.reads.tasks_by_name import TasksByName
+from flamenco_p2p.store.reads.lists import TasksByName
 
 FRAMES: Final = "frames"
 MAX_TASKS: Final = 10_000

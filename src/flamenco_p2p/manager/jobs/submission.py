@@ -9,13 +9,15 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
+from typing import Final
 
+import msgspec
 from msgspec import Struct, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler
 from flamenco_p2p.compiler.messages import CompileRequest
-from flamenco_p2p.farm.conditions import NO_CHANGE, ConditionsChange
+from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, single_error
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.job_decisions import (
@@ -25,15 +27,15 @@ from flamenco_p2p.farm.job_decisions import (
     CompleteJob,
     SetConditions,
 )
-from flamenco_p2p.farm.jobs import Job, JobSpec
-from flamenco_p2p.farm.proposer import Applied
+from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Job, JobSpec
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.jobs import output_names
 from flamenco_p2p.manager.jobs.control import require_overrides_known
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
+from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING
 from flamenco_p2p.rules.queue.waiting import combine
-from flamenco_p2p.wire.jobs.conditions import parse_conditions_change
+from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.wire.jobs.jobs import parse_conditions_change
 
 
 class Submission(Struct, frozen=True, kw_only=True):
@@ -54,7 +56,7 @@ class JobSubmitter(ManagerPart):
         super().__init__(context)
         self._conditions = conditions
         self._compiler = compiler
-        self._output_names = output_names.OutputNames(context.reads)
+        self._output_names = OutputNames(context.reads)
         self._being_submitted: dict[JobId, asyncio.Event] = {}
 
     async def check(self, submission: Submission) -> None:
@@ -80,7 +82,7 @@ class JobSubmitter(ManagerPart):
                 await require_overrides_known(self._reads)
             created_ms = clock.now_ms()
             while not await self._store(submission, created_ms):
-                created_ms += output_names.STEP_MS
+                created_ms += STEP_MS
             job = await self._reads.job(submission.job)
         if job is None:
             raise InternalError("The job was submitted, but it is gone.", remedy="Submit it again.")
@@ -167,3 +169,48 @@ def _final_spec(spec: JobSpec, compiled: CompiledJob) -> JobSpec:
         settings=compiled.settings,
         metadata=compiled.metadata,
     )
+
+
+# --- Gives each job an output path of its own, where its job type names a folder after the time.
+# Jobs of the same second would get the same folder. So the second one counts as created a second
+# later.
+
+STEP_MS: Final = 1000
+"""How exactly job types write the time."""
+
+_TIME: Final = "{timestamp}"
+
+
+class OutputNames:
+    """Knows the output paths of jobs, also of those that are just being stored."""
+
+    def __init__(self, reads: FarmReads) -> None:
+        self._reads = reads
+        self._reserved: set[str] = set()
+
+    @asynccontextmanager
+    async def reserve(self, job: JobId, submitted: bytes, final: bytes) -> AsyncIterator[bool]:
+        """Reserve a job's output path until it is stored; yield False if it is another job's.
+
+        `submitted`, `final`: the job's settings before and after its script ran. A path without the
+        time is the artist's choice, and always free.
+        """
+        path = _output_path(final)
+        if _TIME not in _output_path(submitted):
+            yield True
+            return
+        if path in self._reserved:
+            yield False
+            return
+        self._reserved.add(path)
+        try:
+            known = await self._reads.newest_settings()
+            yield not any(_output_path(known[other]) == path for other in known.keys() - {job})
+        finally:
+            self._reserved.remove(path)
+
+
+def _output_path(settings: bytes) -> str:
+    """Return the output path in a job's settings; many disks ignore the case of names."""
+    path = msgspec.json.decode(settings, type=dict[str, object]).get(OUTPUT_PATH_SETTING)
+    return path.casefold() if isinstance(path, str) else ""

@@ -23,11 +23,10 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.live_state import BETWEEN_TASKS_MS, WORK_AVAILABLE
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable, opens_file
-from flamenco_p2p.rules.queue.order import JobOrder, why_behind
-from flamenco_p2p.rules.queue.seats import QueuedJob
+from flamenco_p2p.rules.queue.order import JobOrder, QueuedJob, why_behind
 from flamenco_p2p.rules.queue.shares import Ledger, account_name, account_of_job, parse_amounts
 from flamenco_p2p.rules.queue.waiting import limit_reason
-from flamenco_p2p.store.reads.queue import QueueReads
+from flamenco_p2p.store.reads.history import QueueReads
 
 
 class FairQueue(ManagerPart):

@@ -1,4 +1,4 @@
-"""Keeps the gates of jobs that follow others frame by frame; see `rules/queue/frame_gate`."""
+"""Keeps the gates of jobs that follow others frame by frame; see `rules/queue/waiting`."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
-from flamenco_p2p.rules.queue.frame_gate import FrameGate
-from flamenco_p2p.store.reads.queue import QueueReads
+from flamenco_p2p.rules.queue.waiting import FrameGate
+from flamenco_p2p.store.reads.history import QueueReads
 
 Freed = tuple[JobId, Sequence[int] | None]
 """Tasks of a job that may be free now; None: any of them."""

@@ -9,16 +9,15 @@ from functools import lru_cache
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.conditions import Link
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Code, JobSummary, Reason
-from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.jobs import Job, Link
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.graphs import reachable
-from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.waiting import (
     Unfinished,
     links_reason,
@@ -27,7 +26,7 @@ from flamenco_p2p.rules.queue.waiting import (
     start_reason,
     with_cause,
 )
-from flamenco_p2p.rules.workers.sleep_schedule import find_zone
+from flamenco_p2p.rules.workers.sleep import find_zone
 
 
 class WaitingJobs:

@@ -15,12 +15,10 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTasks
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.lookup import find_task
-from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
-from flamenco_p2p.manager.workers.trials import Trials
+from flamenco_p2p.manager.workers.availability import CapableWorkers, Trials
 from flamenco_p2p.rules.errors.groups import normalize_message
 from flamenco_p2p.rules.jobs.blender_needs import (
     blender_fits,
@@ -36,7 +34,7 @@ from flamenco_p2p.rules.jobs.retry_policy import (
 )
 from flamenco_p2p.rules.jobs.scheduling import can_render
 from flamenco_p2p.store.database import DEVICE_NEEDS, FAIR_FAILURES
-from flamenco_p2p.store.reads.failures import FailureReads
+from flamenco_p2p.store.reads.history import FailureReads
 
 
 class Failures(ManagerPart):

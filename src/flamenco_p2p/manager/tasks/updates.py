@@ -11,7 +11,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict
-from flamenco_p2p.farm.files import OutputFile, TaskResult
+from flamenco_p2p.farm.files import OutputFile, ReturnCause, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, RequestId, TaskKey, WorkerId, parse_id
 from flamenco_p2p.farm.job_decisions import (
     AddDeviceNeed,
@@ -23,24 +23,21 @@ from flamenco_p2p.farm.job_decisions import (
 from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.farm.jobs import FrameProgress, Task
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.farm.task_file_provider import ReturnCause
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.files.task_log_notes import assignment_note
 from flamenco_p2p.manager.live_state import Lease
-from flamenco_p2p.manager.lookup import find_task
 from flamenco_p2p.manager.tasks.failures import Failures
-from flamenco_p2p.manager.workers.capable_workers import CapableWorkers
-from flamenco_p2p.manager.workers.trials import Trials
+from flamenco_p2p.manager.workers.availability import CapableWorkers, Trials
 from flamenco_p2p.rules.frames.video_inputs import is_automatic_preview
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.store.database import BATCHES, DEVICE_NEEDS, TASK_TIMES
-from flamenco_p2p.wire.jobs.completion_message import (
+from flamenco_p2p.wire.jobs.tasks import (
+    BatchLog,
     add_times,
     completion_message,
     reported_completion,
 )
-from flamenco_p2p.wire.jobs.tasks import BatchLog
 
 
 class TaskUpdate(Struct, frozen=True, kw_only=True):

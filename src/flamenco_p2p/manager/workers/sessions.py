@@ -12,8 +12,8 @@ from flamenco_p2p.farm.errors import NotAllowed
 from flamenco_p2p.farm.ids import RequestId, WorkerId, parse_id
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
+from flamenco_p2p.features.migration.manager import ImportedWorkers
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.workers.imported_workers import ImportedWorkers
 from flamenco_p2p.manager.workers.sleep_scheduler import SHUTDOWN_STATUSES, SleepScheduler
 from flamenco_p2p.rules.workers.worker_status import status_at_sign_on
 

@@ -12,9 +12,9 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from flamenco_p2p.farm.blender_features import CYCLES, DENOISER, feature_names
 from flamenco_p2p.farm.cluster import Finding, Verdict
-from flamenco_p2p.farm.devices import Drawing
+from flamenco_p2p.farm.devices import CYCLES, DENOISER, Drawing, feature_names
+from flamenco_p2p.features.software.rules import NOEXEC_REMEDY
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.facts import (
     MDNS_PORT,
@@ -23,11 +23,10 @@ from flamenco_p2p.rules.doctor.facts import (
     OtherNode,
 )
 from flamenco_p2p.rules.doctor.firewalls import firewall_remedy
-from flamenco_p2p.rules.doctor.permissions import check_local_network, check_sleep
-from flamenco_p2p.rules.file_sizes import size_text
-from flamenco_p2p.rules.software.blender_copies import NOEXEC_REMEDY
+from flamenco_p2p.rules.units import size_text
+from flamenco_p2p.rules.workers.machine_use import REMEDIES
 from flamenco_p2p.rules.workers.render_devices import describe_cycles, describe_eevee
-from flamenco_p2p.rules.workers.unknown_use import REMEDIES
+from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE, MAY_FALL_ASLEEP
 
 LOW_DISK_BYTES: Final = 1 << 30
 FULL_DISK_BYTES: Final = 100 << 20
@@ -417,3 +416,30 @@ def _list_interfaces(interfaces: Sequence[Interface]) -> str:
 
 def _list_nodes(nodes: Iterable[OtherNode]) -> str:
     return ", ".join(node.name for node in nodes)
+
+
+# --- The doctor's checks of what the system has to allow the node.
+
+_FIRST_MACOS_THAT_ASKS: Final = 15
+
+
+def check_sleep(facts: DoctorFacts) -> Iterator[Finding]:
+    """Say whether the machine stays awake while it renders."""
+    if facts.may_stay_awake:
+        yield Finding("sleep", "ok", "The node may keep this machine awake while it renders.")
+    elif facts.may_stay_awake is not None:
+        yield Finding("sleep", "warning", MAY_FALL_ASLEEP, ALLOW_AWAKE)
+
+
+def check_local_network(facts: DoctorFacts) -> Iterator[Finding]:
+    """Name the permission that a Mac's node may lack, unless it is connected to another one.
+
+    Programs in a terminal need none, so the doctor's own tests of the network say nothing about it.
+    """
+    if facts.macos >= _FIRST_MACOS_THAT_ASKS and not any(one.online for one in facts.other_nodes):
+        yield Finding(
+            "local network", "warning",
+            "macOS lets the node find other machines only if it may use the local network.",
+            "In System Settings > Privacy & Security > Local Network, switch on “Render Farm” or "
+            "“Python”, or “Blender” if the add-on starts the node. Then start the node again.",
+        )  # fmt: skip

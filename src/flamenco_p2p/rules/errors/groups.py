@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Set
+from collections.abc import Callable, Collection, Iterable, Sequence, Set
 from typing import Final
 
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text, split_frame
@@ -16,7 +16,7 @@ from flamenco_p2p.farm.job_reports import ErrorGroup, Failure
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors.remedies import needs_new_file, remedy_for
-from flamenco_p2p.rules.frames.frame_ranges import format_frames
+from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 
 MAX_MESSAGE_LENGTH: Final = 300
 _CONSEQUENCE: Final = "Not rendered, because an earlier frame that is needed has failed."
@@ -87,3 +87,31 @@ def _error_group(
         workers=tuple(sorted(per_worker.items(), key=lambda each: (-each[1], each[0]))),
         example=latest,
     )
+
+
+# --- Say which frames have failed and why, so that people need not look them up.
+
+_MAX_TASKS: Final = 100  # of an error
+_MAX_RANGES: Final = 8
+_MAX_NAMES: Final = 3
+
+
+def tasks_to_describe(error: ErrorGroup) -> list[int]:
+    """Return the numbers of an error's tasks that `describe_failure` wants to know more about."""
+    return parse_frames(error.task_numbers)[:_MAX_TASKS]
+
+
+def describe_failure(error: ErrorGroup, names: Sequence[str], frames: Collection[str]) -> str:
+    """Return "Frames 7-9, 12: The scene has no camera."; "" if no task has failed for good.
+
+    `names`: of the error's tasks that have; `frames`: what they render, such as "7-9".
+    """
+    if not names:
+        return ""
+    numbers = {number for text in frames if text for number in parse_frames(text)}
+    noun = {0: "", 1: "Frame "}.get(len(numbers), "Frames ")
+    parts, most = (
+        (format_frames(numbers).split(","), _MAX_RANGES) if numbers else (names, _MAX_NAMES)
+    )
+    rest = " and more" if error.tasks > _MAX_TASKS or len(parts) > most else ""
+    return f"{noun}{', '.join(parts[:most])}{rest}: {error.text}"

@@ -1,4 +1,4 @@
-"""Suggest a remedy for common errors of Blender, of operating systems and of the farm itself.
+"""Find the cause in an error's text, and suggest a remedy.
 
 Messages come in without paths, since a file may have any name.
 """
@@ -6,7 +6,7 @@ Messages come in without paths, since a file may have any name.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.job_reports import RepairKind
@@ -199,3 +199,80 @@ def add_memory_use(why: str, used_bytes: int, installed_bytes: int) -> str:
         why = why.replace(LIKELY_MEMORY, "")
     used, installed = used_bytes / 1e9, installed_bytes / 1e9
     return f"{why} It used up to {used:.2f} GB of memory; this machine has {installed:.2f} GB."
+
+
+# --- Find the error in Blender's output. Its last line is often only about how it has cleaned up.
+
+# `Error: …`, `ERROR (bke.modifier): …`, since Blender 5 also `00:05.274  cycles  | ERROR …`, and
+# after a crash `  what():  …` or Windows' `Error   : …`. Tracebacks follow messages about Python.
+_ERROR: Final = lazy_pattern(
+    r"^(?:(?:Error|ERROR)(?: \([\w.]+\))? *:|[\d:.]+ +[\w.]+ +\| ERROR|  what\(\): ) "
+    r"(?!Python|Not freed memory)(.+)"
+)
+_EXCEPTION: Final = lazy_pattern(r"^(?:Error: Python: )?[\w.]*(?:\wError|Exception): ")
+_EPILOGUE: Final = lazy_pattern(r"^Blender quit|^Error: (?:Not freed memory|script failed)|^\s*$")
+
+
+def error_in(line: str) -> str:
+    """Return the text of the error that a line reports, or ""."""
+    match = _ERROR.match(line)
+    return "" if match is None else match[1]
+
+
+def error_line(lines: Iterable[str]) -> str:
+    """Return the line that best explains a failure: the last error, else the last line, else ""."""
+    told = [line for line in lines if not _EPILOGUE.match(line)]
+    errors = [line for line in told if error_in(line) or _EXCEPTION.match(line)]
+    return (errors or told or [""])[-1].strip()
+
+
+def quote_error(lines: Iterable[str]) -> str:
+    """Return `error_line` as a sentence."""
+    line = error_line(lines)
+    return f"Its output: {line.removesuffix('.')}." if line else "It printed nothing."
+
+
+# --- Explain why another machine's certificate is rejected, and what to do about it.
+
+STRICT_CHECK_MESSAGES: Final = (
+    "basic constraints", "key usage", "authority key identifier", "subject key identifier",
+    "serial number", "not marked critical",
+)  # fmt: skip
+"""Parts of OpenSSL's messages about certificates that only newer versions of Python reject."""
+
+
+_VERIFY_FAILED: Final = lazy_pattern(
+    r"certificate verify failed: (.*?)(?: \(_ssl\.c.*)?$", re.DOTALL
+)
+
+
+def explain_connection_error(message: str) -> str:
+    """Return a library's error message, with a remedy if it is about a certificate."""
+    match = _VERIFY_FAILED.search(message)
+    return explain_certificate_error(match[1]) if match else message
+
+
+def explain_certificate_error(reason: str) -> str:
+    """Return the end of a sentence and a remedy, given OpenSSL's reason."""
+    return ". ".join(certificate_problem(reason, "the manager's machine"))
+
+
+def certificate_problem(reason: str, reader: str) -> tuple[str, str]:
+    """Return the end of a sentence, and a remedy. `reader`: the machine that rejects it."""
+    detail = reason.strip().rstrip(".")
+    lower = detail.lower()
+    if any(words in lower for words in STRICT_CHECK_MESSAGES):
+        remedy = (
+            "Python 3.13 and newer are stricter with private CAs: create the CA's certificate "
+            "again, with critical basicConstraints, keyUsage and key identifiers."
+        )
+    elif "expired" in lower or "not yet valid" in lower:
+        remedy = "Renew it, or correct the clocks of both machines."
+    elif "mismatch" in lower or "not valid for" in lower or "doesn't match" in lower:
+        remedy = "Use the host name that is in it."
+    else:
+        remedy = (
+            f"If a private CA issued it, {reader} must trust that CA: add it to the system's CAs, "
+            "or start flamenco-p2p there with SSL_CERT_FILE."
+        )
+    return f"its certificate is rejected ({detail})", remedy

@@ -15,11 +15,11 @@ from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.rules.files.file_sequences import split_number
-from flamenco_p2p.rules.files.platform_file_names import (
+from flamenco_p2p.rules.files.file_names import (
     LONG_PATHS_FOLDER,
     RESERVED_NAMES,
     collision_key,
+    split_number,
 )
 
 DEEP_FOLDER: Final = "_deep"

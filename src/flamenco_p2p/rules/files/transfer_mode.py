@@ -7,14 +7,18 @@ files are copied to each machine, and its settings have `{checkout}/…` for inp
 
 from __future__ import annotations
 
+import ntpath
 import posixpath
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Collection, Iterable, Mapping
+from itertools import combinations
 from typing import Any, Final, Literal, NamedTuple
 
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.files import FolderView
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.rules.files.checkout_paths import InvalidPath, validate_file_path
-from flamenco_p2p.rules.files.windows_names import escaped
+from flamenco_p2p.rules.files.file_names import InvalidPath, validate_file_path
+from flamenco_p2p.rules.files.windows_names import MAX_PATH, escaped, with_stand_ins
 
 TransferMode = Literal["shared", "peer"]
 
@@ -147,3 +151,83 @@ def local_path(path: str, output: str) -> str:
 def _text_setting(settings: Mapping[str, Any], key: str) -> str:
     value = settings.get(key)
     return value if isinstance(value, str) else ""
+
+
+# --- Decide whether a folder is the one that other machines see under its name.
+# A setting is no proof: where a network drive is not mounted, there may be an empty folder of this
+# name on the machine's own disk. So each machine leaves a mark in the folder, and the others say
+# which marks they see.
+
+
+def is_shared(own: FolderView, others: Collection[FolderView]) -> bool:
+    """Return whether a machine sees the right folder. `others`: what other machines see there.
+
+    Without others there is nothing to compare with. If nobody agrees with anybody, it counts who
+    has a folder that was in use, since the place of a drive that is not mounted is empty.
+    """
+    if not others or any(_are_same(own, other) for other in others):
+        return True
+    if any(_are_same(one, other) for one, other in combinations(others, 2)):
+        return False
+    return _was_used(own) and not any(map(_was_used, others))
+
+
+def _are_same(one: FolderView, other: FolderView) -> bool:
+    """Return whether two machines see the same folder: marks are random."""
+    return not one.marks.items().isdisjoint(other.marks.items())
+
+
+def _was_used(view: FolderView) -> bool:
+    return len(view.marks) > 1 or not view.is_empty
+
+
+def folders_in(texts: Iterable[str], folders: Mapping[str, str]) -> dict[str, str]:
+    """Return those of the shared folders, by name, in which a task's paths are."""
+    texts = list(texts)
+    return {
+        name: folder
+        for name, folder in folders.items()
+        if any(is_inside(text, folder) for text in texts)
+    }
+
+
+def windows_drives_in(texts: Iterable[str]) -> list[str]:
+    """Return the drives and network shares on which a task's paths are, as on Windows.
+
+    Blender's relative paths also begin with two slashes, but never the path of a .blend.
+    """
+    drives = (
+        re.match(r"[A-Za-z]:[\\/]|\\\\[^\\/]+[\\/][^\\/]+|//[^/]+/[^/]+(?=/.*\.blend$)", text)
+        for text in texts
+    )
+    return sorted({drive[0].replace("/", "\\") for drive in drives if drive is not None})
+
+
+# --- Adapt the paths in a task's commands to Windows, and explain those that it cannot have.
+
+
+def for_windows(value: object) -> object:
+    """Return a command's parameter with stand-ins in its paths below `{outputs}`."""
+    if isinstance(value, list):
+        return [for_windows(one) for one in value]
+    if isinstance(value, str) and value.replace("\\", "/").startswith(f"{OUTPUTS_REFERENCE}/"):
+        return _valid_path(value.replace("\\", "/"))
+    return value
+
+
+def _valid_path(path: str) -> str:
+    """Return a path with stand-ins. A pattern, such as `*.png` or `f_????.png`, stays one."""
+    folder, _, name = path.rpartition("/")
+    is_pattern = ("*" in name or "??" in name) and "#" not in name
+    return f"{with_stand_ins(folder)}/{name if is_pattern else with_stand_ins(name)}"
+
+
+def path_trouble(texts: Iterable[str]) -> str:
+    """Return why Windows may refuse a path among the parameters of a failed command, or ""."""
+    for path in filter(is_windows_path, texts):
+        below = ntpath.splitdrive(path)[1].replace("\\", "/") or "/"
+        if _valid_path(below) != below:
+            return f"Windows forbids a name in the path “{path}”."
+        if len(path) + len(".jpeg") > MAX_PATH:
+            return f"A path with {len(path)} characters may be too long for Windows."
+    return ""

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from enum import Enum
 from functools import lru_cache
 from operator import sub
 from typing import Final, NamedTuple
@@ -166,3 +167,87 @@ def _correlation(one: Sequence[float], other: Sequence[float]) -> float:
     pairs = [(a - mean, b - other_mean) for a, b in zip(one, other, strict=True)]
     together = sum(a * b for a, b in pairs)
     return together / math.sqrt(sum(a * a for a, _ in pairs) * sum(b * b for _, b in pairs) + 1)
+
+
+# --- Decide which of two pictures of the same frame is right, after two machines have rendered it.
+# A machine that makes garbage may still make the same garbage each time. So a picture does not only
+# have to fit its neighbours, but best those that neither of the two machines has made.
+
+_NOISE: Final = 3.0  # of 255: graphics cards and processors differ by less
+_FEW: Final = 0.0001  # of all pixels: a scene itself may have some that are no numbers
+
+
+class Choice(Enum):
+    """Which picture is right."""
+
+    SAME = "same"
+    FIRST = "first"
+    SECOND = "second"
+    UNKNOWN = "unknown"
+
+
+class Neighbours(NamedTuple):
+    """Up to two frames before and after, the nearest first."""
+
+    earlier: Sequence[FrameLook]
+    later: Sequence[FrameLook]
+
+    def fit(self, look: FrameLook) -> bool | None:
+        """Return whether a picture fits between them; None if they are missing."""
+        if not self.earlier or not self.later:
+            return None
+        return not find_fault(look, *self)
+
+
+def choose_picture(
+    first: FrameLook,
+    second: FrameLook,
+    *,
+    by_others: Neighbours,
+    by_first: Neighbours,
+    by_second: Neighbours,
+) -> Choice:
+    """Return which picture of a frame is right.
+
+    `by_others`: neighbours from other machines than the two; the others: from the same machine.
+    """
+    if abs(first.invalid - second.invalid) > _FEW:
+        return Choice.FIRST if first.invalid < second.invalid else Choice.SECOND
+    if first.size == second.size and max(band_differences(first, second)) < _NOISE:
+        return Choice.SAME
+    for fits in (
+        (by_others.fit(first), by_others.fit(second)),
+        (by_first.fit(first), by_second.fit(second)),
+        (not is_black(first), not is_black(second)),
+        (by_second.fit(first), by_first.fit(second)),
+    ):
+        if fits in ((True, False), (False, True)):
+            return Choice.FIRST if fits[0] else Choice.SECOND
+    return Choice.UNKNOWN
+
+
+# --- Decide when an idle worker should begin a task that another one is still working on.
+
+_TIMES_THE_USUAL: Final = 1.5
+_PATIENCE_MS: Final = 1000
+BAD_FRAMES: Final = 2
+"""A worker that has made so many bad frames of a job gets no more of its tasks."""
+
+FALSE_ALARMS: Final = 4
+"""After so many doubtful frames that were right, a job's others wait until a worker is idle."""
+
+FALSE_ALARMS_WHILE_IDLE: Final = 20
+"""After so many, its others are not rendered again: the film is meant to look so."""
+
+
+def is_slow(*, ran_ms: int, steps_done: int, steps_total: int, usual_ms: int) -> bool:
+    """Return whether another worker would probably complete a task earlier.
+
+    `usual_ms`: for a step; 0: unknown. Without a finished step, nobody knows how long the task
+    will go on; then half of its time has probably passed.
+    """
+    whole_ms = usual_ms * steps_total
+    if not usual_ms or ran_ms < _TIMES_THE_USUAL * whole_ms + _PATIENCE_MS:
+        return False
+    left_ms = ran_ms * (steps_total - steps_done) / steps_done if steps_done else ran_ms
+    return left_ms > whole_ms

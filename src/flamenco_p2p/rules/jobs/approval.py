@@ -16,7 +16,7 @@ from flamenco_p2p.farm.activity import TEST_REPEATED, Cause
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import DesiredState, TaskState
-from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 
 PAUSE: Final = "pause"
 NOT_APPROVED: Final = Reason(

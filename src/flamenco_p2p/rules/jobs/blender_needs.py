@@ -11,8 +11,7 @@ from typing import Final
 
 from msgspec import UNSET, structs
 
-from flamenco_p2p.farm.blender_features import FEATURES, OVERRIDABLE
-from flamenco_p2p.farm.devices import DeviceNeed, Drawing, RenderDevices
+from flamenco_p2p.farm.devices import FEATURES, OVERRIDABLE, DeviceNeed, Drawing, RenderDevices
 from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobSpec
 from flamenco_p2p.farm.workers import InstalledBlender
 

@@ -1,4 +1,4 @@
-"""Measure how long the steps of a job take, and how much of it is left.
+"""The times of a job: how long its steps take, when a task has stalled, and how much was rendering.
 
 The usual time is the mean of the half in the middle, so that one frame that took all night does not
 distort it. The quick and the slow one lie as far from it as the finished tasks differ, and closer
@@ -7,14 +7,17 @@ the more of them there are. `rules/queue/forecast` makes estimates of this.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from math import sqrt
+from statistics import median
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.job_reports import JobEstimate
+from flamenco_p2p.farm.ids import WorkerId
+from flamenco_p2p.farm.job_reports import JobEstimate, MachineTime, RenderingReport, TimeUse
 from flamenco_p2p.farm.jobs import Job, Tally
+from flamenco_p2p.rules.units import describe_duration
 
 _MIN_FINISHED: Final = 3
 _MIN_SHARE: Final = 100
@@ -95,3 +98,183 @@ def remaining_work(job: Job, running: Sequence[int]) -> tuple[int, int]:
         max([1, *running]),
     )
     return steps, min(tasks, max(1, steps // longest)) if longest > 1 else tasks
+
+
+# --- Decide when a task has timed out or stalled, and when people should look at it before.
+# Steps, log lines and the samples of a slow frame are signs of life; a program that hangs gives
+# none. The run time limit ignores them. The usual time per step is measured in the same job. Until
+# enough tasks are finished there, and in the first ten minutes, no task counts as stalled.
+
+MIN_FINISHED_TASKS: Final = 3
+MINUTE_MS: Final = 60_000
+MIN_SUSPICIOUS_MS: Final = 2 * MINUTE_MS
+MIN_STALLED_MS: Final = 10 * MINUTE_MS
+SILENT_FACTOR: Final = 3
+SLOW_FACTOR: Final = 5
+
+
+def silence_timeout(*, silent_ms: int, limit_ms: int) -> str:
+    """Return why a silent attempt has timed out, or "". `limit_ms` 0: it never does."""
+    if limit_ms == 0 or silent_ms < limit_ms:
+        return ""
+    return f"It was silent for {describe_duration(limit_ms)}"
+
+
+def run_time_limit(*, ran_ms: int, limit_ms: int) -> str:
+    """Return why an attempt has run for too long, or "". `limit_ms` 0: there is no limit."""
+    if limit_ms == 0 or ran_ms < limit_ms:
+        return ""
+    ran, limit = describe_duration(ran_ms), describe_duration(limit_ms)
+    return f"It ran for {ran}, longer than the limit of {limit}"
+
+
+def usual_step_ms(finished_tasks: Sequence[TaskDuration]) -> int:
+    """Return how long a step usually takes, in milliseconds; 0: too few tasks are finished."""
+    if len(finished_tasks) < MIN_FINISHED_TASKS:
+        return 0
+    return max(
+        1, round(1000 * median(each.seconds / max(1, each.steps) for each in finished_tasks))
+    )
+
+
+def suspicious_reason(*, silent_ms: int, ran_ms: int, steps_done: int, usual_ms: int) -> str:
+    """Return why people should look at an attempt, or "". `usual_ms`: see `usual_step_ms`."""
+    if silent_ms >= max(MIN_SUSPICIOUS_MS, SILENT_FACTOR * usual_ms) and (
+        usual_ms or silent_ms >= MIN_STALLED_MS
+    ):
+        return f"It has been silent for {describe_duration(silent_ms - silent_ms % MINUTE_MS)}"
+    if usual_ms and ran_ms >= max(MIN_SUSPICIOUS_MS, SLOW_FACTOR * usual_ms * (steps_done + 1)):
+        return f"It takes much longer than the usual {describe_duration(usual_ms)}"
+    return ""
+
+
+def stalled_reason(
+    *,
+    silent_ms: int,
+    steps_done: int,
+    steps_total: int,
+    finished_tasks: Sequence[TaskDuration],
+    factor: int,
+) -> str:
+    """Return why an attempt counts as stalled, or "". `factor` 0: it never does.
+
+    `silent_ms`: since its start or its last sign of life. `finished_tasks`: of the same type in the
+    same job.
+    """
+    if factor == 0 or silent_ms < MIN_STALLED_MS or len(finished_tasks) < MIN_FINISHED_TASKS:
+        return ""
+    usual_ms = usual_step_ms(finished_tasks)
+    if silent_ms < factor * usual_ms:
+        return ""
+    return (
+        f"It stalled: no progress for {describe_duration(silent_ms)}, after {steps_done} of"
+        f" {steps_total} steps; a step usually takes {describe_duration(usual_ms)}"
+    )
+
+
+# --- Say how much of a job's machine time was rendering, and what would help if it was little.
+
+PHASES: Final = (
+    TimeUse.RENDERING, TimeUse.STARTING, TimeUse.REOPENING, TimeUse.COPYING, TimeUse.SAVING,
+)  # fmt: skip
+"""Of tasks that render, by their names in `farm.completion.TaskTimes`."""
+
+_NEGLIGIBLE: Final = 0.01  # as a share: does not change the percentage that people see
+_HIGH_SHARE: Final = 0.75  # with this much rendering, no advice is needed
+_WORTH_ADVICE_S: Final = 60.0
+_WORTH_ADVICE: Final = 0.1
+
+_WITHOUT_ADVICE: Final = (TimeUse.RENDERING, TimeUse.REST, TimeUse.UNKNOWN)
+_MORE_FRAMES: Final = "submit the job with a larger chunk size"
+_SENTENCES: Final = {
+    TimeUse.REOPENING: "opening the file again for each chunk of frames, since its scripts or "
+    f"simulations may depend on earlier frames. Bake the simulations, or {_MORE_FRAMES}.",
+    TimeUse.COPYING: "copying the job's files to the machines. A faster network would help.",
+    TimeUse.SAVING: "saving frames. A faster disk or another file format would help.",
+    TimeUse.OTHER_TASKS: "steps that do not render, such as the preview video.",
+    TimeUse.REPEATED: "frames that were rendered again later.",
+    TimeUse.INTERRUPTED: "interrupted attempts: a machine went off, or somebody stopped them.",
+}
+
+
+def split_phases(
+    uses: Mapping[TimeUse, float], phases: Mapping[TimeUse, float]
+) -> dict[TimeUse, float]:
+    """Return `uses` with the measured phases taken out of `REST`, which has their time, too.
+
+    A task may begin while the results of the previous one are being saved, so the phases may add up
+    to more than the time. Then rendering comes first.
+    """
+    if TimeUse.REST not in uses:
+        return dict(uses)
+    split = dict(uses)
+    for phase in PHASES:
+        if seconds := min(split[TimeUse.REST], phases.get(phase, 0.0)):
+            split[phase] = seconds
+            split[TimeUse.REST] -= seconds
+    return split
+
+
+def _rendering_share(time: MachineTime) -> float | None:
+    """Return which share of the ended attempts' time was rendering, from 0 to 1.
+
+    None if that is unknown, for instance because Flamenco's own workers rendered, or if no task of
+    the job renders.
+    """
+    total = sum(time.uses.values())
+    rendering = time.uses.get(TimeUse.RENDERING, 0.0)
+    is_known = time.uses.get(TimeUse.UNKNOWN, 0.0) <= _NEGLIGIBLE * total
+    return rendering / total if rendering and is_known else None
+
+
+def rendering_report(
+    time: MachineTime, worker_name: Callable[[WorkerId], str]
+) -> RenderingReport | None:
+    """Return how much of a job's time was rendering; None if that is unknown."""
+    if (share := _rendering_share(time)) is None:
+        return None
+    advice = "" if share >= _HIGH_SHARE else _advice(time, worker_name)
+    return RenderingReport(share, f"{_percentage(share)} of it rendering", advice)
+
+
+def _percentage(share: float) -> str:
+    return f"{100 * share:.0f} %"
+
+
+def _advice(time: MachineTime, worker_name: Callable[[WorkerId], str]) -> str:
+    """Return what most of the other time was needed for, and what would help.
+
+    Returns "" if no use stands out.
+    """
+    total = sum(time.uses.values())
+    others = {use: time.uses[use] for use in time.uses if use not in _WITHOUT_ADVICE}
+    use = max(others, key=others.__getitem__, default=None)
+    if use is None or others[use] < max(_WORTH_ADVICE_S, _WORTH_ADVICE * total):
+        return ""
+    return f"{_percentage(others[use] / total)} went into {_sentence(use, time, worker_name)}"
+
+
+def _sentence(use: TimeUse, time: MachineTime, worker_name: Callable[[WorkerId], str]) -> str:
+    if use is TimeUse.FAILED:
+        return f"{_failures(time.failures, worker_name)}. The job's errors say more."
+    if use is TimeUse.STARTING:
+        what = "starting Blender and opening the file"
+        if time.starts <= 2 * len(time.workers):
+            return f"{what}. Each machine does so once, so it matters less in longer jobs."
+        # Larger chunks only help if Blender does not stay open between them.
+        if 2 * (time.starts - time.lost - len(time.workers)) >= time.rendered:
+            return f"{what}, {time.starts} times. To do so less often, {_MORE_FRAMES}."
+        return f"{what}, {time.starts} times, mostly after the job was interrupted."
+    return _SENTENCES[use]
+
+
+def _failures(failures: Mapping[WorkerId, int], worker_name: Callable[[WorkerId], str]) -> str:
+    """Return, for example, "4 failed attempts, 3 of them on desk-2"."""
+    count = sum(failures.values())
+    worker, most = max(failures.items(), key=lambda one: one[1])
+    text = "a failed attempt" if count == 1 else f"{count} failed attempts"
+    if 2 * most <= count or not (name := worker_name(worker)):
+        return text
+    if most < count:
+        return f"{text}, {most} of them on {name}"
+    return f"{text} on {name}"

@@ -17,7 +17,7 @@ from collections.abc import Collection
 
 from msgspec import UNSET, structs
 
-from flamenco_p2p.farm.blender_features import feature_names
+from flamenco_p2p.farm.devices import feature_names
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_decisions import ChooseBlender
 from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, Job

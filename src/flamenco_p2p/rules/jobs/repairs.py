@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from msgspec import UNSET, structs
 
 from flamenco_p2p.farm.activity import error_text
-from flamenco_p2p.farm.blender_features import DENOISER
+from flamenco_p2p.farm.devices import DENOISER
 from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE, Repair, RepairKind
 from flamenco_p2p.farm.jobs import Job, Overrides
 from flamenco_p2p.farm.patterns import lazy_pattern

@@ -25,10 +25,11 @@ from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text, was_stopped
-from flamenco_p2p.rules.jobs.no_suitable_worker import PERMANENT_OBSTACLES, no_suitable_worker
 from flamenco_p2p.rules.jobs.worker_eligibility import (
+    PERMANENT_OBSTACLES,
     FarmContext,
     eligibility,
+    no_suitable_worker,
     work_of,
     worker_eligibility,
 )

@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.jobs import JobSpec
-from flamenco_p2p.rules.workers.job_ownership import submitter_name
+from flamenco_p2p.rules.workers.machine_use import submitter_name
 
 HALF_LIFE_S: Final = 24 * 3600.0
 CREDIT_S: Final = 40 * 60.0

@@ -6,15 +6,23 @@ a job waits again if one of those is requeued.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import datetime
+from contextlib import suppress
+from datetime import datetime, time, timedelta
 from typing import Final, NamedTuple
 
-from flamenco_p2p.farm.conditions import Conditions, ConditionsChange, Link
+from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Code, Reason
+from flamenco_p2p.farm.jobs import Conditions, ConditionsChange, Link
+from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import DAY_NAMES, count_noun, join_names
+from flamenco_p2p.farm.text import DAY_NAMES, count_noun, join_names, truncate
+from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
+from flamenco_p2p.rules.frames.frame_ranges import parse_frames
+from flamenco_p2p.rules.frames.image_slices import frame_of_slice
+from flamenco_p2p.rules.units import parse_duration
 
 _ENDED: Final = "a job that has just ended"
 _CONTINUE: Final = "let this job continue anyway"
@@ -164,3 +172,114 @@ def describe_change(change: ConditionsChange) -> str:
     if change.limits is not None:
         parts.append(f"limited by {', '.join(change.limits) or 'nothing'}")
     return ", ".join(parts)
+
+
+# --- Decide which tasks of a job may begin while it follows another one frame by frame.
+# A task waits for the tasks of the other job that have one of its frames. If it has no frames, or
+# one that the other job lacks, it waits for that whole job.
+
+_FRAMES_IN_NAME: Final = lazy_pattern(r"[-_ ](\d+(?:[-,]\d+)*)$")
+
+Frames = Mapping[int, Sequence[int]]  # by the number of a task
+
+
+def task_frames(name: str, commands: bytes) -> Sequence[int]:
+    """Return the frames that Blender renders in a task, or else those that its name ends with."""
+    if (frame := frame_of_slice(commands)) is not None:
+        return (frame,)
+    text = frames_of_task(commands) or ((found := _FRAMES_IN_NAME.search(name)) and found[1])
+    with suppress(Refused):
+        return parse_frames(text) if text else ()
+    return ()
+
+
+class FrameMakers:
+    """Knows which tasks of a job have which frames."""
+
+    def __init__(self, tasks: Frames) -> None:
+        self._makers = defaultdict[int, list[int]](list)
+        for no, frames in tasks.items():
+            for frame in frames:
+                self._makers[frame].append(no)
+
+    def of(self, frames: Sequence[int]) -> set[int] | None:
+        """Return the tasks that a task with these frames waits for; None: the whole job."""
+        if not frames or any(frame not in self._makers for frame in frames):
+            return None
+        return {maker for frame in frames for maker in self._makers[frame]}
+
+
+class FrameGate:
+    """The tasks of a job that wait for frames of another one. `done`: its completed tasks."""
+
+    def __init__(self, own: Frames, other: Frames, done: Iterable[int]) -> None:
+        makers = FrameMakers(other)
+        self._needs = {no: needs for no, frames in own.items() if (needs := makers.of(frames))}
+        self._needed_by = defaultdict[int, list[int]](list)
+        for no, needs in self._needs.items():
+            for maker in needs:
+                self._needed_by[maker].append(no)
+        self._done = set(done)
+
+    def allows(self, no: int) -> bool:
+        """Return whether a task may begin."""
+        return no in self._needs and self._needs[no] <= self._done
+
+    def update(self, other_no: int, *, is_done: bool) -> Sequence[int]:
+        """Note the state of a task of the other job; return the tasks that it may have freed."""
+        if not is_done:
+            self._done.discard(other_no)
+            return ()
+        self._done.add(other_no)
+        return self._needed_by.get(other_no, ())
+
+
+# --- Read the time before which a job does not start, as people type it.
+
+_DAYS: Final = lazy_pattern(r"^([0-9.]+) *d(?:ays?)? *")
+_TWELVE_HOURS: Final = lazy_pattern(r"(?i)(?<![^ ])(1[0-2]|0?[1-9])(:[0-9]{2})? *([ap])\.?m\.?$")
+_NAMED_DAY: Final = lazy_pattern(r"(?i)(today|tomorrow) +(?:at +)?(.+)")
+_SHORT_HOUR: Final = lazy_pattern(r"(?<![^ ])(?=[0-9]:)")
+
+
+def parse_start_time(text: str, now: datetime) -> datetime | None:
+    """Return the next "20:00" or "8pm", a day with a time, or the end of a duration.
+
+    None for "now". Times are in the zone of `now`. Raises `Refused`.
+    """
+    text = text.strip()
+    if text.casefold() in ("", "now"):
+        return None
+    iso = _as_iso(text, now)
+    with suppress(ValueError):
+        if ":" in iso and (at := time.fromisoformat(iso)).tzinfo is None:
+            today = datetime.combine(now.date(), at, now.tzinfo)
+            # The present minute still counts as today.
+            return today if today + timedelta(minutes=1) > now else today + timedelta(days=1)
+    with suppress(ValueError, OverflowError):
+        instant = datetime.fromisoformat(iso)
+        instant = instant if instant.tzinfo else instant.replace(tzinfo=now.tzinfo)
+        if instant <= now - timedelta(minutes=1):
+            raise Refused(
+                f"“{truncate(text)}” is in the past.",
+                remedy=f"It is {now:%Y-%m-%d %H:%M}. Write a later time, or: now.",
+            )
+        return instant
+    with suppress(ValueError, OverflowError):
+        in_hours = _DAYS.sub(lambda days: f"{24 * float(days[1])}h", text.removeprefix("+"))
+        end_s = now.timestamp() + parse_duration(in_hours) / 1000
+        return datetime.fromtimestamp(end_s, now.tzinfo)
+    raise Refused(
+        f"“{truncate(text)}” is not a time to start.",
+        remedy='Write 20:00, 8pm, "tomorrow 8:00", "2030-12-24 20:00", or a duration: 2h30m.',
+    )
+
+
+def _as_iso(text: str, now: datetime) -> str:
+    """Return "tomorrow 8pm" as "2030-12-24 20:00"."""
+    if found := _TWELVE_HOURS.search(text):
+        hour = int(found[1]) % 12 + 12 * (found[3] in "pP")
+        text = f"{text[: found.start()]}{hour}{found[2] or ':00'}"
+    if found := _NAMED_DAY.fullmatch(text):
+        text = f"{now.date() + timedelta(days=found[1].lower() == 'tomorrow')} {found[2]}"
+    return _SHORT_HOUR.sub("0", text)

@@ -15,7 +15,6 @@ import msgspec
 from msgspec import Struct, structs
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.rules.durations import format_duration
 from flamenco_p2p.rules.jobs.retry_policy import FailureThresholds
 from flamenco_p2p.rules.settings.validation import (
     InvalidSetting,
@@ -25,8 +24,13 @@ from flamenco_p2p.rules.settings.validation import (
     to_internal_value,
     validate_value,
 )
-from flamenco_p2p.rules.settings.variable_format import parse_variable, render_variable
-from flamenco_p2p.rules.settings.variables import DEFAULT_VARIABLES, Variable
+from flamenco_p2p.rules.settings.variables import (
+    DEFAULT_VARIABLES,
+    Variable,
+    parse_variable,
+    render_variable,
+)
+from flamenco_p2p.rules.units import format_duration
 
 VARIABLES_PREFIX: Final = "variables."
 MQTT_BROKER: Final = "mqtt.client.broker"

@@ -22,7 +22,7 @@ from flamenco_p2p.rules.settings.farm_settings import (
     setting_value,
 )
 from flamenco_p2p.rules.settings.validation import InvalidSetting
-from flamenco_p2p.rules.settings.variable_format import JOBS_VARIABLE, render_variable
+from flamenco_p2p.rules.settings.variables import JOBS_VARIABLE, render_variable
 
 FORMAT_VERSION: Final = 3
 PLATFORMS: Final = ("linux", "windows", "darwin")

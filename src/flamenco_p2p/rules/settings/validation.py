@@ -12,16 +12,16 @@ from msgspec import Struct
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import truncate
-from flamenco_p2p.rules.durations import format_duration, parse_duration
-from flamenco_p2p.rules.notifications.chat_format import parse_webhook_url
-from flamenco_p2p.rules.notifications.mail_format import (
+from flamenco_p2p.rules.notifications import (
     parse_mail_address,
     parse_mail_addresses,
     parse_mail_server,
+    parse_mqtt_address,
+    parse_quiet_hours,
+    parse_webhook_url,
 )
-from flamenco_p2p.rules.notifications.messages import parse_quiet_hours
-from flamenco_p2p.rules.notifications.mqtt_address import parse_mqtt_address
 from flamenco_p2p.rules.queue.shares import check_amounts
+from flamenco_p2p.rules.units import format_duration, parse_duration
 
 MAX_TEXT_LENGTH: Final = 4096
 MAX_COUNT: Final = 1_000_000

@@ -7,6 +7,8 @@ schedule comes first: a worker that sleeps asks for nothing.
 from __future__ import annotations
 
 import math
+from collections.abc import Collection
+from enum import StrEnum
 from typing import Final
 
 from msgspec import Struct
@@ -91,3 +93,53 @@ class MachineUse:
 
 def _in_use(reason: str) -> Judgement:
     return Judgement(takes=Takes.OWN, reason=reason, is_gentle=True)
+
+
+# --- Decide whether a job belongs to the person at a machine.
+# It does if it was submitted there or under the same name. While a farm has known only one
+# submitter, all of its machines are that person's: a laptop and a spare desktop render everything.
+
+
+def submitter_name(submitter: str) -> str:
+    """Return the name in USER@HOST, in a form for comparison."""
+    return submitter.partition("@")[0].strip().casefold()
+
+
+def is_own_job(submitter: str, person: str, known_names: Collection[str]) -> bool:
+    """Return whether a job is of this person. Both are USER@HOST, or "" if unknown.
+
+    `known_names`: `submitter_name` of all who have submitted jobs.
+    """
+    if len(known_names) <= 1:
+        return True
+    is_same_person = submitter_name(submitter) == submitter_name(person) != ""
+    return is_same_person or _host(submitter) == _host(person) != ""
+
+
+def _host(submitter: str) -> str:
+    """Return the host without its domain, which not every program adds."""
+    return submitter.partition("@")[2].strip().casefold().partition(".")[0]
+
+
+# --- Reasons why it is unknown whether somebody uses a machine, and what helps.
+
+
+class UnknownUse(StrEnum):
+    """A reason; it completes “renders gently: …”."""
+
+    WAYLAND = "this Wayland desktop does not tell when it is used"
+    DISPLAY = "the display cannot be read"
+    OTHER_USER = "another user's desktop does not tell when it is used"
+    SERVICE = "a Windows service does not see keyboard and mouse"
+    SYSTEM = "this system does not tell when it is used"
+
+
+_IN_SESSION: Final = "Start flamenco-p2p on the desktop of the person who works here"
+
+REMEDIES: Final[dict[str, str]] = {
+    UnknownUse.WAYLAND: "GNOME, Plasma 5.27, Sway and newer ones of these tell it. If you use one "
+    f"of them: {_IN_SESSION[0].lower()}{_IN_SESSION[1:]}, not through SSH.",
+    UnknownUse.DISPLAY: f"{_IN_SESSION}, not through SSH or as a service of the system.",
+    UnknownUse.OTHER_USER: f"{_IN_SESSION}, as that user.",
+    UnknownUse.SERVICE: f"{_IN_SESSION}, not as a service.",
+}

@@ -1,6 +1,6 @@
 """Summarize each worker's recent work as few periods, totals and relative speeds.
 
-`store/reads/timeline` groups attempts that began in the same slot of time, so that a week costs no
+`store/reads/history` groups attempts that began in the same slot of time, so that a week costs no
 more than an hour.
 """
 

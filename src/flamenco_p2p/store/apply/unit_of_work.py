@@ -27,7 +27,7 @@ from flamenco_p2p.farm.statuses import (
     TaskStatus,
     WorkerStatus,
 )
-from flamenco_p2p.rules.jobs.task_status import task_status
+from flamenco_p2p.rules.jobs.status import task_status
 from flamenco_p2p.store import stamps
 from flamenco_p2p.store.database import FAIR_FAILURES, LAST_WRITE_WINS, level_of, queries
 from flamenco_p2p.store.journal import write_job_end

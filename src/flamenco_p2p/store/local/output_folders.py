@@ -18,11 +18,11 @@ from typing import Any, Final
 from uuid import uuid4
 
 from flamenco_p2p import clock
-from flamenco_p2p.disk import is_mounted, mount_of
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.local.database import LocalDatabase
+from flamenco_p2p.system.disk import is_mounted, mount_of
 
 SQL = queries("output_folders")
 ANY_JOB: Final = "f" * 12  # the latest time: files of older versions have times instead of a job

@@ -22,9 +22,12 @@ from typing import Any, Final
 import msgspec
 
 from flamenco_p2p.farm.errors import InternalError, ProgramTooOld
+from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.features.lock.rules import NewcomerRows, parse_access, record_of
 from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, TABLE_MERGES, Row, TableMerge
 from flamenco_p2p.store import stamps
-from flamenco_p2p.store.database import known_row_version
+from flamenco_p2p.store.apply.jobs import MERGE_IN_PROGRESS
+from flamenco_p2p.store.database import known_row_version, queries
 
 VERSION: Final = 1
 MAX_BYTES: Final = 200 * 1024
@@ -228,3 +231,34 @@ def _as_hlc(value: Any, limit: _Limit) -> int:
     if limit is _limit_stamp:
         return stamps.place_of(value)
     return int(value) << 16 if limit is _limit_ms else int(value)
+
+
+# --- The tables' part in merging a newcomer; see `features/lock/rules`.
+
+FARM = queries("farm")
+MERGE = queries("merge")
+
+
+def record_in(db: sqlite3.Connection, node: NodeId) -> tuple[str, ...]:
+    """Return the `record_of` a node in these tables."""
+    return record_of(parse_access(dict(db.execute(FARM["settings"]))), node)
+
+
+def own_jobs_only(db: sqlite3.Connection, payload: bytes, node: NodeId) -> bytes:
+    """Return what is merged of a payload from `node`. Its earlier payloads must be applied.
+
+    The leader does this before it proposes, so members of all versions get the same rows. A farm
+    that can be locked knows all columns of `unpack`'s rows.
+    """
+
+    def exists(table: str, key: bytes) -> bool:
+        return db.execute(MERGE[f"is_in_{table}"], (key,)).fetchone() is not None
+
+    arriving = (job for (job,) in db.execute(MERGE["arriving_jobs"], (MERGE_IN_PROGRESS,)))
+    selection, sections = NewcomerRows(node, exists, arriving), []
+    for table, version, rows in unpack(payload):
+        if table == COMPLETED_JOBS:
+            sections.append((table, version, [row for row in rows if row[0] in selection.jobs]))
+        else:
+            sections.append((table, version, selection.select(table, rows)))
+    return pack(sections)

@@ -32,9 +32,9 @@ from flamenco_p2p.rules.jobs.approval import (
     ReviewedTask,
     pending_pause,
 )
-from flamenco_p2p.rules.jobs.job_status import SCHEDULABLE
+from flamenco_p2p.rules.jobs.status import SCHEDULABLE
 from flamenco_p2p.store.database import last_write_wins, level_of, newest_level, queries
-from flamenco_p2p.store.merge.newcomers import own_jobs_only
+from flamenco_p2p.store.merge.payloads import own_jobs_only
 from flamenco_p2p.store.reads.reader import Reader, query
 from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
 

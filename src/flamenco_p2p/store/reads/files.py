@@ -9,16 +9,15 @@ from collections.abc import AsyncIterator, Collection, Iterable, Mapping
 import msgspec
 from msgspec import Struct, structs
 
-from flamenco_p2p.farm.conditions import Link
 from flamenco_p2p.farm.decisions import is_removed, successor_in
 from flamenco_p2p.farm.files import JOB_INPUTS, Checkout, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey
+from flamenco_p2p.farm.jobs import Link
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.awaited_results import AwaitedResultReads
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.reader import query
-from flamenco_p2p.store.reads.results import PAGE, ResultReads
+from flamenco_p2p.store.reads.results import PAGE, AwaitedResultReads, ResultReads
 
 FARM, FILES = queries("farm"), queries("files")
 

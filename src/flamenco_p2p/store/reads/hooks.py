@@ -9,8 +9,14 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from flamenco_p2p.farm.hooks import PROGRESS_PREFIX, Happening, HookEvent, HookProgress, Position
-from flamenco_p2p.rules.hooks import Lineage, after_index
+from flamenco_p2p.features.hooks.records import (
+    PROGRESS_PREFIX,
+    Happening,
+    HookEvent,
+    HookProgress,
+    Position,
+)
+from flamenco_p2p.features.hooks.rules import Lineage, after_index
 from flamenco_p2p.rules.journal import job_end_id
 from flamenco_p2p.store.applied_state import load_metadata, meta_value
 from flamenco_p2p.store.database import queries

@@ -6,6 +6,7 @@ A search finds a text anywhere, in upper or lower case.
 from __future__ import annotations
 
 import sqlite3
+from collections import defaultdict
 from collections.abc import Collection, Sequence
 from enum import StrEnum
 
@@ -13,14 +14,22 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, id_time_ms
+from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, JobId, TagId, WorkerId, id_time_ms
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.rules.jobs.job_status import ENDED_STATUSES
-from flamenco_p2p.rules.jobs.task_status import count_by_status, task_states_for
+from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
+from flamenco_p2p.features.migration.wire import MovedCommand, MovedTask, to_ranges
+from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
+from flamenco_p2p.rules.jobs.rerendering import ExistingTask
+from flamenco_p2p.rules.jobs.status import (
+    ENDED_STATUSES,
+    count_by_status,
+    task_states_for,
+    task_status,
+)
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.reader import Reads, query
 from flamenco_p2p.store.rows import JobRow
+from flamenco_p2p.wire.jobs.tasks import TaskCell, short_worker_id, stored_completion
 
 LISTS = queries("lists")
 
@@ -222,3 +231,115 @@ def _filter(job: JobRow, query: TaskQuery) -> dict[str, object]:
         "job": job.id, "conditions": conditions, "type": query.type, "worker": query.worker,
         "pattern": pattern,
     }  # fmt: skip
+
+
+# --- A job's tasks in brief, and which jobs have changed since a log entry.
+
+CELLS = queries("cells")
+
+
+class TaskSummaries(Reads):
+    """The cells of tasks."""
+
+    @query
+    def page(
+        self, db: sqlite3.Connection, job: JobId, *, after: int = 0, limit: int, since: int = -1
+    ) -> list[TaskCell]:
+        """Return a page of tasks in order; `since`: only those changed after that log entry."""
+        row = JobRow.load(db, job)
+        return [] if row is None else _cells(db, row, after, limit, since)
+
+    @query
+    def by_number(self, db: sqlite3.Connection, job: JobId, numbers: list[int]) -> list[TaskCell]:
+        """Return those of the tasks with these numbers that exist."""
+        if (row := JobRow.load(db, job)) is None:
+            return []
+        return [cell for no in numbers for cell in _cells(db, row, no - 1, 1, -1) if cell.no == no]
+
+    @query
+    def jobs_since(self, db: sqlite3.Connection, index: int) -> tuple[list[JobId], list[JobId]]:
+        """Return the jobs that have changed after a log entry, and those deleted since."""
+        changed = [JobId(id_) for (id_,) in db.execute(CELLS["jobs_since"], (index,))]
+        gone = [JobId(id_) for (id_,) in db.execute(CELLS["removed_since"], (index,))]
+        return changed, gone
+
+
+def _cells(
+    db: sqlite3.Connection, job: JobRow, after: int, limit: int, since: int
+) -> list[TaskCell]:
+    parameters = {"job": job.id, "after": after, "limit": limit, "since": since}
+    return [_summary(job, *columns) for columns in db.execute(CELLS["cells"], parameters)]
+
+
+def _summary(
+    job: JobRow, no: int, name: str, type_: str, steps: int, state: int, leased: int,
+    failed_at: int, worker: bytes | None, commands: bytes, took_ms: float,
+    completion: str, message: str,
+) -> TaskCell:  # fmt: skip
+    status = task_status(
+        state=TaskState(state), leased=bool(leased), failed_workers=failed_at, job=job.status
+    )
+    times = stored_completion(completion, message).times
+    if times is not None:  # only the time of its frames
+        took_ms -= 1000 * (times.starting + times.reopening + times.copying)
+    done = steps if state == TaskState.DONE else 0
+    tail = short_worker_id(None if worker is None else WorkerId(worker))
+    seconds = max(0, round(took_ms)) / 1000
+    return TaskCell(no, name, type_, status, done, steps, tail, seconds, frames_of_task(commands))
+
+
+# --- Finds a job's tasks by name, and those that were added after the submission.
+
+MORE_FRAMES = queries("more_frames")
+TASKS = queries("tasks")
+
+
+class TasksByName(Reads):
+    """The tasks of a job that gets more frames."""
+
+    @query
+    def find(
+        self, db: sqlite3.Connection, job: JobId, names: Collection[str]
+    ) -> dict[str, list[ExistingTask]]:
+        """Return the tasks of a job that have one of these names."""
+        by_name: dict[str, list[ExistingTask]] = {}
+        names_json = msgspec.json.encode(list(names)).decode()
+        for name, no, state in db.execute(MORE_FRAMES["by_name"], (job, names_json)).fetchall():
+            (commands,) = db.execute(TASKS["commands"], (job, no)).fetchone()
+            by_name.setdefault(name, []).append(ExistingTask(no, TaskState(state), commands))
+        return by_name
+
+    @query
+    def added_tasks(self, db: sqlite3.Connection, job: JobId) -> dict[int, str]:
+        """Return the tasks that were added to a job after its submission: names by number."""
+        return dict(db.execute(MORE_FRAMES["added"], (job, FIRST_ADDED_TASK)).fetchall())
+
+
+# --- Questions of `import` and `export`.
+
+MIGRATION = queries("migration")
+
+
+def known_ids(db: sqlite3.Connection, ids: Sequence[bytes]) -> list[bytes]:
+    """Return those ids of jobs, workers and tags that the farm has, or has deleted."""
+    return [one for one in ids if db.execute(MIGRATION["is_known"], (one,)).fetchone()]
+
+
+def whole_tasks(db: sqlite3.Connection, job: Job, after: int, limit: int) -> list[MovedTask]:
+    """Return a page of a job's tasks with their commands and dependencies; none is running."""
+    rows = db.execute(MIGRATION["tasks"], (job.id, after, limit)).fetchall()
+    waits_for: dict[int, list[int]] = defaultdict(list)
+    last = rows[-1][0] if rows else after
+    for no, before in db.execute(MIGRATION["dependencies"], (job.id, after, last)):
+        waits_for[no].append(before)
+    return [
+        MovedTask(
+            number=no, name=name, type=type_, priority=priority, activity=activity,
+            status=task_status(
+                state=TaskState(state), leased=False, failed_workers=0, job=job.status
+            ),
+            commands=msgspec.json.decode(commands, type=list[MovedCommand]),
+            waits_for=to_ranges(waits_for[no]),
+        )
+        for no, name, type_, priority, state, activity, commands in rows
+    ]  # fmt: skip

@@ -13,8 +13,7 @@ from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.store.database import is_damage, is_invalid_row, open_reader
-from flamenco_p2p.store.reader_lock import ReaderLock
+from flamenco_p2p.store.database import ReaderLock, is_damage, is_invalid_row, open_reader
 
 READING_THREADS = 2
 

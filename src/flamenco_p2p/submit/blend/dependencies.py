@@ -17,27 +17,34 @@ from typing import Final, NamedTuple
 
 from blender_asset_tracer.blendfile.exceptions import BlendFileError, NoDNA1Block
 
-from flamenco_p2p.farm.blender_features import FILE_FEATURES
-from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
-from flamenco_p2p.files.missing_content import missing_content
+from flamenco_p2p.farm.devices import FILE_FEATURES, NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.files.blend_file import missing_content
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
-from flamenco_p2p.rules.files.file_sequences import TILE_MARKS
+from flamenco_p2p.rules.files.file_names import TILE_MARKS
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend.awaited_files import AwaitedPaths
-from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock
-from flamenco_p2p.submit.blend.file_finder import ANY, LARGE_BYTES, MAX_IN_FOLDER, FileFinder
-from flamenco_p2p.submit.blend.file_references import file_references
-from flamenco_p2p.submit.blend.findings import (
+from flamenco_p2p.submit.blend.data_blocks import (
+    Blend,
+    DataBlock,
     FileReference,
     Finding,
     ReferenceKind,
     SceneWarning,
     data_block_label,
 )
+from flamenco_p2p.submit.blend.file_finder import (
+    ANY,
+    LARGE_BYTES,
+    MAX_IN_FOLDER,
+    AwaitedPaths,
+    FileFinder,
+    MissingFiles,
+    project_of,
+    project_settings_files,
+)
+from flamenco_p2p.submit.blend.file_references import file_references
 from flamenco_p2p.submit.blend.linked_files import Link, links_in
-from flamenco_p2p.submit.blend.missing_files import MissingFiles
 from flamenco_p2p.submit.blend.paths import (
     absolute,
     files_below,
@@ -45,7 +52,6 @@ from flamenco_p2p.submit.blend.paths import (
     linked_path,
     split_built_path,
 )
-from flamenco_p2p.submit.blend.project_files import project_of, project_settings_files
 from flamenco_p2p.submit.blend.render_visibility import visible_in_render
 from flamenco_p2p.submit.blend.same_frames import same_frame_paths
 from flamenco_p2p.submit.blend.scene_checks import (
@@ -54,7 +60,7 @@ from flamenco_p2p.submit.blend.scene_checks import (
     only_reads_texture_cache,
     scene_problems,
 )
-from flamenco_p2p.system_errors import file_error_text
+from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.jobs.submissions import Problem
 
 

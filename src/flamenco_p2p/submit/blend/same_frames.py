@@ -11,9 +11,15 @@ from typing import Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
-from flamenco_p2p.rules.files.file_sequences import split_number
-from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, TextSlot, array_items
-from flamenco_p2p.submit.blend.findings import text_in, text_of
+from flamenco_p2p.rules.files.file_names import split_number
+from flamenco_p2p.submit.blend.data_blocks import (
+    Blend,
+    DataBlock,
+    TextSlot,
+    array_items,
+    text_in,
+    text_of,
+)
 
 _IMAGE, _META, _SCENE, _SPEED = 0, 1, 2, 29  # types of strips
 _SEQUENCE: Final = 2  # the source of an image

@@ -24,15 +24,14 @@ from flamenco_p2p.rules.files.checkout_layout import (
 )
 from flamenco_p2p.rules.files.transfer_mode import is_inside
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend.data_blocks import TextSlot
+from flamenco_p2p.submit.blend.data_blocks import FileReference, ReferenceKind, TextSlot
 from flamenco_p2p.submit.blend.dependencies import (
     DependencyTracer,
     ResolvedReference,
     blend_error_text,
 )
-from flamenco_p2p.submit.blend.findings import FileReference, ReferenceKind
+from flamenco_p2p.submit.blend.file_finder import project_of
 from flamenco_p2p.submit.blend.paths import split_built_path
-from flamenco_p2p.submit.blend.project_files import project_of
 from flamenco_p2p.submit.blend.scan_messages import (
     ByteEdit,
     CheckoutPlace,

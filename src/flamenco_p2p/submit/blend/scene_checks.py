@@ -14,8 +14,7 @@ from blender_asset_tracer.blendfile import BlendFileBlock
 from blender_asset_tracer.blendfile.iterators import dynamic_array
 from msgspec import structs
 
-from flamenco_p2p.farm.blender_features import CYCLES, DENOISER, OSL
-from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.devices import CYCLES, DENOISER, NO_DEVICE_NEED, OSL, DeviceNeed
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items

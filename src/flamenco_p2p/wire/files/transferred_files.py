@@ -20,6 +20,7 @@ from flamenco_p2p.farm.ids import (
     parse_task_id,
 )
 from flamenco_p2p.wire.files.checkout_manifest import check_manifest_size
+from flamenco_p2p.wire.jobs.submissions import WantedWay
 from flamenco_p2p.wire.json import BadBody
 
 MAX_AT_ONCE: Final = 500
@@ -250,3 +251,34 @@ def parse_held(thing: HeldThing) -> farm_files.FileLocation:
     return farm_files.FileLocation(
         task.job, task.no, thing.epoch, farm_files.ReplicaState[thing.how.upper()]
     )
+
+
+# --- Files that are in an artist's output folder before a job is submitted.
+
+
+class ExistingOutputWanted(Struct, frozen=True, kw_only=True):
+    """Files that a job is going to write. `names`: below `folder`.
+
+    `blendfile`: the file to render. `replace`: the artist agrees that the job replaces all of them.
+    Without this, it may still replace what the farm has delivered there. `way`: as for the job.
+    `overwrites`: machines that write into the folder themselves do not skip the frames that exist.
+    `passes`: further files below `folder`, which such machines replace in any case.
+    """
+
+    blendfile: str
+    folder: str
+    names: tuple[str, ...]
+    replace: bool = False
+    way: WantedWay = "auto"
+    overwrites: bool = False
+    passes: tuple[str, ...] = ()
+
+
+class ExistingOutput(Struct, frozen=True, kw_only=True):
+    """The names of files that exist already.
+
+    `others`: those that the farm did not write; all if machines would skip them.
+    """
+
+    existing: list[str]
+    others: list[str]

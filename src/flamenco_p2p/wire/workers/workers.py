@@ -6,20 +6,21 @@ A worker that has never signed on is shown as offline.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from typing import Final
 
 import msgspec
-from msgspec import UNSET, Struct, UnsetType
+from msgspec import UNSET, Struct, UnsetType, structs
 
 from flamenco_p2p.farm import jobs as farm_jobs
+from flamenco_p2p.farm import workers as farm
 from flamenco_p2p.farm import workers as farm_workers
-from flamenco_p2p.farm.ids import NodeId, WorkerId, format_id, parse_id, parse_task_id
+from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId, format_id, parse_id, parse_task_id
+from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.wire.blender_versions import InstalledBlender, parse_installed, render_installed
 from flamenco_p2p.wire.jobs.tasks import TaskSummary, render_task_summary
 from flamenco_p2p.wire.json import BadBody, Timestamp, decode, rfc3339
-from flamenco_p2p.wire.workers.sleep_schedules import WorkerSleepSchedule, render_sleep_schedule
-from flamenco_p2p.wire.workers.tags import WorkerTag, render_tags
 
 _AWAY = (WorkerStatus.OFFLINE, WorkerStatus.ERROR)
 DEFAULT_NAME = "worker"  # for a worker that sends no name: an error would end it for good
@@ -316,3 +317,146 @@ def _worker_task(task: farm_jobs.Task, worker: farm_workers.Worker) -> WorkerTas
 def _reject_empty_status(status: WorkerStatus, what: str) -> None:
     if status is WorkerStatus.NEW:
         raise BadBody(f"The {what}'s `status` cannot be empty.")
+
+
+# --- Worker tags in the API.
+
+
+class WorkerTag(Struct, frozen=True, kw_only=True):
+    """A worker tag. The client that creates it may choose its `id`, a UUID."""
+
+    name: str
+    id: str | UnsetType = UNSET
+    description: str | UnsetType = UNSET
+
+    @property
+    def chosen_id(self) -> TagId | None:
+        """The id that the client chose, if any."""
+        raw = parse_id(self.id) if self.id else None
+        return None if raw is None else TagId(raw)
+
+
+class WorkerTagList(Struct, frozen=True, kw_only=True):
+    """All worker tags, in the order of their creation."""
+
+    tags: list[WorkerTag]
+
+
+class WorkerTagChangeRequest(Struct, frozen=True, kw_only=True):
+    """All tags that a worker shall have."""
+
+    tag_ids: list[str]
+
+
+def parse_tag(body: bytes) -> WorkerTag:
+    """Return a tag with a trimmed name. Raises `BadBody`."""
+    tag = decode(body, WorkerTag, "tag")
+    if tag.id and tag.chosen_id is None:
+        raise BadBody("The tag's `id` should be a UUID.", remedy="Leave it out to get one.")
+    name = normalize_name(tag.name)
+    if not name:
+        raise BadBody("The tag's `name` cannot be empty.", remedy="Give the tag a name.")
+    return structs.replace(tag, name=name)
+
+
+def parse_tag_change(body: bytes) -> tuple[TagId, ...]:
+    """Return the tags that a worker shall have, ignoring invalid ids. Raises `BadBody`."""
+    change = decode(body, WorkerTagChangeRequest, "tag change")
+    return tuple(TagId(raw) for text in change.tag_ids if (raw := parse_id(text)) is not None)
+
+
+def render_tag(tag: farm.Tag) -> WorkerTag:
+    """Return a tag as the API shows it."""
+    return WorkerTag(id=format_id(tag.id), name=tag.name, description=tag.description or UNSET)
+
+
+def render_tags(tags: Iterable[farm.Tag]) -> list[WorkerTag]:
+    """Return tags as the API shows them, sorted by name."""
+    return [render_tag(tag) for tag in sorted(tags, key=lambda tag: (tag.name, tag.id))]
+
+
+# --- Sleep schedules in the API. `time_zone` and `is_lazy` are additions to Flamenco's schedules.
+
+WEEK: Final = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
+LETTERS: Final = 2  # that are enough to tell one day from another
+_TIME: Final = lazy_pattern(r"([0-9]{1,2}):([0-9]{2})")
+
+
+class WorkerSleepSchedule(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The sleep schedule of a worker.
+
+    `days_of_week`: such as "mo tu we"; empty: every day. `start_time` and `end_time`: such as
+    "22:00". `time_zone`: an IANA name; empty: that of the manager's machine. `is_lazy`: the worker
+    finishes its task first.
+    """
+
+    is_active: bool
+    days_of_week: str
+    start_time: str
+    end_time: str
+    time_zone: str = ""
+    is_lazy: bool = False
+
+
+class SleepPreview(Struct, frozen=True, kw_only=True):
+    """A sleep schedule in `words`, and its effect `now` ("Sleeps until 19:00 today.")."""
+
+    words: str
+    now: str
+
+
+def parse_sleep_schedule(body: bytes) -> farm.SleepSchedule:
+    """Return a schedule; its time zone may not exist. Raises `BadBody`."""
+    schedule = decode(body, WorkerSleepSchedule, "sleep schedule")
+    return farm.SleepSchedule(
+        is_active=schedule.is_active,
+        days=_days(schedule.days_of_week),
+        start=_minutes(schedule.start_time),
+        end=_minutes(schedule.end_time),
+        time_zone=schedule.time_zone.strip(),
+        is_lazy=schedule.is_lazy,
+    )
+
+
+def render_sleep_schedule(schedule: farm.SleepSchedule) -> WorkerSleepSchedule:
+    """Return a schedule as the API shows it."""
+    return WorkerSleepSchedule(
+        is_active=schedule.is_active,
+        days_of_week=" ".join(WEEK[day][:LETTERS] for day in schedule.days),
+        start_time=_time(schedule.start),
+        end_time=_time(schedule.end),
+        time_zone=schedule.time_zone,
+        is_lazy=schedule.is_lazy,
+    )
+
+
+def _days(text: str) -> tuple[int, ...]:
+    """Return days of the week in order, 0 for Monday. Raises `BadBody`."""
+    return tuple(sorted({_day(word) for word in text.lower().replace(",", " ").split()}))
+
+
+def _day(word: str) -> int:
+    for number, name in enumerate(WEEK):
+        if len(word) >= LETTERS and name.startswith(word):
+            return number
+    raise BadBody(
+        f"“{word}” is not a day of the week.",
+        remedy="Write days as “mo tu we th fr sa su”, or nothing for every day.",
+    )
+
+
+def _minutes(text: str) -> int | None:
+    """Return minutes after midnight; None for an empty text. Raises `BadBody`."""
+    text = text.strip()
+    if not text:
+        return None
+    if (match := _TIME.fullmatch(text)) and int(match[1]) < 24 and int(match[2]) < 60:
+        return int(match[1]) * 60 + int(match[2])
+    raise BadBody(
+        f"“{text}” is not a time of day.",
+        remedy="Write times from “00:00” to “23:59”, or nothing for the beginning or end of a day.",
+    )
+
+
+def _time(minutes: int | None) -> str:
+    return "" if minutes is None else f"{minutes // 60:02}:{minutes % 60:02}"

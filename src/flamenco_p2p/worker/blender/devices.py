@@ -18,12 +18,12 @@ import msgspec
 import psutil
 from msgspec import structs
 
-from flamenco_p2p import hardware
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.farm.blender_features import FEATURES, OSL
 from flamenco_p2p.farm.devices import (
     CARD_TYPES,
+    FEATURES,
     OPTIX,
+    OSL,
     UNKNOWN_SIZE_MIB,
     DeviceNeed,
     Drawing,
@@ -31,11 +31,12 @@ from flamenco_p2p.farm.devices import (
     RenderDevices,
 )
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.graphics_drivers import GraphicsDrivers, card_memory_mib, graphics_drivers
-from flamenco_p2p.process_activity import idle_timeout
-from flamenco_p2p.rules.errors.blender_errors import quote_error
+from flamenco_p2p.rules.errors.remedies import quote_error
+from flamenco_p2p.system import hardware
+from flamenco_p2p.system.hardware import GraphicsDrivers, card_memory_mib, graphics_drivers
+from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender.blender_issues import (
+from flamenco_p2p.worker.blender.output_parser import (
     CARD_FAILED,
     CARD_TOO_SMALL,
     NO_CARD,
@@ -45,8 +46,7 @@ from flamenco_p2p.worker.blender.blender_issues import (
     lacking_features,
 )
 from flamenco_p2p.worker.blender.script_calls import script_call_arguments
-from flamenco_p2p.worker.program_cache import program_identity
-from flamenco_p2p.worker.programs import BlenderProgram, Programs
+from flamenco_p2p.worker.programs import BlenderProgram, Programs, program_identity
 
 log = logging.getLogger(__name__)
 

@@ -17,12 +17,12 @@ from typing import Final
 from flamenco_p2p.files.existing_output import move_aside
 from flamenco_p2p.files.image_check import ImageState, check_image
 from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
-from flamenco_p2p.rules.frames.blender_arguments import render_commands
-from flamenco_p2p.rules.frames.output_paths import (
+from flamenco_p2p.rules.frames.blender_arguments import (
     backup_path,
     expected_image_paths,
     frame_path,
     is_backup,
+    render_commands,
 )
 
 # Formats, by their names in Blender's Python API and on its command line, with the extensions of

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from msgspec import json
 
 from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
-from flamenco_p2p.rules.errors.blender_errors import error_line
+from flamenco_p2p.rules.errors.remedies import error_line
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.programs import BlenderProgram
 

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.farm.errors import InternalError
-from flamenco_p2p.rules.errors.blender_errors import quote_error
+from flamenco_p2p.rules.errors.remedies import quote_error
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.programs import NoBlender, Programs, format_version
 from flamenco_p2p.worker.tasks.preview_uploads import make_thumbnail_and_preview

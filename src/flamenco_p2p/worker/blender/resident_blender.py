@@ -6,14 +6,21 @@ Starting Blender and loading the file often take longer than the frame itself.
 from __future__ import annotations
 
 import asyncio
+import json
 import math
-from collections.abc import Mapping
-from typing import Any, Final
+import os
+import secrets
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final, NamedTuple
 
-from flamenco_p2p.worker.blender.early_blender import EarlyBlender
+import psutil
+
+from flamenco_p2p import clock
+from flamenco_p2p.clock import steady_s
+from flamenco_p2p.system.process_activity import idle_timeout
+from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.frames_at_once import FrameCost
-from flamenco_p2p.worker.blender.idle_cores import IdleCores
-from flamenco_p2p.worker.blender.open_blender import OnLine, OnProcess, OpenBlender, Setup
 from flamenco_p2p.worker.memory_use import (
     FrameMemory,
     free_memory_share,
@@ -142,3 +149,314 @@ def _measure_memory(pid: int) -> tuple[int, float, int]:
     """Return a program's memory, the free share, and how many more such programs fit. Blocks."""
     used_bytes = memory_bytes(pid)
     return used_bytes, free_memory_share(), room_for_more(used_bytes)
+
+
+# --- One running Blender that renders frames on request (`scripts/frame_server`).
+
+STUCK_S: Final = 60.0
+"""A Blender that has rendered a frame, and now uses neither processor nor disk, is stuck."""
+
+OnLine = Callable[[str], Awaitable[None]]
+OnProcess = Callable[[int], None]
+
+
+class Setup(NamedTuple):
+    """What a Blender was started with: with equal setups, Blenders render equal frames.
+
+    `argv` starts a Blender that waits for requests. `file` tells versions of the .blend apart.
+    `without_file`: starts a Blender that opens the file with its first request; empty: none can.
+    `variables`: additional environment variables.
+    """
+
+    argv: tuple[str, ...]
+    file: tuple[int, ...] = ()
+    without_file: tuple[str, ...] = ()
+    variables: tuple[tuple[str, str], ...] = ()
+
+
+class OpenBlender:
+    """A Blender that renders on request.
+
+    `pid`: its process id, 0 before the start. `cost`: of the last frame; None if it was the first,
+    which takes longer than the others.
+    """
+
+    def __init__(self, setup: Setup, on_start: OnProcess, on_end: OnProcess) -> None:
+        """`on_start` and `on_end` get the process id."""
+        self.setup = setup
+        self.pid = 0
+        self.cost: FrameCost | None = None
+        self._on_start = on_start
+        self._on_end = on_end
+        self._process: asyncio.Task[int] | None = None
+        self._stdin: asyncio.WriteTransport | None = None
+        self._unsent = b""
+        self._mark = ""
+        self._on_line: OnLine = self._keep_line
+        self._first_lines: list[str] = []
+        self._has_rendered = False
+        self._answer: asyncio.Future[str] | None = None
+        self._slowest_s = 0.0
+        self._call_mark = ""
+        self._call_ended = asyncio.Event()
+        self._is_awaited = False
+
+    @property
+    def is_running(self) -> bool:
+        """Whether Blender can take another request."""
+        return self._process is not None and not self._process.done()
+
+    def start(self, *, is_awaited: bool = False) -> None:
+        """Start Blender, unless that was done before. `render` does this, too.
+
+        `is_awaited`: a person waits for its start, so its priority is only lowered when it renders.
+        """
+        if self._is_awaited and self.pid:
+            process.lower_priority(self.pid)
+        self._is_awaited = is_awaited
+        if self._process is None:
+            # `render` or `close` takes the task's result.
+            self._process = asyncio.create_task(self._run())  # noqa: TID251
+            self._process.add_done_callback(lambda _: self._call_ended.set())
+
+    async def render(self, request: Mapping[str, Any], on_line: OnLine) -> int | None:
+        """Render frames. Return None if Blender stays open, else the status with which it ended.
+
+        `on_line` gets Blender's output; if it raises, Blender is ended first. If the caller is
+        cancelled, or if this raises, `close` must follow. Raises `process.CannotStart`, and
+        `TimeoutError` if Blender is stuck.
+        """
+        answer = self._answer = asyncio.get_running_loop().create_future()
+        self._mark = secrets.token_hex(16)
+        for line in self._first_lines:
+            await on_line(line)
+        self._first_lines.clear()
+        self._on_line = on_line
+        self._send(json.dumps({"mark": self._mark, **request}).encode() + b"\n")
+        began_s = clock.steady_s()
+        self.start()
+        assert self._process is not None  # noqa: S101 -- just started
+        if self._has_rendered:
+            limit_s = max(STUCK_S, 3 * self._slowest_s)
+            async with idle_timeout(
+                limit_s, is_suspended=lambda: process.is_suspended(self.pid)
+            ) as watch:
+                watch(self.pid)
+                await asyncio.wait((self._process, answer), return_when=asyncio.FIRST_COMPLETED)
+        else:  # it may have to wait for the file
+            await asyncio.wait((self._process, answer), return_when=asyncio.FIRST_COMPLETED)
+        self._on_line = _ignore_line
+        if not answer.done():
+            return self._process.result()
+        result = answer.result()
+        if result == "failed":
+            await self.close()
+            return 0  # as a Blender that reports an error and ends
+        self.cost = _cost_per_frame(result) if self._has_rendered else None
+        self._has_rendered = True
+        self._slowest_s = max(self._slowest_s, clock.steady_s() - began_s)
+        return None
+
+    def end_batch(self) -> None:
+        """Let the batch that is being rendered end after its present frame."""
+        self._send(b'{"batch_limit_s": 0}\n')
+
+    @property
+    def is_called(self) -> bool:
+        """Whether a `call` is not answered yet; perhaps it never is."""
+        return bool(self._call_mark) and not self._call_ended.is_set()
+
+    async def call(self, script: Path, function: str, arguments: Sequence[object]) -> None:
+        """Call a function of a script, unless Blender ends or is busy. Its output is lost."""
+        if not self.is_running or self.is_called:
+            return
+        self._call_mark = secrets.token_hex(16)
+        self._call_ended.clear()
+        request = {"mark": self._call_mark, "call": [str(script), function, arguments]}
+        self._send(json.dumps(request).encode() + b"\n")
+        await self._call_ended.wait()
+
+    async def close(self) -> None:
+        """End Blender."""
+        if self._process is not None:
+            self._process.cancel()
+            await asyncio.gather(self._process, return_exceptions=True)
+
+    async def _run(self) -> int:
+        return await process.run(
+            self.setup.argv,
+            on_line=self._handle_line,
+            on_start=self._handle_start,
+            on_end=self._on_end,
+            on_stdin=self._handle_stdin,
+            env=os.environ | dict(self.setup.variables),
+            keeps_priority=True,
+        )
+
+    def _handle_start(self, pid: int) -> None:
+        self.pid = pid
+        if not self._is_awaited:
+            process.lower_priority(pid)
+        self._on_start(pid)
+
+    def _handle_stdin(self, stdin: asyncio.WriteTransport) -> None:
+        self._stdin = stdin
+        stdin.write(self._unsent)
+
+    def _send(self, line: bytes) -> None:
+        if self._stdin is None:
+            self._unsent += line
+        else:
+            self._stdin.write(line)
+
+    async def _handle_line(self, line: str) -> None:
+        if self._call_mark and line.endswith(self._call_mark):
+            self._call_ended.set()
+            return
+        before, mark, result = line.partition(self._mark) if self._mark else (line, "", "")
+        if not mark:
+            await self._on_line(line)
+            return
+        if before:  # a message without a line end
+            await self._on_line(before)
+        if self._answer is not None and not self._answer.done():
+            self._answer.set_result(result.strip())
+
+    async def _keep_line(self, line: str) -> None:
+        """Keep output from before the first request for it."""
+        self._first_lines.append(line)
+
+
+def _cost_per_frame(result: str) -> FrameCost | None:
+    """Return what a frame took, from Blender's answer; None if all frames existed already."""
+    frames, seconds, processor_s, cards = json.loads(result)
+    return FrameCost(seconds / frames, processor_s / frames, cards) if frames else None
+
+
+async def _ignore_line(_: str) -> None:
+    """Ignore output that belongs to no frame."""
+
+
+# --- A Blender that starts before its job exists, and then opens the job's file.
+# It starts while a job is being submitted, and again after that job: people who look at their
+# frames often send the next version soon.
+
+UNUSED_LIMIT_S: Final = 180.0
+"""After this time without a job, Blender is closed: people may need the memory."""
+
+SPARE_AFTER_S: Final = 1.0
+"""A worker without a task for so long has probably finished its job."""
+
+ENOUGH_MEMORY: Final = 0.25  # of the machine's memory, as a submission reads the scene meanwhile
+
+
+class EarlyBlender:
+    """At most one Blender that has no file yet."""
+
+    def __init__(self, on_start: OnProcess, on_end: OnProcess) -> None:
+        """`on_start` and `on_end` get the id of each Blender's process."""
+        self._on_start = on_start
+        self._on_end = on_end
+        self._blender: OpenBlender | None = None
+        self._spare: Sequence[str] = ()
+        self._starting = asyncio.Lock()
+        self._closing: asyncio.Task[None] | None = None
+
+    @property
+    def pid(self) -> int:
+        """Its process id; 0: there is none."""
+        return 0 if self._blender is None else self._blender.pid
+
+    def fits(self, setup: Setup) -> bool:
+        """Return whether a running Blender can open the file of this setup now."""
+        return self._has(setup) and self._blender is not None and not self._blender.is_called
+
+    def waiting(self, program: Sequence[str]) -> OpenBlender | None:
+        """Return the Blender, if it is this program and has nothing to do."""
+        blender = self._blender
+        if blender is None or not blender.is_running or blender.is_called:
+            return None
+        if process.is_suspended(blender.pid):  # with a task, as a person needs the machine
+            return None
+        # Other programs may come first, to limit its rights.
+        return blender if "\0".join([*program, ""]) in "\0".join(blender.setup.argv) else None
+
+    def _has(self, setup: Setup) -> bool:
+        blender = self._blender
+        return (
+            blender is not None
+            and blender.is_running
+            and blender.setup.argv == setup.without_file
+            and not setup.variables
+        )
+
+    async def start(self, argv: Sequence[str], *, is_awaited: bool = True) -> None:
+        """Start a Blender with `Setup.without_file`; keep one that was started in the same way."""
+        setup = Setup(tuple(argv), without_file=tuple(argv))
+        async with self._starting:
+            if not self._has(setup):
+                await self.close()
+                if await asyncio.to_thread(free_memory_share) < ENOUGH_MEMORY:
+                    return
+                self._blender = OpenBlender(setup, self._on_start, self._on_end)
+                self._blender.start(is_awaited=is_awaited)
+            self._stop_closing()
+            # It outlives the caller, and nothing waits for it.
+            self._closing = asyncio.create_task(self._close_unused())  # noqa: TID251
+
+    def want_spare(self, argv: Sequence[str]) -> None:
+        """Let `start_spare` start such a Blender, until one has waited in vain; (): none."""
+        self._spare = argv
+
+    async def start_spare(self) -> None:
+        """Start the wanted Blender after a while. Cancel this when a task comes."""
+        if self._spare:
+            await asyncio.sleep(SPARE_AFTER_S)
+        if self._spare:  # still
+            await self.start(self._spare, is_awaited=False)
+
+    def take(self, setup: Setup) -> OpenBlender | None:
+        """Return the Blender for this setup, if there is one; it then belongs to the caller."""
+        if not self.fits(setup):
+            return None
+        self._stop_closing()
+        blender, self._blender = self._blender, None
+        if blender is not None:
+            blender.setup = setup
+        return blender
+
+    async def close(self) -> None:
+        """End Blender, if no task has taken it."""
+        self._stop_closing()
+        blender, self._blender = self._blender, None
+        if blender is not None:
+            await blender.close()
+
+    def _stop_closing(self) -> None:
+        if self._closing is not None:
+            self._closing.cancel()
+            self._closing = None
+
+    async def _close_unused(self) -> None:
+        await asyncio.sleep(UNUSED_LIMIT_S)
+        self._closing, self._spare = None, ()
+        await self.close()
+
+
+# --- Measure how many processor cores nothing uses, whoever uses the others.
+
+
+class IdleCores:
+    """Measures from one call to the next."""
+
+    def __init__(self) -> None:
+        self._before: tuple[float, float] | None = None
+
+    def measure(self) -> float:
+        """Return the idle cores since the last call; infinite at the first one. Blocks briefly."""
+        times = psutil.cpu_times()
+        now_s, idle_s = steady_s(), times.idle + getattr(times, "iowait", 0.0)  # only on Linux
+        before, self._before = self._before, (now_s, idle_s)
+        if before is None or now_s <= before[0]:
+            return math.inf
+        return max(0.0, (idle_s - before[1]) / (now_s - before[0]))

@@ -17,15 +17,9 @@ import msgspec
 
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, with_frame
-from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
+from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.rules.errors.remedies import LIKELY_MEMORY
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender.blender_issues import (
-    SAVED_ELSEWHERE,
-    BlenderIssue,
-    Effect,
-    lacks_something,
-)
 from flamenco_p2p.worker.blender.frame_files import (
     check_saved_frames,
     file_identity,
@@ -35,10 +29,18 @@ from flamenco_p2p.worker.blender.frame_files import (
     move_doubtful_frames_aside,
 )
 from flamenco_p2p.worker.blender.frame_metadata import name_artists_file
-from flamenco_p2p.worker.blender.open_blender import Setup
-from flamenco_p2p.worker.blender.output_parser import BlenderOutput, first_sample_s
-from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
-from flamenco_p2p.worker.commands.program_runner import (
+from flamenco_p2p.worker.blender.output_parser import (
+    SAVED_ELSEWHERE,
+    BlenderIssue,
+    BlenderOutput,
+    Effect,
+    first_sample_s,
+    lacks_something,
+)
+from flamenco_p2p.worker.blender.resident_blender import Setup
+from flamenco_p2p.worker.commands.context import (
+    CommandContext,
+    CommandFailed,
     exit_status_text,
     log_command_line,
     run_logged,

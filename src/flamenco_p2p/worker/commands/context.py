@@ -1,17 +1,37 @@
-"""What a command can use of the worker that runs it."""
+"""What all commands share: their context, parameters, choice of Blender, and running a program."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import asyncio
+import os
+import shutil
+import unicodedata
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from decimal import Decimal
+from pathlib import Path
+from types import MappingProxyType
+from typing import Any, Final, TypeVar
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
-from flamenco_p2p.farm.devices import DeviceNeed
+from flamenco_p2p.farm.devices import OVERRIDABLE, DeviceNeed
+from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.task_file_provider import TaskFolders
-from flamenco_p2p.files.artifacts.growing_pictures import ShownRange
+from flamenco_p2p.files.artifacts.previews import ShownRange
+from flamenco_p2p.files.blend_file import read_blender_version
+from flamenco_p2p.rules import shell_words
+from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
+from flamenco_p2p.worker import memory_use, process
 from flamenco_p2p.worker.blender.frames_at_once import FrameCost
-from flamenco_p2p.worker.programs import BlenderRequirement, Programs
+from flamenco_p2p.worker.blender.output_parser import lacking_text, lacks_something
+from flamenco_p2p.worker.programs import (
+    BlenderProgram,
+    BlenderRequirement,
+    NoBlender,
+    Programs,
+    format_version,
+)
 from flamenco_p2p.worker.tasks.slot import Slot
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
@@ -83,3 +103,264 @@ class CommandContext:
 
     def skipped(self, path: str) -> None:
         """Report a file of the task that existed already and that a program left unchanged."""
+
+
+# --- Read the parameters of a command, with Flamenco's rules and error texts.
+
+_SHORT_ESCAPES: Final = {
+    '"': '\\"',
+    "\\": "\\\\",
+    "\a": "\\a",
+    "\b": "\\b",
+    "\f": "\\f",
+    "\n": "\\n",
+    "\r": "\\r",
+    "\t": "\\t",
+    "\v": "\\v",
+}
+
+
+class Parameters:
+    """The parameters of a command. Read them in the order in which errors should appear."""
+
+    def __init__(self, command: str, values: Mapping[str, Any]) -> None:
+        self.command = command
+        self._values = values
+
+    def text(self, name: str) -> str:
+        """Return a string that must not be missing or empty."""
+        value = self._values.get(name)
+        if not isinstance(value, str) or not value:
+            raise self.missing(name)
+        return value
+
+    def optional_text(self, name: str) -> str:
+        """Return a string; empty if it is missing or of another type."""
+        value = self._values.get(name)
+        return value if isinstance(value, str) else ""
+
+    def text_or_empty(self, name: str) -> str:
+        """Return a string that may be empty, but not missing."""
+        value = self._values.get(name)
+        if not isinstance(value, str):
+            raise self.invalid(name, "cannot convert to string")
+        return value
+
+    def text_list(self, name: str) -> list[str]:
+        """Return a list of strings; empty if it is missing."""
+        value = self._values.get(name, [])
+        if not isinstance(value, list):
+            raise self.invalid(name, "cannot convert to list of strings")
+        return [format_value(item) for item in value]
+
+    def arguments(self, name: str) -> list[str]:
+        """Return a line of arguments as a list."""
+        try:
+            return shell_words.split(self.optional_text(name))
+        except FarmError as error:
+            raise self.invalid(name, str(error)) from error
+
+    def number(self, name: str) -> int | float:
+        """Return a number that must not be missing."""
+        value = self.value(name)
+        if isinstance(value, bool) or not isinstance(value, int | float):
+            raise self.invalid(name, f"bad type {type(value).__name__}, expecting int or float")
+        return value
+
+    def number_or_zero(self, name: str) -> int | float:
+        """Return a number; 0 if it is missing."""
+        return self.number(name) if self._values.get(name) else 0
+
+    def flag(self, name: str) -> bool:
+        """Return whether a flag is set."""
+        return self._values.get(name) is True
+
+    def value(self, name: str) -> Any:
+        """Return a value of any type, also None. Its name must not be missing."""
+        if name not in self._values:
+            raise self.missing(name)
+        return self._values[name]
+
+    def missing(self, name: str) -> CommandFailed:
+        return CommandFailed(
+            f'{self.command}: mandatory parameter "{name}" is missing: {format_value(self._values)}'
+        )
+
+    def invalid(self, name: str, reason: str) -> CommandFailed:
+        value = format_value(self._values.get(name))
+        return CommandFailed(
+            f'{self.command}: parameter "{name}" has invalid value {value}: {reason}'
+        )
+
+
+def format_value(value: Any) -> str:
+    """Return a JSON value as Go prints it, but all numbers as plain decimals."""
+    if value is None:
+        return "<nil>"
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    if isinstance(value, int | float):
+        # 24.0 is `24`, 1e-05 is `0.00001`.
+        return str(int(value)) if value == int(value) else format(Decimal(repr(value)), "f")
+    if isinstance(value, Mapping):
+        items = (f"{key}:{format_value(value[key])}" for key in sorted(value))
+        return f"map[{' '.join(items)}]"
+    if isinstance(value, list | tuple):
+        return f"[{' '.join(map(format_value, value))}]"
+    return str(value)
+
+
+def quote(text: str) -> str:
+    """Return `text` in double quotes, with invisible characters escaped."""
+    return f'"{"".join(map(_visible, text))}"'
+
+
+def _visible(char: str) -> str:
+    if char in _SHORT_ESCAPES:
+        return _SHORT_ESCAPES[char]
+    if char == " " or unicodedata.category(char)[0] not in "CZ":
+        return char
+    code = ord(char)
+    if code < 0x20 or code == 0x7F:
+        return f"\\x{code:02x}"
+    return f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
+
+
+# --- Run a program for a task, with its command line and output in the task's log.
+
+
+async def run_logged(
+    argv: Sequence[str],
+    context: CommandContext,
+    *,
+    on_output: Callable[[str], Awaitable[None]] | None = None,
+    on_begin: Callable[[], None] = lambda: None,
+    variables: Mapping[str, str] = MappingProxyType({}),
+) -> int:
+    """Run `argv` and log its output; return its exit status as `process.run` does.
+
+    `on_output` gets each line before it is logged; if it raises, the program is ended. `on_begin`
+    is called once the programs of the task before have ended. `variables`: additional environment
+    variables. Raises `CommandFailed` if the program cannot be started.
+    """
+    pid = 0
+
+    def on_start(started: int) -> None:
+        nonlocal pid
+        pid = started
+        context.on_start(started)
+
+    async def on_line(line: str) -> None:
+        try:
+            if on_output is not None:
+                await on_output(line)
+        finally:
+            await context.log(f"pid={pid} > {line}")
+
+    await log_command_line(argv, context)
+    started = await start_arguments(argv, context)
+    async with context.resident_blender.lock:
+        await context.resident_blender.close()  # this program may need the memory
+        on_begin()
+        try:
+            return await process.run(
+                started, on_line=on_line, on_start=on_start, on_end=context.on_end,
+                env=os.environ | variables,
+            )  # fmt: skip
+        except process.CannotStart as error:
+            raise CommandFailed(str(error)) from error
+
+
+async def log_command_line(argv: Sequence[str], context: CommandContext) -> None:
+    """Add a command line to the task's log."""
+    for line in ("going to run:", "", f"    {shell_words.join(argv)}", ""):
+        await context.log(line)
+
+
+async def start_arguments(argv: Sequence[str], context: CommandContext) -> Sequence[str]:
+    """Return the arguments that start `argv` with the rights and the memory score of tasks."""
+    begin = () if context.folders is None else context.folders.programs_begin
+    return await with_task_rights(argv, begin, context.oom_score_adjust)
+
+
+async def with_task_rights(
+    argv: Sequence[str], programs_begin: Sequence[str], oom_score_adjust: int | None
+) -> Sequence[str]:
+    """Return the arguments that start `argv`; see `TaskFolders` and `CommandContext`."""
+    limited = memory_use.with_oom_score((*programs_begin, *argv), oom_score_adjust)
+    # A program that does not exist is started as it is, for a clear error.
+    if len(limited) == len(argv) or await asyncio.to_thread(shutil.which, argv[0]) is None:
+        return argv
+    return limited
+
+
+def exit_status_text(status: int) -> str:
+    """Return the text that job types and people search for. Every signal is -1."""
+    return f"command exited abnormally with code {max(status, -1)}"
+
+
+# --- Choose the Blender for a command; if it lacks something, another one of this machine goes on.
+
+_Result = TypeVar("_Result")
+
+
+async def run_best_blender(
+    exe: str,
+    blendfile: str,
+    need: DeviceNeed,
+    context: CommandContext,
+    run: Callable[[Sequence[str]], Awaitable[_Result]],
+    *,
+    renders: bool = True,
+) -> _Result:
+    """Call `run` with the command for the Blender that `exe` names, and return its result.
+
+    If the best Blender fails because it lacks something, this machine's next one takes its place,
+    also for later tasks with the same file. `renders`: all machines must use the same version, if
+    the farm has chosen one. Raises `CommandFailed`.
+    """
+    if exe not in BEST_BLENDER:
+        return await run((await asyncio.to_thread(context.programs.named_blender, exe),))
+    requirement = context.required_blender or await asyncio.to_thread(
+        _requirement_of_file, blendfile
+    )
+    if requirement is not None and not renders:
+        requirement = structs.replace(requirement, newer_allowed=True)
+    unsuitable = context.programs.unsuitable.setdefault((blendfile, requirement), set())
+    while True:
+        programs = context.programs.without(unsuitable)
+        blender = best_blender(programs, requirement, need)
+        if missing := [one for one in blender.lacking_for(need) if one not in OVERRIDABLE]:
+            raise CommandFailed(lacking_text(missing))  # its frames would be wrong
+        try:
+            return await run(blender.argv)
+        except CommandFailed as error:
+            other = programs.without([blender.argv]).choose_blender(requirement, need)
+            if (
+                not lacks_something(str(error))
+                or isinstance(other, NoBlender)
+                or other.lacking_for(need)
+            ):
+                raise
+            version = format_version(other.version)
+            await context.log(f"note: {error} So Blender {version} ({other.kind}) renders this.")
+            unsuitable.add(blender.argv)
+
+
+def best_blender(
+    programs: Programs, requirement: BlenderRequirement | None, need: DeviceNeed
+) -> BlenderProgram:
+    """Return this machine's best Blender for a job. Raises `CommandFailed` if there is none."""
+    blender = programs.choose_blender(requirement, need)
+    if isinstance(blender, NoBlender):
+        raise CommandFailed(blender.reason)
+    return blender
+
+
+def _requirement_of_file(blendfile: str) -> BlenderRequirement | None:
+    """Return the Blender that the file needs, as Flamenco's add-on and scripts do not send it."""
+    try:
+        version = read_blender_version(Path(blendfile)) if blendfile else None
+    except (OSError, ValueError):
+        return None  # Blender will report the error
+    return None if version is None else BlenderRequirement(version, newer_allowed=True)

@@ -3,16 +3,29 @@
 from __future__ import annotations
 
 import asyncio
+import fnmatch
+import os
+import re
 import shutil
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from functools import partial
+from glob import glob
+from itertools import groupby
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
+from msgspec import Struct
 
-from flamenco_p2p import disk
+from flamenco_p2p.farm.devices import VIDEOS, DeviceNeed
+from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.rules import shell_words
+from flamenco_p2p.rules.files.file_names import split_number
+from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths
+from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.frames.overrides import SCRIPT_PARAMETER
 from flamenco_p2p.rules.frames.video_inputs import (
     FRAMES_PARAMETER,
@@ -20,24 +33,17 @@ from flamenco_p2p.rules.frames.video_inputs import (
     PATHS_PARAMETER,
     RENDERED_BY_PARAMETER,
 )
+from flamenco_p2p.system import disk
 from flamenco_p2p.worker.blender.frame_files import file_identity, mark_as_farms
-from flamenco_p2p.worker.commands.blender_video import (
-    SCENE_SETTINGS,
-    RenderSource,
-    VideoRequest,
-    run_in_blender,
-    sound_runs,
-    tag_colours,
-)
-from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
-from flamenco_p2p.worker.commands.parameters import Parameters
-from flamenco_p2p.worker.commands.program_runner import exit_status_text, run_logged
-from flamenco_p2p.worker.commands.video_frames import (
-    Frame,
-    VideoFrames,
-    find_frames,
-    with_renamed_frames,
-    with_skipped_frames,
+from flamenco_p2p.worker.blender.output_parser import BlenderOutput
+from flamenco_p2p.worker.blender.script_calls import script_call_arguments
+from flamenco_p2p.worker.commands.context import (
+    CommandContext,
+    CommandFailed,
+    Parameters,
+    exit_status_text,
+    run_best_blender,
+    run_logged,
 )
 from flamenco_p2p.worker.ffmpeg_arguments import (
     add_colour_conversion,
@@ -266,3 +272,297 @@ def _write_list(path: Path, frames: Sequence[Frame], folder: Path) -> None:
         quoted = file.as_posix().replace("'", r"'\''")
         lines.append(f"file '{quoted}'\n")
     path.write_text("".join(lines), encoding="utf-8", errors="surrogateescape")
+
+
+# --- Find the files for a video: exactly the job's frames, in order, each one once.
+# A job type names them by a pattern such as `/shot/*.png`; brackets in the names of folders have no
+# special meaning. If the farm sends which frames were rendered to which path, other files in the
+# folder are ignored. Stereo frames are represented by the first view.
+
+_PICTURES: Final = (
+    *(".png", ".jpg", ".jpeg", ".tif", ".tiff", ".webp", ".bmp", ".tga", ".jp2", ".j2c"),
+    *(".exr", ".hdr", ".dpx", ".cin", ".rgb"),
+)
+_BRACES: Final = lazy_pattern(r"\{([^{}]*,[^{}]*)\}")
+
+
+class Frame(NamedTuple):
+    """A file, and the number of the frame that it shows; None: unknown."""
+
+    path: str
+    number: int | None
+
+
+class VideoFrames(NamedTuple):
+    """The frames of a video, and the missing ones, such as "3,7-9"."""
+
+    found: list[Frame]
+    missing: str = ""
+
+
+def find_frames(pattern: str, rendered: Sequence[tuple[str, str]] = ()) -> VideoFrames:
+    """Return the frames for a pattern. Blocks. Raises `OSError`.
+
+    `rendered`: Blender's output paths, each with the frames that were rendered to it.
+    """
+    matching = _matching(pattern)
+    folder = _normalized_folder(pattern)
+    in_folder = [one for one in rendered if _normalized_folder(one[0]) == folder]
+    frames = _select_rendered(matching, in_folder or rendered)
+    if not frames.found and in_folder:  # saved in another format than the job type expects
+        frames = _select_rendered(_images_beside(pattern), in_folder)
+    if frames.found:
+        return frames
+    return VideoFrames(
+        [Frame(str(path), _number(path.name)) for path in sorted(matching, key=_natural_order)]
+    )
+
+
+def with_renamed_frames(
+    frames: VideoFrames, pattern: str, rendered: Sequence[tuple[str, str]], outputs: str
+) -> VideoFrames:
+    """Add the frames that scripts or templates have named, if there is no doubt. Blocks.
+
+    `outputs`: a folder with nothing but the job's results.
+    """
+    wanted = {number for _, numbers in rendered for number in parse_frames(numbers)}
+    found = {frame.number or 0: frame for frame in frames.found}
+    if frames.found and not frames.missing:
+        return frames
+    candidates: dict[int | None, list[Path]] = {}
+    for path in Path(outputs).rglob(f"*{Path(pattern).suffix}"):
+        if path.suffix.lower() in _PICTURES:
+            candidates.setdefault(_number(path.name), []).append(path)
+    for number in wanted - found.keys():
+        if len(paths := candidates.get(number, [])) == 1:
+            found[number] = Frame(str(paths[0]), number)
+    missing = format_frames(wanted - found.keys())
+    return VideoFrames([found[number] for number in sorted(found)], missing)
+
+
+def with_skipped_frames(frames: VideoFrames, output: str, numbers: str) -> VideoFrames:
+    """Add the frames that existed before their job. Blocks. Raises `OSError`.
+
+    `output`: their path, as for Blender. Empty files are placeholders.
+    """
+    if not frames.found:
+        return frames
+    kind, folder = Path(frames.found[0].path).suffix, Path(output).parent
+    files = [one for one in folder.glob(f"*{kind}") if one.stat().st_size]
+    skipped = _select_rendered(files, [(output, numbers)])
+    by_number = {frame.number or 0: frame for frame in (*skipped.found, *frames.found)}
+    lists = filter(None, (frames.missing, skipped.missing))
+    missing = {number for text in lists for number in parse_frames(text)} - by_number.keys()
+    return VideoFrames([by_number[number] for number in sorted(by_number)], format_frames(missing))
+
+
+def _normalized_folder(path: str) -> str:
+    """Return the folder of a path in a form that is the same for all spellings."""
+    return os.path.normcase(os.path.normpath(Path(path).parent))
+
+
+def _matching(pattern: str) -> list[Path]:
+    """Return the files that match a pattern: first taken literally, then as FFmpeg reads it."""
+    folder, name = Path(pattern).parent, Path(pattern).name
+    if not folder.is_dir():
+        return [Path(path) for each in _expand_braces(pattern) for path in glob(each)]  # noqa: PTH207 - the pattern may be absolute
+    names = [one.name for one in folder.iterdir() if not one.name.startswith(".")]
+    matching = fnmatch.filter(names, name.replace("[", "[[]"))
+    if not matching:
+        matching = [one for each in _expand_braces(name) for one in fnmatch.filter(names, each)]
+    return [folder / one for one in dict.fromkeys(matching) if (folder / one).is_file()]
+
+
+def _images_beside(pattern: str) -> list[Path]:
+    files = _matching(str(Path(pattern).with_name("*")))
+    return [path for path in files if path.suffix.lower() in _PICTURES]
+
+
+def _expand_braces(pattern: str) -> list[str]:
+    """Return all patterns for one with braces: `*.{png,jpg}` means `*.png` and `*.jpg`."""
+    if (braces := _BRACES.search(pattern)) is None:
+        return [pattern]
+    start, end = pattern[: braces.start()], pattern[braces.end() :]
+    return [one for part in braces[1].split(",") for one in _expand_braces(start + part + end)]
+
+
+def _select_rendered(found: Iterable[Path], rendered: Sequence[tuple[str, str]]) -> VideoFrames:
+    """Return those of the found files that show a rendered frame."""
+    by_stem: dict[str, str] = {}
+    for path in sorted(found, key=_preference):
+        by_stem.setdefault(path.stem, str(path))
+        if path.suffix.lower() not in _PICTURES:  # without Blender's File Extensions
+            by_stem.setdefault(path.name, str(path))
+    frames: dict[int, str] = {}
+    missing: set[int] = set()
+    for output, numbers in rendered:
+        stems = {
+            number: re.split(r"[/\\]", stem)[-1]
+            for number, stem in expected_image_paths(output, parse_frames(numbers)).items()
+        }
+        view = (
+            ""
+            if any(stem in by_stem for stem in stems.values())
+            else _first_view_suffix(by_stem, stems)
+        )
+        for number, stem in stems.items():
+            if file := by_stem.get(stem + view):
+                frames.setdefault(number, file)
+            else:
+                missing.add(number)
+    existing = [Frame(frames[number], number) for number in sorted(frames)]
+    return VideoFrames(existing, format_frames(missing - frames.keys()))
+
+
+def _preference(path: Path) -> tuple[int, str]:
+    kind = path.suffix.lower()
+    return _PICTURES.index(kind) if kind in _PICTURES else len(_PICTURES), path.name
+
+
+def _first_view_suffix(by_stem: Iterable[str], stems: dict[int, str]) -> str:
+    """Return what follows the frame number in the names of the first view, such as `_L`."""
+    frame_stems = set(stems.values())
+    counts: Counter[str] = Counter()
+    for stem in by_stem:
+        cuts = (cut for cut in range(1, len(stem)) if not stem[cut].isdigit())
+        counts.update(stem[cut:] for cut in cuts if stem[:cut] in frame_stems)
+    return min(counts, key=lambda tail: (-counts[tail], tail), default="")
+
+
+def _natural_order(path: Path) -> tuple[str, int, str]:
+    """Return a sort key by number, so that 1000000 comes after 999999."""
+    head, number, tail = split_number(path.name)
+    return head, int(number) if number.isdecimal() else -1, tail
+
+
+def _number(name: str) -> int | None:
+    number = split_number(name).number
+    return int(number) if number.isdecimal() else None
+
+
+# --- Help from Blender for a video: convert pictures for FFmpeg, render sound, or make all of it.
+
+SCENE_SETTINGS: Final = "scene"
+"""Value for `VideoRequest.video`: use the scene's settings and Blender's own file name."""
+
+_SCRIPT: Final = Path(__file__).parents[1] / "blender" / "scripts" / "video_rendering.py"
+_VIDEO_PREFIX: Final = "Video: "  # the script prints this before the path
+_REMARK_PREFIX: Final = "Remark: "
+_COLOURS: Final = lazy_pattern(r"bt709|bt470|bt2020|smpte")
+_BLENDER_COLOUR_TAGS: Final = (
+    "h264_metadata=video_full_range_flag=0:colour_primaries=1:transfer_characteristics=1"
+    ":matrix_coefficients=6"
+)
+_MIN_RUN_S: Final = 0.5
+
+
+class RenderSource(NamedTuple):
+    """How the frames were rendered: Blender, its own arguments, the file and the scene."""
+
+    program: str = "blender"
+    program_args: str = "-b"
+    blendfile: str = ""
+    scene: str = ""
+
+
+class VideoRequest(Struct, frozen=True, kw_only=True):
+    """The files that Blender should make. Paths are absolute; an empty one: no such file.
+
+    `pictures`: the folder for pictures made of `frames`, named 00000001.png and so on. `sound`: the
+    file for the sound of `runs`, each with a first frame and a number of frames. `video`: the file
+    for the whole video, or `SCENE_SETTINGS` for a file in `folder`, whose name may contain the
+    numbers in `named_for`. `overrides`: the job's, as a script.
+    """
+
+    scene: str
+    frames: list[str]
+    runs: list[tuple[int, int]]
+    named_for: tuple[int, int]
+    per_second: float
+    pictures: str = ""
+    sound: str = ""
+    video: str = ""
+    folder: str = ""
+    overrides: str = ""
+
+
+def sound_runs(frames: Sequence[int], per_second: float) -> list[tuple[int, int]]:
+    """Return the runs of frames whose sound the video gets, as pairs of first frame and length.
+
+    If only every third frame was rendered, for example, the sound would be only clicks. Then it
+    continues from the first frame, as in Blender's own videos.
+    """
+    runs = []
+    for _, some in groupby(enumerate(frames), lambda pair: pair[1] - pair[0]):
+        run = [number for _, number in some]
+        runs.append((run[0], len(run)))
+    if len(runs) > 1 and len(frames) / len(runs) < _MIN_RUN_S * per_second:
+        return [(frames[0], len(frames))]
+    return runs
+
+
+async def run_in_blender(
+    request: VideoRequest, source: RenderSource, temp: Path, context: CommandContext
+) -> list[str]:
+    """Make the requested files in Blender; return the paths of the videos, one for each view.
+
+    `temp`: a folder for this call only. Raises `CommandFailed`.
+    """
+    request_file = temp / "request.json"
+    await asyncio.to_thread(request_file.write_bytes, msgspec.json.encode(request))
+    need = DeviceNeed(features=(VIDEOS,) if request.video else ())
+    run = partial(_run_request, source, request_file, context)
+    return await run_best_blender(
+        source.program, source.blendfile, need, context, run, renders=False
+    )
+
+
+async def _run_request(
+    source: RenderSource, request_file: Path, context: CommandContext, program: Sequence[str]
+) -> list[str]:
+    """Let a Blender make the requested files; return the paths of the videos."""
+    argv = [
+        *program, *shell_words.split(source.program_args), "--python-exit-code", "1",
+        *([source.blendfile] if source.blendfile else []),
+        *script_call_arguments(_SCRIPT, "run_video_request", str(request_file)),
+    ]  # fmt: skip
+    output = BlenderOutput()
+    made: list[str] = []
+
+    async def parse_output(line: str) -> None:
+        output.parse_line(line)
+        if line.startswith(_VIDEO_PREFIX):
+            made.append(line.removeprefix(_VIDEO_PREFIX))
+        elif line.startswith(_REMARK_PREFIX):
+            await context.remark(line.removeprefix(_REMARK_PREFIX))
+
+    status = await run_logged(argv, context, on_output=parse_output)
+    if status != 0:
+        why = output.explanation()
+        raise CommandFailed(f"Blender ended with an error. {why} ({exit_status_text(status)})")
+    return made
+
+
+async def tag_colours(video: str, ffmpeg: str, temp: Path, context: CommandContext) -> None:
+    """Write the meaning of its colours into a video, if Blender did not.
+
+    Older Blenders convert colours as for old television sets; in HD videos, players expect others.
+    """
+    told = True
+
+    async def parse_output(line: str) -> None:
+        nonlocal told
+        if "Video: h264" in line:
+            told = _COLOURS.search(line) is not None
+
+    await run_logged([ffmpeg, "-hide_banner", "-i", video], context, on_output=parse_output)
+    if told:
+        return
+    tagged = temp / f"video{Path(video).suffix}"
+    argv = [
+        ffmpeg, "-y", "-v", "error", "-i", video, "-map", "0", "-c", "copy", "-bsf:v",
+        _BLENDER_COLOUR_TAGS,
+        str(tagged),
+    ]  # fmt: skip
+    if await run_logged(argv, context) == 0:
+        await asyncio.to_thread(shutil.copyfile, tagged, video)

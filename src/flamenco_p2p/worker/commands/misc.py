@@ -6,10 +6,16 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any
 
-from flamenco_p2p.rules.durations import format_duration
-from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
-from flamenco_p2p.worker.commands.parameters import Parameters, format_value, quote
-from flamenco_p2p.worker.commands.program_runner import exit_status_text, run_logged
+from flamenco_p2p.rules.units import format_duration
+from flamenco_p2p.worker.commands.context import (
+    CommandContext,
+    CommandFailed,
+    Parameters,
+    exit_status_text,
+    format_value,
+    quote,
+    run_logged,
+)
 
 
 async def execute(values: Mapping[str, Any], context: CommandContext) -> None:

@@ -15,17 +15,17 @@ from typing import Final
 from msgspec import Struct, field, structs
 
 from flamenco_p2p.client.answers import AssignedTask, Command
-from flamenco_p2p.farm.files import OutputFile
+from flamenco_p2p.farm.files import OutputFile, ReportProgress
 from flamenco_p2p.farm.ids import format_task_id, parse_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.task_file_provider import ReportProgress
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
+from flamenco_p2p.rules.frames.image_slices import with_slices
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext, TaskSetup
-from flamenco_p2p.worker.scratch_folders import keep_file
+from flamenco_p2p.worker.process import keep_file
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture
 from flamenco_p2p.worker.tasks.task_files import TaskFiles, real_names, with_artists_paths
@@ -186,3 +186,27 @@ class Batch(CommandContext):
             self._present.picture = await asyncio.to_thread(
                 lambda: (keep_file(Path(path)), invalid_share(Path(frame)))
             )
+
+
+# --- Render a slice of an image together with the ones that the farm has reserved after it.
+# They become one file, which is the result of the first task; see `rules/frames/image_slices`.
+
+
+def range_commands(task: AssignedTask) -> Sequence[Command]:
+    """Return the commands that render all slices."""
+    if not task.batch:
+        return task.commands
+    (command,) = task.commands
+    return [structs.replace(command, parameters=with_slices(command.parameters, len(task.batch)))]
+
+
+def other_slices(task: AssignedTask) -> Sequence[object]:
+    """Return the reports that complete the other tasks."""
+    activity = f"Completed together with {task.name}"
+    return [
+        {
+            "task": one.task, "attempt": one.attempt, "epoch": one.epoch, "activity": activity,
+            "files": [],
+        }
+        for one in task.batch
+    ]  # fmt: skip

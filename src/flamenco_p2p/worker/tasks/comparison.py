@@ -13,11 +13,11 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from flamenco_p2p.client.answers import Command
-from flamenco_p2p.disk import delete_file
-from flamenco_p2p.farm.task_file_provider import TaskFolders
+from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.rules.frames.overrides import apply_overrides
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
-from flamenco_p2p.worker.blender.pixel_digests import pixel_digests
+from flamenco_p2p.system.disk import delete_file
+from flamenco_p2p.worker.blender.frame_metadata import pixel_digests
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.context import CommandContext, TaskSetup
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch

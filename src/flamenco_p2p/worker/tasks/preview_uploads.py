@@ -14,11 +14,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.files.artifacts.frame_looks import format_look, look_at
-from flamenco_p2p.files.artifacts.growing_pictures import ShownRange, range_picture
-from flamenco_p2p.files.artifacts.previews import THUMBNAIL_SIZE
+from flamenco_p2p.files.artifacts.previews import THUMBNAIL_SIZE, ShownRange, range_picture
+from flamenco_p2p.files.artifacts.thumbnails import format_look, look_at
 from flamenco_p2p.files.image_check import IMAGE_FORMATS
-from flamenco_p2p.wire.files.thumbnails import NewThumbnail
+from flamenco_p2p.wire.files.artifacts import NewThumbnail
 
 if TYPE_CHECKING:
     from PIL import Image

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
-from flamenco_p2p.worker.process_registry import ProcessRegistry
+from flamenco_p2p.worker.process import ProcessRegistry
 
 
 class Slot:

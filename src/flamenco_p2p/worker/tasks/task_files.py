@@ -18,19 +18,25 @@ import msgspec
 from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.farm.files import Blob, OutputFile
-from flamenco_p2p.farm.ids import parse_task_id
-from flamenco_p2p.farm.task_file_provider import (
+from flamenco_p2p.farm.files import (
     BATCH_SUFFIX,
+    Blob,
+    OutputFile,
     ReportProgress,
     TaskFileProvider,
     TaskFilesRequest,
     TaskFolders,
 )
-from flamenco_p2p.rules.files.windows_commands import for_windows, path_trouble
+from flamenco_p2p.farm.ids import parse_task_id
+from flamenco_p2p.rules.files.transfer_mode import for_windows, path_trouble
 from flamenco_p2p.rules.files.windows_names import without_stand_ins
-from flamenco_p2p.rules.settings.variable_format import CHECKOUT_VARIABLE, OUTPUTS_VARIABLE
-from flamenco_p2p.rules.settings.variables import Variable, VariableTable, VariableValue
+from flamenco_p2p.rules.settings.variables import (
+    CHECKOUT_VARIABLE,
+    OUTPUTS_VARIABLE,
+    Variable,
+    VariableTable,
+    VariableValue,
+)
 from flamenco_p2p.worker.programs import Programs
 
 PLATFORM: Final = "windows" if sys.platform == "win32" else sys.platform

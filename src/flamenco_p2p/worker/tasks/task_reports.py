@@ -21,14 +21,12 @@ import msgspec
 from flamenco_p2p.clock import steady_s, wait_for
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.files import OutputFile
+from flamenco_p2p.farm.files import OutputFile, StorageUnfit
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.task_file_provider import StorageUnfit
-from flamenco_p2p.rules.durations import describe_duration
+from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.store.local.outbox import Update
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
-from flamenco_p2p.wire.jobs.completion_message import completion_message
-from flamenco_p2p.wire.jobs.tasks import BatchTask
+from flamenco_p2p.wire.jobs.tasks import BatchTask, completion_message
 from flamenco_p2p.worker.outbox import DeliveryResult
 
 _LOG_DELAY_S: Final = 2.0  # a task that ends before sends its lines with its end

@@ -4,34 +4,49 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.client.answers import AssignedTask
+import psutil
+from msgspec import structs
+
+from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.clock import steady_s, wait_for
+from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.task_file_provider import TaskFileProvider
+from flamenco_p2p.farm.files import TaskFileProvider
+from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.files.artifacts.previews import ShownRange
+from flamenco_p2p.rules.errors.remedies import add_memory_use
 from flamenco_p2p.rules.frames.image_slices import image_part
+from flamenco_p2p.system.disk import flush
+from flamenco_p2p.wire.blender_versions import BlenderNeed
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.frames_at_once import FrameCost
+from flamenco_p2p.worker.blender.output_parser import lacks_something
+from flamenco_p2p.worker.commands import CommandContext, CommandFailed, run_command
 from flamenco_p2p.worker.commands.context import TaskSetup
-from flamenco_p2p.worker.memory_use import MemoryMonitor, memory_bytes
+from flamenco_p2p.worker.memory_use import MemoryMonitor, memory_bytes, missing_memory
 from flamenco_p2p.worker.outbox import Outbox
-from flamenco_p2p.worker.programs import Programs
-from flamenco_p2p.worker.tasks.batch import Batch
+from flamenco_p2p.worker.process import keep_file
+from flamenco_p2p.worker.programs import BlenderRequirement, Programs, format_version
+from flamenco_p2p.worker.tasks.batch import Batch, other_slices, range_commands
 from flamenco_p2p.worker.tasks.comparison import Comparison, Finding
-from flamenco_p2p.worker.tasks.image_range import other_slices, range_commands
-from flamenco_p2p.worker.tasks.preview_uploads import PreviewUploader
+from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
+from flamenco_p2p.worker.tasks.preview_uploads import FramePicture, PreviewUploader
 from flamenco_p2p.worker.tasks.slot import Slot
-from flamenco_p2p.worker.tasks.task_commands import TaskCommands
 from flamenco_p2p.worker.tasks.task_files import (
     FilesUnavailable,
     TaskFiles,
+    real_names,
     require_shared_folders,
     require_whole_program,
+    with_artists_paths,
+    with_path_trouble,
 )
-from flamenco_p2p.worker.tasks.task_needs import explain_failure, required_blender
 from flamenco_p2p.worker.tasks.task_reports import TaskReassigned, TaskReports, completion_fields
 from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
@@ -354,3 +369,169 @@ class TaskRun:
             raise _Returned("The task before takes long.")
         if self._is_prepared:
             self._began_s = steady_s()
+
+
+# --- What a task needs of this machine, and what the machine lacked if the task has failed.
+
+_SERIES: Final = lazy_pattern(r"([0-9]+)\.([0-9]+)")
+
+
+def required_blender(needed: BlenderNeed | None) -> BlenderRequirement | None:
+    """Return the Blender that the farm has named for a task; None: unknown."""
+    match = None if needed is None else _SERIES.match(needed.version)
+    if needed is None or match is None:
+        return None
+    return BlenderRequirement((int(match[1]), int(match[2])), needed.newer_allowed)
+
+
+def explain_failure(
+    why: str, task: AssignedTask, context: CommandContext, peak_bytes: int
+) -> tuple[str, DeviceNeed | None]:
+    """Return why a task has failed, for people, and what its scene needs that this machine lacks.
+
+    None: it has failed for another reason.
+    """
+    needs = _missing_device(why, task, context) or missing_memory(why, peak_bytes)
+    why = with_artists_paths(why, context.folders)
+    return add_memory_use(why, peak_bytes, psutil.virtual_memory().total), needs
+
+
+def _missing_device(why: str, task: AssignedTask, context: CommandContext) -> DeviceNeed | None:
+    """If only one series may render the job, the farm must know that this is the reason."""
+    needs = devices.missing_device(why, context.programs, context.device_need)
+    required = context.required_blender
+    if required is None or required.version is None or required.newer_allowed:
+        return needs
+    renders = any(one.name == "blender-render" for one in task.commands)
+    if not renders or not lacks_something(why):
+        return needs
+    return structs.replace(needs or NO_DEVICE_NEED, unfit=(format_version(required.version),))
+
+
+# --- Run the commands of a task in order, and take what they report: lines, progress and files.
+
+_WORTH_KEEPING_S: Final = 2.0
+"""A single frame that took less time is not remembered before its task is completed."""
+
+
+class TaskCommands(CommandContext):
+    """The commands of one attempt.
+
+    `has_begun`: the farm knows of the attempt; files are shown and remembered only then.
+    `background`: must be open while the commands run. `remarks`: what the result lacks.
+    `outputs`: the task's files in order, each once.
+    """
+
+    def __init__(
+        self,
+        setup: TaskSetup,
+        stopwatch: TaskStopwatch,
+        task: AssignedTask,
+        reports: TaskReports,
+        outbox: Outbox,
+        previews: PreviewUploader,
+    ) -> None:
+        super().__init__(setup, stopwatch)
+        self.from_scratch = task.from_scratch
+        self.has_begun = asyncio.Event()
+        self.background = asyncio.TaskGroup()
+        self.remarks: list[str] = []
+        self.outputs: dict[str, None] = {}
+        self._task = task
+        self._run_id = task.attempt or task.uuid
+        self._reports = reports
+        self._outbox = outbox
+        self._previews = previews
+        self._began_s = steady_s()
+
+    async def recall_outputs(self) -> int:
+        """Take over the files that this attempt saved before a crash; return how often it began."""
+        self.known_outputs, times_begun = await self._outbox.begin_run(self._run_id)
+        # Some are new again: this run made them before a crash, but the farm does not know.
+        self.stale_outputs = frozenset(self._task.stale_outputs) - self.known_outputs
+        self.outputs = dict.fromkeys([*sorted(self.known_outputs), *self.outputs])
+        return times_begun
+
+    async def run(self, commands: Sequence[Command]) -> str | None:
+        """Return why a command has failed, or None."""
+        self._began_s = steady_s()
+        for command in commands:
+            try:
+                await self._run_command(command)
+            except CommandFailed as error:
+                return with_path_trouble(str(error), command)
+            except Exception as error:  # an internal error in a command must not end the worker
+                log.exception("command %s of task %s", command.name, self._task.uuid)
+                return (
+                    f"the command {command.name} failed by an error in flamenco-p2p "
+                    f"({type(error).__name__}: {error}); this machine's log has the details"
+                )
+            if command.total_step_count == 0:
+                self._reports.step()
+        return None
+
+    async def _run_command(self, command: Command) -> None:
+        """Run a command; again with the processor if the graphics card fails and the job allows it.
+
+        Raises `CommandFailed`.
+        """
+        try:
+            await run_command(command.name, command.parameters, self)
+        except CommandFailed as error:
+            need = devices.fallback_after_failure(str(error), self.programs, self.device_need)
+            if need is None:
+                raise
+            await self.log(f"note: {error} The processor continues, as the job allows.")
+            self.device_need = need
+            await run_command(command.name, command.parameters, self)
+
+    # --- for the commands
+
+    async def log(self, line: str) -> None:
+        await self._reports.log(real_names(line))
+
+    async def remark(self, sentence: str) -> None:
+        sentence = with_artists_paths(sentence, self.folders)
+        self.remarks.append(sentence)
+        await self.log(f"note: {sentence}")
+
+    async def step(self) -> None:
+        self._reports.step()
+
+    def frame_progress(self, progress: FrameProgress) -> None:
+        self._reports.frame_progress(progress)
+
+    async def saved(self, path: str) -> None:
+        self.outputs[path] = None
+        self.background.create_task(self._keep_saved(path))
+
+    async def preview(self, path: str, frame: str) -> None:
+        with suppress(OSError):  # the frame itself is saved
+            picture = await asyncio.to_thread(keep_file, Path(path))
+            self.background.create_task(self._offer_picture(picture, frame))
+
+    async def show_range(self, path: str, shown: ShownRange) -> None:
+        self.background.create_task(self._previews.show_range(self._task.uuid, Path(path), shown))
+
+    async def _offer_picture(self, picture: Path, frame: str) -> None:
+        """Offer the picture of a frame, which is read now: it may be gone after the task."""
+        invalid = await asyncio.to_thread(invalid_share, Path(frame))
+        await self.has_begun.wait()
+        self._previews.enqueue(FramePicture(self._task.uuid, picture, invalid))
+
+    async def _keep_saved(self, path: str) -> None:
+        """Show the file, and remember it in case this program crashes before the task's end."""
+        is_one_frame = sum(one.total_step_count for one in self._task.commands) == 1
+        ends_soon = is_one_frame and steady_s() - self._began_s < _WORTH_KEEPING_S
+        await self.has_begun.wait()
+        self._previews.enqueue(FramePicture(self._task.uuid, Path(path)))
+        if ends_soon:
+            return
+        try:  # a restarted worker trusts this file, so it must survive a power failure
+            await asyncio.to_thread(flush, path)
+        except OSError:
+            return  # the command checks the file itself
+        await self._outbox.add_finished_file(self._run_id, path)
+
+    def skipped(self, path: str) -> None:
+        self.outputs[path] = None

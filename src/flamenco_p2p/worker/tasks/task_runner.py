@@ -4,29 +4,29 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from contextlib import asynccontextmanager, suppress
 from functools import partial
+from typing import Any, Final
 
 import psutil
+from msgspec import structs
 
-from flamenco_p2p.background import background
 from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import steady_s
-from flamenco_p2p.worker import protocol
+from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.system.background import background
+from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
-from flamenco_p2p.worker.giving_way import GivingWay
-from flamenco_p2p.worker.keep_awake import KeepAwake
+from flamenco_p2p.worker.giving_way import GivingWay, KeepAwake
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.outbox import Outbox
-from flamenco_p2p.worker.process_registry import ProcessRegistry
-from flamenco_p2p.worker.protocol import Event
-from flamenco_p2p.worker.tasks.prepared_task import PreparedTask
+from flamenco_p2p.worker.process import ProcessRegistry
+from flamenco_p2p.worker.state_machine import Event
 from flamenco_p2p.worker.tasks.preview_uploads import PreviewUploader
 from flamenco_p2p.worker.tasks.slot import Slot
 from flamenco_p2p.worker.tasks.task_run import TaskRun
-from flamenco_p2p.worker.tasks.tasks_beside import TasksBeside
 
 log = logging.getLogger(__name__)
 
@@ -131,7 +131,7 @@ class TaskRunner:
         finally:
             keeping.cancel()  # else a worker that stops would wait for it
         if not run.is_assigned:
-            self._post(protocol.NothingReserved(present.task_id))  # so it is asked for again
+            self._post(state_machine.NothingReserved(present.task_id))  # so it is asked for again
 
     def _continue_prepared(self, task: AssignedTask) -> asyncio.Task[None] | None:
         if (prepared := self.prepared.confirm(task)) is None:
@@ -139,7 +139,7 @@ class TaskRunner:
         run, running = prepared
         self._present = run
         if run.programs_have_ended:
-            self._post(protocol.ProgramsEnded(task.uuid))  # the first one came too early
+            self._post(state_machine.ProgramsEnded(task.uuid))  # the first one came too early
         return running
 
     def _task_run(
@@ -159,7 +159,7 @@ class TaskRunner:
             outbox=self.outbox,
             slot=slot,
             previews=self._previews,
-            commands_ended=commands_ended or (lambda: self._post(protocol.CommandsEnded())),
+            commands_ended=commands_ended or (lambda: self._post(state_machine.CommandsEnded())),
             programs_ended=lambda: self._handle_end_of_programs(task, slot, run),
             is_assigned=is_assigned,
             oom_score_adjust=self._options.oom_score_adjust,
@@ -181,7 +181,7 @@ class TaskRunner:
             )
         if slot is self.slot:
             self.prepared.allow_programs()
-            self._post(protocol.ProgramsEnded(task.uuid))
+            self._post(state_machine.ProgramsEnded(task.uuid))
 
     async def _run_task(self, run: TaskRun) -> None:
         reported = False
@@ -190,7 +190,7 @@ class TaskRunner:
             reported = await self._run_and_report(run)
         finally:
             if run.is_assigned:
-                self._post(protocol.TaskEnded(reported, run.duration_s))
+                self._post(state_machine.TaskEnded(reported, run.duration_s))
 
     async def _run_and_report(self, run: TaskRun) -> bool:
         """Run a task; return whether the farm knows its result, or will."""
@@ -201,7 +201,7 @@ class TaskRunner:
             log.exception("task %s failed with an internal error", run.task_id)
             return False
         if run.lacks_device:  # the farm may not know yet what this machine has
-            self._post(protocol.ProgramsChanged())
+            self._post(state_machine.ProgramsChanged())
         return reported
 
     def _close_idle(self) -> None:
@@ -211,3 +211,204 @@ class TaskRunner:
         self.slot.resident_blender.early.want_spare(())
         self._group.create_task(self.slot.resident_blender.close())
         self._group.create_task(self.beside.close_idle())
+
+
+# --- Begin the next task before the farm has assigned it, while the last one is still being saved.
+
+RENEW_S: Final = 4.0
+"""How often the worker tells the farm that it still counts on its next task."""
+
+
+def can_prepare(task: AssignedTask) -> bool:
+    """Return whether a task changes nothing outside its own folders."""
+    return task.checkout is not None and all(
+        command.name == "blender-render" for command in task.commands
+    )
+
+
+class PreparedTask:
+    """At most one task. `begin` starts it without reporting anything."""
+
+    def __init__(self, begin: Callable[[AssignedTask], tuple[TaskRun, asyncio.Task[None]]]) -> None:
+        self._begin = begin
+        self._prepared: tuple[AssignedTask, TaskRun, asyncio.Task[None]] | None = None
+        self._dropped: set[asyncio.Task[None]] = set()
+
+    def prepare(self, task: AssignedTask) -> None:
+        """Begin a task, if that is possible."""
+        self.drop()
+        if can_prepare(task):
+            self._prepared = (task, *self._begin(task))
+
+    def is_running(self, task: AssignedTask) -> bool:
+        """Return whether a task has begun and waits for its assignment."""
+        prepared = self._prepared
+        if prepared is None or prepared[2].done():
+            return False
+        # This flag changes no frame, and turns when the job is canceled.
+        task = structs.replace(task, is_own=prepared[0].is_own)
+        # Only the first task of a batch is assigned.
+        return task in (prepared[0], structs.replace(prepared[0], batch=[]))
+
+    def allow_programs(self) -> None:
+        """Let the task start its programs, as those of the present task have ended."""
+        if self._prepared is not None:
+            self._prepared[1].allow_programs()
+
+    async def keep_reserved(
+        self, task: AssignedTask, ask: Callable[[], Awaitable[AssignedTask | None]]
+    ) -> None:
+        """Keep the farm from giving the task to others, and end it if that has happened.
+
+        `ask`: returns the task that this worker will get next.
+        """
+        while self.is_running(task):
+            await asyncio.sleep(RENEW_S)
+            with suppress(FarmError):
+                if self.is_running(task) and await ask() != task and self.is_running(task):
+                    self.drop()
+
+    def confirm(self, task: AssignedTask) -> tuple[TaskRun, asyncio.Task[None]] | None:
+        """Continue the prepared task if it is the assigned one; else drop it and return None."""
+        if self._prepared is None or not self.is_running(task):
+            # A report would complete this attempt with frames of other commands.
+            is_changed = self._prepared is not None and self._prepared[0].attempt == task.attempt
+            self.drop(keeps_results=not is_changed)
+            return None
+        log.info("task %s (%s), prepared before", task.name, task.uuid)
+        _, run, running = self._prepared
+        self._prepared = None
+        run.is_own = task.is_own
+        run.confirm()
+        return run, running
+
+    def drop(self, *, keeps_results: bool = True) -> None:
+        """End the prepared task, if there is one. `keeps_results`: report its finished frames."""
+        if self._prepared is not None:
+            (_, run, running), self._prepared = self._prepared, None
+            if not (keeps_results and run.give_up()):
+                running.cancel()
+            self._dropped.add(running)
+            running.add_done_callback(self._dropped.discard)
+
+    async def until_dropped(self) -> None:
+        """Return once dropped tasks have reported, and deleted their folders for a new attempt."""
+        if others := self._dropped - {asyncio.current_task()}:
+            await asyncio.wait(others)
+
+
+# --- Run more tasks of a job beside the worker's own one, on a machine that one does not fill.
+# These tasks come and go with the worker's own one: it decides whether the worker renders, and
+# what.
+
+_WATCH_S: Final = 30
+_PAUSE_S: Final = 3.0  # between questions, if the farm answers at once or not at all
+
+
+class TasksBeside:
+    """Runs tasks in further slots, as many as `frames_at_once` wants."""
+
+    def __init__(
+        self,
+        farm: WorkerClient,
+        registry: ProcessRegistry,
+        frames_at_once: FramesAtOnce,
+        new_run: Callable[[AssignedTask, Slot, Callable[[], object]], TaskRun],
+        run_task: Callable[[TaskRun], Coroutine[Any, Any, bool]],
+    ) -> None:
+        """A run calls the last argument of `new_run` before it reports the task's end.
+
+        `run_task` returns whether the farm knows the result, or will.
+        """
+        self._farm = farm
+        self._registry = registry
+        self._frames_at_once = frames_at_once
+        self._new_run = new_run
+        self._run_task = run_task
+        self._own: AssignedTask | None = None
+        self._slots: dict[int, Slot] = {}
+        self._loops: dict[int, asyncio.Task[None]] = {}
+        self._running: dict[str, tuple[TaskRun, asyncio.Task[bool]]] = {}
+
+    @property
+    def running(self) -> tuple[str, ...]:
+        """The ids of the tasks."""
+        return tuple(self._running)
+
+    def begin(self, own: AssignedTask) -> None:
+        """Get tasks for free slots, beside the task that the worker has just begun."""
+        self._own = own
+        for number in range(1, self._frames_at_once.count):
+            if number not in self._loops:
+                slot = self._slots.setdefault(number, Slot(self._registry))
+                # It ends with the worker's task, or `close` ends it.
+                self._loops[number] = asyncio.create_task(self._serve(number, slot))  # noqa: TID251
+
+    async def finish(self) -> None:
+        """Get no more tasks, and wait for the end of the present ones."""
+        self._own = None
+        await asyncio.gather(*self._loops.values(), return_exceptions=True)
+        await self.close_idle()
+
+    def cancel(self) -> None:
+        """End the present tasks. They still report what is finished."""
+        self._own = None
+        for task in self._running:
+            self._cancel(task)
+
+    def _cancel(self, task: str) -> None:
+        run, running = self._running[task]
+        if not run.end_early():
+            running.cancel()
+
+    async def close_idle(self) -> None:
+        """Close the Blenders that no task uses."""
+        for slot in self._slots.values():
+            await slot.resident_blender.close()
+
+    async def close(self) -> None:
+        """End all tasks and programs."""
+        for loop in self._loops.values():
+            loop.cancel()
+        await self.finish()
+
+    async def _serve(self, number: int, slot: Slot) -> None:
+        try:
+            while (own := self._own) is not None and number < self._frames_at_once.count:
+                slot.card = number if self._frames_at_once.uses_one_card_each else None
+                task = await self._farm.task_beside(own.uuid, self._frames_at_once.batch)
+                # The worker may have begun to stop or sleep meanwhile; then the farm takes it back.
+                if task is None or self._own is None or not await self._run(task, slot):
+                    break
+            if number >= self._frames_at_once.count:
+                await slot.resident_blender.close()
+        except FarmError as error:
+            log.info("no task beside another one: %s", error)
+        finally:
+            del self._loops[number]
+
+    async def _run(self, task: AssignedTask, slot: Slot) -> bool:
+        log.info("task %s (%s), beside others", task.name, task.uuid)
+        async with asyncio.TaskGroup() as together:
+            run = self._new_run(task, slot, lambda: watching.cancel())
+            running = together.create_task(self._run_task(run))
+            self._running[task.uuid] = run, running
+            watching = together.create_task(self._watch(task))
+            try:
+                await asyncio.wait([running])
+            finally:
+                del self._running[task.uuid]
+                watching.cancel()
+        return not running.cancelled() and running.result()
+
+    async def _watch(self, task: AssignedTask) -> None:
+        """Cancel a task when the farm says so."""
+        while True:
+            held = False
+            with suppress(FarmError):
+                answer, held = await self._farm.may_i_run(task.uuid, wait_s=_WATCH_S)
+                if not answer.may_keep_running:
+                    self._cancel(task.uuid)
+                    return
+            if not held:
+                await asyncio.sleep(_PAUSE_S)

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-import flamenco_p2p.api.events.event_stream
+import flamenco_p2p.api.events
 from flamenco_p2p import clock
 from tests.integration.api import shapes
 from tests.integration.api.files.test_logs_and_pictures import hand_in, picture
@@ -222,7 +222,7 @@ def test_a_node_that_stops_ends_the_stream(node: NodeInAThread, own_farm: Farm) 
 def test_a_client_that_does_not_read_is_disconnected(
     node: NodeInAThread, own_farm: Farm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(flamenco_p2p.api.events.event_stream, "WRITE_TIMEOUT_S", 0.3)
+    monkeypatch.setattr(flamenco_p2p.api.events, "WRITE_TIMEOUT_S", 0.3)
     worker = own_farm.worker()
     own_farm.made_to_measure({})
     task = worker.gets()["uuid"]

@@ -80,7 +80,7 @@ def test_the_stream_starts_with_the_full_state(farm: Farm) -> None:
 
 def test_rapid_changes_are_combined(farm: Farm, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "flamenco_p2p.api.events.state_sync.MIN_INTERVAL_S", 0.5
+        "flamenco_p2p.api.events.MIN_INTERVAL_S", 0.5
     )  # long enough for a busy machine
     job = farm.submit()["id"]
     with following(farm) as follower:

@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 import pytest
 
-from flamenco_p2p.api.files import output_archive, outputs
+from flamenco_p2p.api.files import outputs
 from flamenco_p2p.client.base_client import as_user
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, format_id
@@ -77,8 +77,8 @@ def test_all_outputs_come_in_one_archive(
     node: NodeInAThread, own_farm: Farm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(outputs, "FETCH_TIMEOUT_S", 0.0)
-    monkeypatch.setattr(output_archive, "_PAGE_SIZE", 2)
-    monkeypatch.setattr(output_archive, "CHUNK_BYTES", 5)
+    monkeypatch.setattr(outputs, "_PAGE_SIZE", 2)
+    monkeypatch.setattr(outputs, "CHUNK_BYTES", 5)
     give(own_farm, PICTURE)
     pictures = [{"path": f"shot é?/{number:04}.png", **named(PICTURE)} for number in range(5)]
     lost = {"path": "lost.png", **named(b"never given")}

@@ -13,8 +13,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.cli.hints import typed_command
 from flamenco_p2p.cli.jobs import watch
-from flamenco_p2p.cli.jobs.progress import JobProgress
-from flamenco_p2p.cli.jobs.progress_display import LineDisplay
+from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay
 from flamenco_p2p.cli.jobs.summary import state_phrase
 from flamenco_p2p.cli.output import short_id
 from flamenco_p2p.cli.target import TargetNode

@@ -11,10 +11,9 @@ import pytest
 
 import flamenco_p2p.cluster.service
 from flamenco_p2p.cluster.replication.replica import Replica
-from flamenco_p2p.farm.decisions import AnyDecision
+from flamenco_p2p.farm.decisions import AnyDecision, Applied
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import RequestId
-from flamenco_p2p.farm.proposer import Applied
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import V3, Answer, Farm, Worker
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p import hardware
-from flamenco_p2p.api.cluster import load_history
+from flamenco_p2p.api.cluster import other_nodes
+from flamenco_p2p.system import hardware
 from flamenco_p2p.wire.workers.machines import Load
 
 
@@ -27,8 +27,8 @@ async def test_a_failing_disk_does_not_end_the_load_measurement(
         return Load(processor=7, memory_free_bytes=1, disk_free_bytes=1)
 
     monkeypatch.setattr(hardware, "load", load)
-    monkeypatch.setattr(load_history, "SAMPLE_INTERVAL_S", 0.001)
+    monkeypatch.setattr(other_nodes, "SAMPLE_INTERVAL_S", 0.001)
     async with asyncio.TaskGroup() as group:
-        monitor = group.create_task(load_history.LoadHistory(tmp_path).run())
+        monitor = group.create_task(other_nodes.LoadHistory(tmp_path).run())
         await sampled.wait()
         monitor.cancel()

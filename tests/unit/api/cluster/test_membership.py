@@ -13,16 +13,16 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from flamenco_p2p.api.cluster import membership, reachability
+from flamenco_p2p.api.cluster import membership
 from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.middleware.read_only_visitors import READ_ONLY_VISITORS, ReadOnlyVisitors
+from flamenco_p2p.api.middleware.network_access import READ_ONLY_VISITORS, ReadOnlyVisitors
 from flamenco_p2p.api.request_context import FARM, Farm, responding
-from flamenco_p2p.farm.access import Access
 from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, NodeView
 from flamenco_p2p.farm.ids import FarmId, JobId, NodeId, RequestId, format_id
+from flamenco_p2p.features.lock.records import Access
 from flamenco_p2p.manager.workers.machines import Machines
-from flamenco_p2p.networks import Networks
 from flamenco_p2p.rules.settings.farm_settings import FarmSettings
+from flamenco_p2p.system.networks import Networks
 from tests.unit.loopback import served
 
 ANNA, BERT, WIM = NodeId(b"a" * 16), NodeId(b"b" * 16), NodeId(b"w" * 16)
@@ -129,7 +129,7 @@ async def node() -> AsyncIterator[Node]:
     app.router.add_post("/homes", responding(membership.add_trusted_networks))
     app.router.add_get("/networks", responding(membership.fetch_networks))
     app.router.add_post("/leave", responding(membership.leave_farm))
-    app.router.add_get("/reach", responding(reachability.check_reachability))
+    app.router.add_get("/reach", responding(membership.check_reachability))
     async with served(app) as node.url:
         yield node
 

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 import pytest
 from aiohttp.test_utils import make_mocked_request
 
-from flamenco_p2p.api.middleware.cross_origin import CrossOriginPolicy
-from flamenco_p2p.networks import Networks
+from flamenco_p2p.api.middleware.network_access import CrossOriginPolicy
+from flamenco_p2p.system.networks import Networks
 
 ORIGINS = CrossOriginPolicy(Networks(), frozenset({"anna", "farm.studio.example"}))
 LINK = {"Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}

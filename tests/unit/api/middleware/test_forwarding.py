@@ -12,7 +12,7 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from flamenco_p2p.api.middleware import forwarding, manager_client
+from flamenco_p2p.api.middleware import forwarding
 from flamenco_p2p.api.operations.definition import Operation, RoutingPolicy
 from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.api.request_context import FORWARDED, FORWARDED_FOR, requested_wait_s
@@ -364,7 +364,7 @@ async def test_a_forwarded_request_is_cancelled_when_its_client_disconnects(
     three: list[Node], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     anna, bert, _ = three
-    monkeypatch.setattr(manager_client, "DISCONNECT_POLL_S", 0.01)
+    monkeypatch.setattr(forwarding, "DISCONNECT_POLL_S", 0.01)
     given_up = asyncio.Event()
 
     async def wait(request: web.Request) -> web.StreamResponse:

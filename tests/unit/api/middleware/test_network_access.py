@@ -10,11 +10,15 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
-from flamenco_p2p.api.middleware.cross_origin import CrossOriginPolicy
-from flamenco_p2p.api.middleware.host_names import HostNames, is_local_host_name
-from flamenco_p2p.api.middleware.network_access import NetworkAccess, network_access_middleware
+from flamenco_p2p.api.middleware.network_access import (
+    CrossOriginPolicy,
+    HostNames,
+    NetworkAccess,
+    is_local_host_name,
+    network_access_middleware,
+)
 from flamenco_p2p.farm.errors import NotAllowed
-from flamenco_p2p.networks import Networks
+from flamenco_p2p.system.networks import Networks
 
 NAMES = frozenset({"anna", "anna.studio.example"})
 
@@ -123,7 +127,7 @@ async def test_only_programs_may_use_a_public_name_that_resolves_to_this_machine
 async def test_an_alias_outlasts_the_name_server_but_not_a_move(
     name_server: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.api.middleware.host_names.REMEMBER_S", 0.0)
+    monkeypatch.setattr("flamenco_p2p.api.middleware.network_access.REMEMBER_S", 0.0)
     names = HostNames(NAMES, "10.1.0.5".__eq__)
     assert await names.accepts(ALIAS, WORKER)
     name_server.clear()

@@ -9,15 +9,15 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
-from flamenco_p2p.api.middleware.cross_origin import SAFE_METHODS
-from flamenco_p2p.api.middleware.read_only_visitors import (
+from flamenco_p2p.api.middleware.network_access import (
+    SAFE_METHODS,
     WRITE_OPERATIONS,
     ReadOnlyVisitors,
 )
 from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.api.request_context import FARM
-from flamenco_p2p.networks import Networks
 from flamenco_p2p.rules.settings.farm_settings import FarmSettings
+from flamenco_p2p.system.networks import Networks
 
 
 @pytest.mark.parametrize(

@@ -11,17 +11,17 @@ from openapi_schema_validator import OAS30Validator, OAS31Validator
 from openapi_spec_validator import validate
 
 from flamenco_p2p.api.operations.definition import Operation, RoutingPolicy
-from flamenco_p2p.api.operations.flamenco_openapi import flamenco_document
-from flamenco_p2p.api.operations.openapi import openapi_document
+from flamenco_p2p.api.operations.openapi import flamenco_document, openapi_document
 from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.wire.farm_info import AvailableJobTypes, Error
-from flamenco_p2p.wire.files.artifact_urls import render_last_rendered, render_task_log_info
-from flamenco_p2p.wire.jobs.attempts import render_attempts, render_errors
+from flamenco_p2p.wire.files.artifacts import render_last_rendered, render_task_log_info
 from flamenco_p2p.wire.jobs.job_reports import (
+    render_attempts,
     render_counts,
     render_details,
+    render_errors,
     render_waiting_reasons,
 )
 from flamenco_p2p.wire.jobs.jobs import JobDeletionInfo, JobsQueryResult, render_job

@@ -12,10 +12,10 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.background import background
 from flamenco_p2p.farm.ids import NodeId, TaskKey, format_id
+from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
-from flamenco_p2p.wire.files.artifact_replication import (
+from flamenco_p2p.wire.files.artifacts import (
     ARTIFACT_PATH,
     ARTIFACTS_PATH,
     CANNOT_STORE,
@@ -325,7 +325,7 @@ async def test_a_replica_gets_the_files_after_a_write_error(
     await anna.replication.replicator.replicate()
     assert await berta.stored_parts() == {}
     (berta.files.root / f"job-{format_id(JOB)[:4]}").unlink()
-    monkeypatch.setattr("flamenco_p2p.manager.files.artifact_replication.COMPARE_RETRY_S", 0)
+    monkeypatch.setattr("flamenco_p2p.manager.files.artifact_sync.COMPARE_RETRY_S", 0)
     anna.replication.replicator._compare_at_s = 0
     await anna.replication.replicator.replicate()
     assert await berta.stored_parts() == await anna.stored_parts()
@@ -437,7 +437,7 @@ async def test_a_chunk_that_does_not_continue_the_part_is_ignored(
 async def test_a_new_replica_catches_up_while_logs_grow(
     farm: list[Node], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.manager.files.artifact_replication.MAX_BATCHES_IN_A_ROW", 2)
+    monkeypatch.setattr("flamenco_p2p.manager.files.artifact_sync.MAX_BATCHES_IN_A_ROW", 2)
     anna, berta, carl = farm
     await anna.logs.append(TASK, "long ago")
     await anna.replication.replicator.replicate()

@@ -13,9 +13,9 @@ import aiohttp
 import pytest
 from aiohttp import web
 
+from flamenco_p2p.api import settings
 from flamenco_p2p.api.middleware.error_responses import error_middleware
 from flamenco_p2p.api.request_context import FARM, Farm, responding
-from flamenco_p2p.api.settings import blender_paths
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.unit.loopback import served
 
@@ -60,8 +60,8 @@ async def node(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Node]:
             cluster=SimpleNamespace(is_member_address=lambda _: False),
         ),
     )
-    app.router.add_get("/", responding(blender_paths.find_blender_exe_path))
-    app.router.add_post("/", responding(blender_paths.check_blender_exe_path))
+    app.router.add_get("/", responding(settings.find_blender_exe_path))
+    app.router.add_post("/", responding(settings.check_blender_exe_path))
     monkeypatch.setattr(shutil, "which", {"blender": "/usr/bin/blender", "b": "/usr/bin/true"}.get)
     async with served(app) as node.url:
         yield node
@@ -155,7 +155,7 @@ async def test_a_node_without_blender_finds_none(
     async def none() -> Programs:
         return Programs()
 
-    monkeypatch.setattr(blender_paths, "find_programs", none)
+    monkeypatch.setattr(settings, "find_programs", none)
     node.programs.cancel()  # its worker has ended
     for token in ("", TOKEN):
         assert await node.ask(token=token) == []

@@ -17,7 +17,7 @@ import pytest
 from flamenco_p2p.cli.demo import local_farm
 from flamenco_p2p.cli.demo.local_farm import AnyLiveNode, DemoNode
 from flamenco_p2p.farm.errors import InternalError
-from flamenco_p2p.node_search import ADDRESS_FILE
+from flamenco_p2p.system.node_search import ADDRESS_FILE
 
 WITHIN_S = 30.0
 

@@ -10,7 +10,7 @@ from typing import Any
 from aiohttp import web
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.doctor.peers import probe_peers, query_own_node
+from flamenco_p2p.cli.doctor.facts import probe_peers, query_own_node
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.facts import DoctorFacts

@@ -11,15 +11,15 @@ import pytest
 from rich.console import Console
 from rich.live import Live
 
-from flamenco_p2p.cli.jobs.progress import JobProgress
-from flamenco_p2p.cli.jobs.progress_display import (
+from flamenco_p2p.cli.jobs.progress import (
+    JobProgress,
     LineDisplay,
     TaskFailure,
     TerminalDisplay,
     headline,
 )
 from flamenco_p2p.cli.output import ago, duration
-from flamenco_p2p.worker.commands.program_runner import exit_status_text
+from flamenco_p2p.worker.commands.context import exit_status_text
 from tests.unit.cli.jobs.test_progress import task, watched
 
 LOG = ["pid=7 > a line", "active → soft-failed"]

@@ -11,9 +11,10 @@ from types import SimpleNamespace
 import platformdirs
 import pytest
 
-from flamenco_p2p import data_folder, node_search
+from flamenco_p2p import data_folder
 from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
 from flamenco_p2p.data_folder import DataFolder, Identity, default_folder
+from flamenco_p2p.system import node_search
 
 CARDS = ("d8:bb:c1:00:00:01",)
 

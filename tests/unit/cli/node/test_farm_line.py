@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec import structs
 
-from flamenco_p2p.cli.node.farm_line import farm_line
+from flamenco_p2p.cli.node.run import farm_line
 from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, NodeView
 from flamenco_p2p.farm.ids import FarmId, NodeId
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from flamenco_p2p.cli.node.own_files import is_own
-from flamenco_p2p.cluster.membership import lock_state
-from flamenco_p2p.cluster.membership.affiliation import LEFT_FARMS
+from flamenco_p2p.cli.node.decommissioning import is_own
+from flamenco_p2p.cluster.membership.identity import LEFT_FARMS
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
-from flamenco_p2p.farm.hooks import PROVIDER
-from flamenco_p2p.files.hook_commands import command_file
-from flamenco_p2p.integrations.provider import requests
+from flamenco_p2p.features.hooks.executables import command_file
+from flamenco_p2p.features.hooks.records import PROVIDER
+from flamenco_p2p.features.lock import state as lock_state
+from flamenco_p2p.features.provider import service as requests
 
 
 def test_the_marks_of_leaving_a_farm_are_deleted() -> None:

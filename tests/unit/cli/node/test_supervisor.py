@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from flamenco_p2p import updates
-from flamenco_p2p.cli.node.supervisor import MAX_STARTS, Supervisor
-from flamenco_p2p.farm.software import Build, UpdateOrder
-from flamenco_p2p.updates import Trial, UpdateState
+from flamenco_p2p.features.software import updates
+from flamenco_p2p.features.software.records import Build, UpdateOrder
+from flamenco_p2p.features.software.supervisor import MAX_STARTS, Supervisor
+from flamenco_p2p.features.software.updates import Trial, UpdateState
 from tests.integration.api.requests import eventually
 
 FORMER, NEW = Build(id="a" * 16, version="90.0"), Build(id="b" * 16, version="91.0")

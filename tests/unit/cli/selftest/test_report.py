@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.cli.selftest.report import STEPS, Redactions, Report, Step, redact, render_report
+from flamenco_p2p.cli.selftest import STEPS, Redactions, Report, Step, redact, render_report
 from flamenco_p2p.farm.cluster import Finding
 
 TOKEN = "0f" * 32

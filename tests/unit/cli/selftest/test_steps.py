@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from PIL import Image
 
-from flamenco_p2p.cli.selftest.steps import FRAME_COUNT, PICTURE_SIZE, find_result_errors
+from flamenco_p2p.cli.selftest import FRAME_COUNT, PICTURE_SIZE, find_result_errors
 
 VIDEO = b"".join(
     (8 + len(part)).to_bytes(4, "big") + kind + part

@@ -11,13 +11,13 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from flamenco_p2p import clock, networks
+from flamenco_p2p import clock
 from flamenco_p2p.cluster.discovery import mdns
-from flamenco_p2p.cluster.discovery.broadcast import BroadcastDiscovery
-from flamenco_p2p.cluster.discovery.discovery import Discovery
+from flamenco_p2p.cluster.discovery.discovery import BroadcastDiscovery, Discovery
 from flamenco_p2p.cluster.discovery.mdns import MdnsDiscovery
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
+from flamenco_p2p.system import networks
 from flamenco_p2p.wire.cluster.announcements import Announcement, DiscoveredNode, to_datagram
 
 LO = Interface("lo", "127.0.0.1", 8)

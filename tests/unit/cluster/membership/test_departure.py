@@ -8,11 +8,15 @@ from types import SimpleNamespace
 import pytest
 
 from flamenco_p2p.cluster.discovery.address_book import AddressBook
-from flamenco_p2p.cluster.membership import departure as departure_module
-from flamenco_p2p.cluster.membership.affiliation import FARMS_TO_REJOIN, LEFT_FARMS, FarmAffiliation
-from flamenco_p2p.cluster.membership.departure import Departure
-from flamenco_p2p.cluster.membership.identity import NodeIdentity
+from flamenco_p2p.cluster.membership import upkeep as departure_module
+from flamenco_p2p.cluster.membership.identity import (
+    FARMS_TO_REJOIN,
+    LEFT_FARMS,
+    FarmAffiliation,
+    NodeIdentity,
+)
 from flamenco_p2p.cluster.membership.membership import Membership
+from flamenco_p2p.cluster.membership.upkeep import Departure
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
 from flamenco_p2p.farm.errors import FarmError, NodeRestarting, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId

@@ -12,10 +12,10 @@ import psutil
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.background import background
 from flamenco_p2p.cluster.membership import power_events
 from flamenco_p2p.cluster.membership.power_events import machine_facts, parse_warning, watch_power
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
+from flamenco_p2p.system.background import background
 
 TIMEOUT_S = 60.0
 SLEEP = "/org/freedesktop/login1: org.freedesktop.login1.Manager.PrepareForSleep (true,)"

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from flamenco_p2p import networks
 from flamenco_p2p.cluster.network.wake_on_lan import magic_packet, own_cards, send_magic_packets
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
+from flamenco_p2p.system import networks
 
 MAC = "02:f2:00:00:00:01"
 

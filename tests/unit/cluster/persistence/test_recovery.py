@@ -13,12 +13,13 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from flamenco_p2p.cluster.persistence.data_loss import NOTICE_FILE, DataLossNotice
 from flamenco_p2p.cluster.persistence.recovery import (
     INCONSISTENT_MARK,
     LEFT_FARM_MARK,
+    NOTICE_FILE,
     SNAPSHOT_FOLDER,
     WRITE_FAILED_MARK,
+    DataLossNotice,
     RecoveredState,
     mark_untrusted,
     open_databases,

@@ -11,11 +11,10 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.cluster.persistence import log_compaction
+from flamenco_p2p.cluster.persistence import writer
 from flamenco_p2p.cluster.persistence import writer as writer_module
 from flamenco_p2p.cluster.persistence.recovery import SNAPSHOT_FOLDER, WRITE_FAILED_MARK
-from flamenco_p2p.cluster.persistence.writer import DatabaseWriter
-from flamenco_p2p.cluster.persistence.writer_queue import WriteResult, WriterRequest
+from flamenco_p2p.cluster.persistence.writer import DatabaseWriter, WriteResult, WriterRequest
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.errors import InternalError, NodeRestarting
 from flamenco_p2p.raft.effects import (
@@ -41,9 +40,9 @@ from flamenco_p2p.raft.types import (
     SnapshotMetadata,
 )
 from flamenco_p2p.store import snapshots
+from flamenco_p2p.store.database import ReaderLock
 from flamenco_p2p.store.farm_state import FarmState
 from flamenco_p2p.store.raft_log import RaftLog
-from flamenco_p2p.store.reader_lock import ReaderLock
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 from tests.unit.cluster.replicas import begin_job, job_id, node_id
 
@@ -245,7 +244,7 @@ def test_entries_for_a_slow_member_are_kept_up_to_a_limit(
     farm.writer.compaction.keep_from = 4
     (_, report) = farm.execute(farm.persist(entry(11)), Apply((entry(11),)))
     assert report.answers == [LogCompacted(4)]
-    monkeypatch.setattr(log_compaction, "MAX_LOG_FOR_SLOW_MEMBERS_BYTES", 1)
+    monkeypatch.setattr(writer, "MAX_LOG_FOR_SLOW_MEMBERS_BYTES", 1)
     (_, report) = farm.execute(farm.persist(entry(12)), Apply((entry(12),)))
     assert report.answers == [LogCompacted(8)]
 
@@ -288,11 +287,11 @@ def test_a_snapshot_is_due_after_many_entries_or_bytes(
         return report.snapshot_due
 
     assert not is_due(11)
-    monkeypatch.setattr(log_compaction, "SNAPSHOT_AFTER_ENTRIES", 5)
+    monkeypatch.setattr(writer, "SNAPSHOT_AFTER_ENTRIES", 5)
     assert is_due(12)
     farm.writer.compaction.newest_snapshot = metadata_at(12)
     assert not is_due(13)
-    monkeypatch.setattr(log_compaction, "SNAPSHOT_AFTER_LOG_BYTES", 300)
+    monkeypatch.setattr(writer, "SNAPSHOT_AFTER_LOG_BYTES", 300)
     assert is_due(14)
 
 
@@ -344,7 +343,7 @@ def test_a_snapshot_of_replaced_tables_does_not_compact_the_log(
         10
     )  # reported late, made from the replaced tables
     monkeypatch.setattr(writer_module, "ENTRIES_PER_CHECKPOINT", 1)
-    monkeypatch.setattr(log_compaction, "SNAPSHOT_AFTER_ENTRIES", 5)
+    monkeypatch.setattr(writer, "SNAPSHOT_AFTER_ENTRIES", 5)
     new_entries = entries(6, 12, OTHER)
     (_, report) = farm.execute(farm.persist(*new_entries), Apply(new_entries))
     assert report.answers == [LogCompacted(6)]

@@ -12,16 +12,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.cluster import snapshots
 from flamenco_p2p.cluster.persistence.state_hasher import StateHasher
 from flamenco_p2p.cluster.replication import consistency_check
 from flamenco_p2p.cluster.replication.consistency_check import reference_hash
-from flamenco_p2p.cluster.snapshots import schedule
-from flamenco_p2p.cluster.snapshots.store import SnapshotStore
+from flamenco_p2p.cluster.snapshots import SnapshotStore
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.events import StateHashAgreed
 from flamenco_p2p.raft import voter_selection
-from flamenco_p2p.store.reader_lock import ReaderLock
-from flamenco_p2p.store.state_hash import SCHEMA_HASH_BYTES
+from flamenco_p2p.store.applied_state import SCHEMA_HASH_BYTES
+from flamenco_p2p.store.database import ReaderLock
 from tests.unit.cluster.replicas import Member, Network, alone, job_id, up
 from tests.unit.store.in_memory_farm import hash_at
 
@@ -128,7 +128,7 @@ async def test_a_manager_with_wrong_rows_hands_over_and_replaces_them(tmp_path: 
     ("where", "name", "obstacle"),
     [
         (SnapshotStore, "get_or_make", {"side_effect": TemporarilyUnavailable("It is busy.")}),
-        (schedule, "_has_room_for_copy", {"return_value": False}),
+        (snapshots, "_has_room_for_copy", {"return_value": False}),
     ],
     ids=["manager busy", "disk full"],
 )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.cluster.replication.leader_observer import LEADER_SILENT_S, LeaderObserver
+from flamenco_p2p.cluster.replication.replica import LEADER_SILENT_S, LeaderObserver
 from flamenco_p2p.farm.ids import NodeId
 
 ANNA, BERTA = NodeId(b"anna............"), NodeId(b"berta...........")

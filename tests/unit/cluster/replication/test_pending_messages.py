@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.cluster.replication.pending_messages import PendingMessages
+from flamenco_p2p.cluster.replication.pending import PendingMessages
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m

@@ -13,7 +13,7 @@ import pytest
 from flamenco_p2p.cluster.persistence import writer as writer_module
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
 from flamenco_p2p.cluster.persistence.recovery import WRITE_FAILED_MARK
-from flamenco_p2p.cluster.replication import proposals as proposals_module
+from flamenco_p2p.cluster.replication import pending as proposals_module
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import (
     Conflict,
@@ -328,7 +328,7 @@ async def test_a_slow_disk_causes_larger_batches_and_is_reported(
 async def test_a_proposal_to_a_hanging_disk_times_out_with_unknown_outcome(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.cluster.replication.proposals.PROPOSAL_TIMEOUT_S", 0.1)
+    monkeypatch.setattr("flamenco_p2p.cluster.replication.pending.PROPOSAL_TIMEOUT_S", 0.1)
     save, disk_answers = RaftLog.save, threading.Event()
     async with alone(tmp_path) as member:
         with monkeypatch.context() as patch:

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.cluster.replication.ticker import RARE_DELAYS, Ticker
+from flamenco_p2p.cluster.replication.replica import RARE_DELAYS, Ticker
 
 
 async def test_a_tick_comes_when_it_is_planned_and_an_earlier_plan_wins() -> None:

@@ -10,9 +10,8 @@ from pathlib import Path
 
 import pytest
 
-import flamenco_p2p.cluster.snapshots.download as download_module
-from flamenco_p2p.cluster.snapshots.download import DownloadFailed, download_snapshot
-from flamenco_p2p.cluster.snapshots.server import ServedSnapshot
+import flamenco_p2p.cluster.snapshots as download_module
+from flamenco_p2p.cluster.snapshots import DownloadFailed, ServedSnapshot, download_snapshot
 from tests.unit.api.peer_routes import GID, Shelf, connected
 from tests.unit.cluster.connected_nodes import HOME, node_id
 

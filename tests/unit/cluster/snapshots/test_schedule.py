@@ -8,8 +8,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.cluster.persistence.recovery import SNAPSHOT_FOLDER
-from flamenco_p2p.cluster.snapshots.schedule import SnapshotSchedule
-from flamenco_p2p.cluster.snapshots.store import SnapshotStore
+from flamenco_p2p.cluster.snapshots import SnapshotSchedule, SnapshotStore
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from tests.unit.cluster.replicas import Member, alone, node_id
 

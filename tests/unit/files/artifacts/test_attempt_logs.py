@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from flamenco_p2p.farm.ids import AttemptId
-from flamenco_p2p.files.artifacts.attempt_logs import attempt_marker, find_attempt
+from flamenco_p2p.files.artifacts.task_logs import attempt_marker, find_attempt
 
 FIRST, SECOND, OTHER = (AttemptId(bytes([no]) * 16) for no in (1, 2, 3))
 

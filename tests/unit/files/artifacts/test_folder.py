@@ -5,16 +5,17 @@ from __future__ import annotations
 from pathlib import Path
 
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, new_job_id
-from flamenco_p2p.files.artifacts.folder import ArtifactFolder
-from flamenco_p2p.wire.files.artifact_replication import (
+from flamenco_p2p.files.artifacts.store import ArtifactFolder
+from flamenco_p2p.wire.files.artifacts import (
     ArtifactPart,
     PreviewName,
     StoredPart,
     log_part,
     manager_period_name,
     preview_part,
+    render_last_rendered,
+    render_task_log_info,
 )
-from flamenco_p2p.wire.files.artifact_urls import render_last_rendered, render_task_log_info
 
 JOB = JobId(new_job_id(1_700_000_000_000, bytes(range(10))))
 

@@ -8,12 +8,7 @@ from itertools import permutations
 import pytest
 from PIL import Image
 
-from flamenco_p2p.files.artifacts.growing_pictures import (
-    ShownRange,
-    add_range,
-    range_picture,
-    read_range,
-)
+from flamenco_p2p.files.artifacts.previews import ShownRange, add_range, range_picture, read_range
 
 HEIGHT = 96
 SKETCH = (200, ShownRange("a", "sketch", 0, 1, 1))

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, new_job_id
-from flamenco_p2p.files.artifacts import log_search
-from flamenco_p2p.files.artifacts.folder import ArtifactFolder
-from flamenco_p2p.files.artifacts.log_search import search_logs
-from flamenco_p2p.wire.files.artifact_replication import log_part, manager_period_name
+from flamenco_p2p.files.artifacts import task_logs
+from flamenco_p2p.files.artifacts.store import ArtifactFolder
+from flamenco_p2p.files.artifacts.task_logs import search_logs
+from flamenco_p2p.wire.files.artifacts import log_part, manager_period_name
 
 JOB = JobId(new_job_id(1_700_000_000_000, bytes(10)))
 LATER = manager_period_name(5, NodeId(bytes(16)))
@@ -39,7 +39,7 @@ def test_each_match_has_its_first_line_and_offset(tmp_path: Path) -> None:
 def test_matches_are_whole_lines_whatever_the_size_of_pieces(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(log_search, "PIECE_BYTES", 5)
+    monkeypatch.setattr(task_logs, "PIECE_BYTES", 5)
     files = ArtifactFolder(tmp_path)
     write(files, 1, "a long line before\nthis one broke\nand the last broke")
     (match,) = search_logs(files, JOB, "broke").tasks

@@ -16,10 +16,9 @@ from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import Event, LastRendered
 from flamenco_p2p.farm.ids import JobId, new_job_id
-from flamenco_p2p.files.artifacts.folder import ArtifactFolder
 from flamenco_p2p.files.artifacts.previews import Previews, QueueFull
-from flamenco_p2p.wire.files.artifact_replication import ArtifactPart, PreviewName, preview_part
-from flamenco_p2p.wire.files.artifact_urls import PREVIEWS
+from flamenco_p2p.files.artifacts.store import ArtifactFolder
+from flamenco_p2p.wire.files.artifacts import PREVIEWS, ArtifactPart, PreviewName, preview_part
 
 JOB, OTHER = (JobId(new_job_id(1_700_000_000_000 + n, bytes(10))) for n in range(2))
 

@@ -14,9 +14,9 @@ from hypothesis import strategies as st
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import Event, TaskLogged
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, new_job_id
-from flamenco_p2p.files.artifacts.folder import ArtifactFolder
+from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.files.artifacts.task_logs import TAIL_BYTES, TaskLogs
-from flamenco_p2p.wire.files.artifact_replication import ArtifactPart, manager_period_name
+from flamenco_p2p.wire.files.artifacts import ArtifactPart, manager_period_name
 from tests.small_disk import small_disk
 
 JOB = JobId(new_job_id(1_700_000_000_000, bytes(10)))

@@ -12,7 +12,6 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.checkouts import (
     CheckoutConflict,
@@ -22,7 +21,8 @@ from flamenco_p2p.files.blobs.checkouts import (
     blob_of_link,
 )
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.rules.files.checkout_paths import InvalidPath
+from flamenco_p2p.rules.files.file_names import InvalidPath
+from flamenco_p2p.system.disk import delete_file
 from tests.unit.files.blobs.test_store import blob_of
 
 

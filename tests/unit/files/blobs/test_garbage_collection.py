@@ -11,11 +11,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs.garbage_collection import (
-    CollectionStopped,
-    DeletedBlobs,
-    collect_garbage,
-)
+from flamenco_p2p.files.blobs.checkouts import CollectionStopped, DeletedBlobs, collect_garbage
 from tests.unit.files.blobs.test_checkouts import Storage
 
 OLD_S = time.time() - 100_000

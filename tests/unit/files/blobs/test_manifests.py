@@ -20,7 +20,7 @@ from flamenco_p2p.files.blobs.manifests import (
     read_manifest_head,
 )
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.rules.files.checkout_paths import InvalidPath, validate_file_path
+from flamenco_p2p.rules.files.file_names import InvalidPath, validate_file_path
 from flamenco_p2p.wire.files.checkout_manifest import (
     BadManifest,
     ManifestFile,

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.disk import delete_file
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs import blob_linker, staging
 from flamenco_p2p.files.blobs.manifests import put_manifest
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import InputMissing, Workspaces
 from flamenco_p2p.files.storage_errors import StorageFull
-from flamenco_p2p.rules.files.windows_commands import for_windows
+from flamenco_p2p.rules.files.transfer_mode import for_windows
+from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 
 

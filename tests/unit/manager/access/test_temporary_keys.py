@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.farm.access import AdmittedMachine
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import ChangeAccess
 from flamenco_p2p.farm.ids import NodeId, format_id
-from flamenco_p2p.manager.access.temporary_keys import ABSENT_ROUNDS, TemporaryKeys
-from flamenco_p2p.rules.access.rows import locking
+from flamenco_p2p.features.lock.manager import ABSENT_ROUNDS, TemporaryKeys
+from flamenco_p2p.features.lock.records import AdmittedMachine
+from flamenco_p2p.features.lock.rules import locking
 from tests.unit.manager.small_farm import SmallFarm
 
 

@@ -9,10 +9,10 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.node_key import sign_with_link, verifier_of_link
-from flamenco_p2p.farm.access import Link
 from flamenco_p2p.farm.errors import NotAllowed
-from flamenco_p2p.manager.access.waiting_room import MAX_WRONG_CODES, WaitingRoom
-from flamenco_p2p.rules.access.codes import CodeProofs, code_proofs, parse_secret
+from flamenco_p2p.features.lock.manager import MAX_WRONG_CODES, WaitingRoom
+from flamenco_p2p.features.lock.records import Link
+from flamenco_p2p.features.lock.rules import CodeProofs, code_proofs, parse_secret
 
 REAL = partial(code_proofs, newcomer=b"new", member=b"member", nonce=b"nonce")
 

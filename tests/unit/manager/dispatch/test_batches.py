@@ -7,11 +7,10 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.conditions import Link
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import OutputFile, TaskResult
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.jobs import Assignment, Link
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.dispatch import reservations
 from flamenco_p2p.manager.queue import fair_queue

@@ -7,13 +7,12 @@ import asyncio
 import msgspec
 import pytest
 
-from flamenco_p2p.farm.decisions import AnyDecision
+from flamenco_p2p.farm.decisions import AnyDecision, Applied
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.proposer import Applied
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 

@@ -9,7 +9,7 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.dispatch import whole_images
+from flamenco_p2p.manager.dispatch import image_ranges
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from tests.unit.manager.dispatch.test_reservations import CHECKOUT, HOME, LONG_S
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -19,7 +19,7 @@ from tests.unit.rules.frames.test_image_slices import commands
 @pytest.fixture
 async def workers(farm: SmallFarm, monkeypatch: pytest.MonkeyPatch) -> list[WorkerId]:
     """A slow worker and a fast one, which have shown this in a job."""
-    monkeypatch.setattr(whole_images, "PATIENCE_S", 3600)
+    monkeypatch.setattr(image_ranges, "PATIENCE_S", 3600)
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
     farm.manager.file_availability.check_nodes(clock.steady_s())
     both = [await farm.worker(name, node=HOME) for name in ("slow", "fast")]
@@ -48,7 +48,7 @@ async def test_the_slow_machine_gets_the_images_that_the_fast_one_cannot(farm, w
 async def test_it_does_not_wait_long_for_a_machine_that_never_asks(
     farm, workers, monkeypatch
 ) -> None:
-    monkeypatch.setattr(whole_images, "PATIENCE_S", 0.01)
+    monkeypatch.setattr(image_ranges, "PATIENCE_S", 0.01)
     await farm.job(Task(), type="render-image")
     assert await farm.manager.dispatch.next_task(workers[0], LONG_S) is not None
 

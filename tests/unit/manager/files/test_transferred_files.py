@@ -18,12 +18,12 @@ from flamenco_p2p.farm.files import (
     FileLocation,
     OutputFile,
     ReplicaState,
+    ReturnCause,
 )
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment, JobSpec
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.farm.task_file_provider import ReturnCause
 from flamenco_p2p.manager.files.availability import FIRST_BACKOFF_S
 from flamenco_p2p.manager.files.output_tracking import CHECK_INTERVAL_S
 from flamenco_p2p.manager.jobs.rerendering import Rerendering

@@ -15,7 +15,7 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
-from flamenco_p2p.wire.cluster.ephemeral_state import decode_ephemeral_state
+from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
 from tests.unit.manager.frames.test_second_attempts import CHECKOUT, HOME
 from tests.unit.manager.small_farm import SmallFarm, Task
 

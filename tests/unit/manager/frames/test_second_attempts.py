@@ -16,11 +16,10 @@ from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, f
 from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.files.artifacts.frame_looks import format_look
+from flamenco_p2p.files.artifacts.thumbnails import format_look
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
-from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook
-from flamenco_p2p.rules.frames.second_attempts import FALSE_ALARMS_WHILE_IDLE
-from flamenco_p2p.store.reads.task_history import TaskHistory
+from flamenco_p2p.rules.frames.frame_faults import FALSE_ALARMS_WHILE_IDLE, HEIGHT, WIDTH, FrameLook
+from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.worker.tasks.preview_uploads import encode_image
 from tests.unit.manager.small_farm import SmallFarm, Task
 

@@ -12,7 +12,7 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.manager.jobs import removal
+from flamenco_p2p.manager.jobs import control
 from flamenco_p2p.manager.jobs.control import NoSuchJobs
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -29,7 +29,7 @@ async def ended(farm: SmallFarm, count: int) -> None:
 async def test_many_jobs_are_marked_for_deletion_and_removed_over_several_rounds(
     farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(removal, "MAX_REMOVAL_S", 0.0)
+    monkeypatch.setattr(control, "MAX_REMOVAL_S", 0.0)
     await ended(farm, 3)
     now_ms = clock.now_ms() + 1000
     await farm.manager.job_control.delete_many(

@@ -17,10 +17,10 @@ from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import RequestId, TagId, TaskKey
 from flamenco_p2p.farm.journal import Requester
-from flamenco_p2p.farm.proposer import Applied
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.farm.statuses import JobStatus as J
 from flamenco_p2p.farm.statuses import TaskStatus as T

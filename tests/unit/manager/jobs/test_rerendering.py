@@ -13,10 +13,10 @@ from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.errors import NotManager, Refused, TooLarge
 from flamenco_p2p.farm.ids import JobId, RequestId
 from flamenco_p2p.farm.jobs import JobSpec
-from flamenco_p2p.farm.proposer import Applied
 from flamenco_p2p.farm.statuses import AttemptOutcome, JobStatus, TaskStatus
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from flamenco_p2p.farm.access import AdmittedMachine
 from flamenco_p2p.farm.decisions import ChangeAccess
 from flamenco_p2p.farm.ids import JobId, NodeId, WorkerId, format_id
-from flamenco_p2p.rules.access.rows import locking
+from flamenco_p2p.features.lock.records import AdmittedMachine
+from flamenco_p2p.features.lock.rules import locking
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 LARGE = [Task()] * 20

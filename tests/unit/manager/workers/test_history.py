@@ -7,7 +7,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.manager.workers.history import WorkerHistory
+from flamenco_p2p.manager.workers.presence import WorkerHistory
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOUR = 3_600_000

@@ -8,7 +8,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.ids import NodeId, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus
-from flamenco_p2p.wire.cluster.ephemeral_state import EphemeralBatch, encode_ephemeral_state
+from flamenco_p2p.wire.cluster.peer_protocol import EphemeralBatch, encode_ephemeral_state
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 BOX = NodeId(b"b" * 16)

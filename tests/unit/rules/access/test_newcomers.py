@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.farm.access import AdmittedMachine
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.rules.access import rows
-from flamenco_p2p.rules.access.newcomers import is_newcomer, presumed_record, record_of
+from flamenco_p2p.features.lock import rules as rows
+from flamenco_p2p.features.lock.records import AdmittedMachine
+from flamenco_p2p.features.lock.rules import is_newcomer, presumed_record, record_of
 
 NODE, STUDIO, OLD, NEW = b"n" * 16, b"s" * 32, b"o" * 32, b"w" * 32
 LOCKED = rows.locking("one", {OLD: AdmittedMachine(node=format_id(NODE), name="laptop")})

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.farm.access import AdmittedMachine, Link
-from flamenco_p2p.rules.access import rows
+from flamenco_p2p.features.lock import rules as rows
+from flamenco_p2p.features.lock.records import AdmittedMachine, Link
 
 ANNA, BEN = b"a" * 32, b"b" * 32
 MACHINE = AdmittedMachine(node="id", name="name")

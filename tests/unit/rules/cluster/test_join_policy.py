@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.cluster.join_policy import (
+from flamenco_p2p.rules.cluster.members import (
     DIRECT_LINK,
     FarmIdentityCard,
     FarmRelation,

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.cluster.node_urls import node_urls, urls_for_caller
+from flamenco_p2p.rules.cluster.network_interfaces import Interface, node_urls, urls_for_caller
 
 STUDIO = Interface("eth0", "10.1.0.5", 24)
 OFFICE = Interface("wlan0", "192.168.7.20", 24)

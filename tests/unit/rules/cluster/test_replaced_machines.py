@@ -6,7 +6,7 @@ import pytest
 
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.rules.cluster.replaced_machines import replaced_machines
+from flamenco_p2p.rules.cluster.members import replaced_machines
 
 OLD, NEW = NodeId(b"o" * 16), NodeId(b"n" * 16)
 PLACE = "http://10.0.0.5:8080"

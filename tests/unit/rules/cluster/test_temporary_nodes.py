@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.cluster.temporary_nodes import IdleWatch, is_warning
+from flamenco_p2p.features.provider.rules import IdleWatch, is_warning
 
 
 def test_the_idle_time_begins_with_the_end_of_the_last_task() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.cluster.voter_weight import MIN_FREE_BYTES, MachineTraits, voter_weight
+from flamenco_p2p.rules.cluster.members import MIN_FREE_BYTES, MachineTraits, voter_weight
 
 DESKTOP, LAPTOP, RACK = 3, 10, 23
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.cluster.wrong_clocks import wrong_clocks
+from flamenco_p2p.rules.cluster.members import wrong_clocks
 
 HOUR_S = 3600.0
 

@@ -8,9 +8,8 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.farm.blender_features import DENOISER
 from flamenco_p2p.farm.cluster import Finding
-from flamenco_p2p.farm.devices import Drawing, RenderDevices
+from flamenco_p2p.farm.devices import DENOISER, Drawing, RenderDevices
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor.checks import run_checks
 from flamenco_p2p.rules.doctor.facts import (
@@ -23,8 +22,7 @@ from flamenco_p2p.rules.doctor.facts import (
     OtherNode,
     OwnNode,
 )
-from flamenco_p2p.rules.workers.machine_use import Presence
-from flamenco_p2p.rules.workers.unknown_use import UnknownUse
+from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
 
 LAN = Interface("eth0", "192.168.7.2", 24)
 VPN = Interface("wg0", "10.8.0.2", 24)

@@ -13,12 +13,12 @@ from flamenco_p2p.rules.files.checkout_layout import (
     blender_relative_path,
     resolve_blender_path,
 )
-from flamenco_p2p.rules.files.file_sequences import (
+from flamenco_p2p.rules.files.file_names import (
+    PlatformFileNames,
     frame_name_pattern,
     split_number,
     tile_name_pattern,
 )
-from flamenco_p2p.rules.files.platform_file_names import PlatformFileNames
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
 from tests.sweeps import FEWER_EXAMPLES
 

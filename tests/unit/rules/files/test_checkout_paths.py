@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.rules.files.checkout_paths import (
+from flamenco_p2p.rules.files.file_names import (
     InvalidPath,
     is_safe_checkout_path,
     safe_checkout_path,

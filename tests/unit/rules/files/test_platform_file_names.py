@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.rules.files.platform_file_names import MAX_PATH_LENGTH, PlatformFileNames
+from flamenco_p2p.rules.files.file_names import MAX_PATH_LENGTH, PlatformFileNames
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
 from tests.sweeps import FEWER_EXAMPLES
 

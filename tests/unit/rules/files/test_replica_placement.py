@@ -5,8 +5,12 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.rules.files.disk_quota import RESERVED_FREE_BYTES, disk_quota
-from flamenco_p2p.rules.files.replica_placement import OUTSIDE_TURNS, replica_rank
+from flamenco_p2p.rules.files.placement import (
+    OUTSIDE_TURNS,
+    RESERVED_FREE_BYTES,
+    disk_quota,
+    replica_rank,
+)
 
 A, B, C, D = (NodeId(bytes([number]) * 16) for number in range(4))
 ALL = {A, B, C, D}

@@ -8,7 +8,7 @@ import pytest
 
 from flamenco_p2p.farm.files import FolderView
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.rules.files.shared_storage import folders_in, is_shared
+from flamenco_p2p.rules.files.transfer_mode import folders_in, is_shared
 
 ANNA, BERT, CARL = (NodeId(name * 16) for name in (b"a", b"b", b"c"))
 NEW = FolderView({ANNA: "1", BERT: "2"})

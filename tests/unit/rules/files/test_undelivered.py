@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.rules.files.undelivered import delivery_trouble
+from flamenco_p2p.rules.files.placement import delivery_trouble
 
 
 def files(delivered: int, *, online: bool, **more: str) -> dict:

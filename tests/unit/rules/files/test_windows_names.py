@@ -11,9 +11,14 @@ from hypothesis import strategies as st
 from flamenco_p2p.rules.errors.remedies import remedy_for
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.rules.files.checkout_layout import CheckoutLayout
-from flamenco_p2p.rules.files.platform_file_names import PlatformFileNames, short_result_path
-from flamenco_p2p.rules.files.transfer_mode import is_inside, local_path, portable_settings
-from flamenco_p2p.rules.files.windows_commands import for_windows, path_trouble
+from flamenco_p2p.rules.files.file_names import PlatformFileNames, short_result_path
+from flamenco_p2p.rules.files.transfer_mode import (
+    for_windows,
+    is_inside,
+    local_path,
+    path_trouble,
+    portable_settings,
+)
 from flamenco_p2p.rules.files.windows_names import (
     MAX_PATH,
     template_with_stand_ins,

@@ -20,7 +20,7 @@ from flamenco_p2p.rules.frames.overrides import (
     override_script,
     parse_overrides,
 )
-from flamenco_p2p.worker.blender.frame_requests import only_sets_up
+from flamenco_p2p.worker.commands.blender import only_sets_up
 from tests.sweeps import FEWER_EXAMPLES
 
 

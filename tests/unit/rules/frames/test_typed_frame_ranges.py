@@ -11,7 +11,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from blender_addon.core import frames as addon
-from flamenco_p2p.compiler.engine import _runtime_sources
+from flamenco_p2p.compiler.script_runner import _runtime_sources
 from flamenco_p2p.rules.frames import frame_ranges as farm
 from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from tests.sweeps import FEWER_EXAMPLES

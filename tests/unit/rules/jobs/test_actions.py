@@ -7,7 +7,7 @@ import pytest
 from flamenco_p2p.farm.errors import Unfitting
 from flamenco_p2p.farm.statuses import JobStatus as J
 from flamenco_p2p.farm.statuses import TaskStatus as T
-from flamenco_p2p.rules.jobs.actions import (
+from flamenco_p2p.rules.jobs.status import (
     JOB_ACTIONS,
     JobAction,
     TaskAction,

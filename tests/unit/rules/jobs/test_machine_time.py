@@ -6,7 +6,7 @@ import pytest
 
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_reports import MachineTime, RenderingReport, TimeUse
-from flamenco_p2p.rules.jobs.machine_time import rendering_report, split_phases
+from flamenco_p2p.rules.jobs.estimates import rendering_report, split_phases
 
 DESKS = {WorkerId(f"{number}".encode()): f"desk-{number}" for number in (1, 2, 3)}
 

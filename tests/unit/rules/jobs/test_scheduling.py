@@ -13,11 +13,7 @@ from flamenco_p2p.farm.ids import JobId, TagId, WorkerId
 from flamenco_p2p.farm.jobs import BlenderNeed, Job, JobSpec, Tally
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, Worker
-from flamenco_p2p.rules.jobs.scheduling import (
-    allowed_task_types,
-    is_schedulable,
-    job_sort_key,
-)
+from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable, job_sort_key
 
 
 def job(

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 import pytest
 
-from flamenco_p2p.rules.jobs.estimates import TaskDuration
-from flamenco_p2p.rules.jobs.stalled_tasks import (
+from flamenco_p2p.rules.jobs.estimates import (
+    TaskDuration,
     run_time_limit,
     silence_timeout,
     stalled_reason,

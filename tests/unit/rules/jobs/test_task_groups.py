@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.rules.jobs.task_groups import MAX_GROUPS, task_groups
+from flamenco_p2p.rules.jobs.job_summary import MAX_GROUPS, task_groups
 
 
 def test_many_frames_and_their_video_are_two_groups() -> None:

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.farm.jobs import Tally
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
-from flamenco_p2p.rules.jobs.task_status import (
+from flamenco_p2p.rules.jobs.status import (
     FINAL_STATUSES,
     count_by_status,
     task_states_for,

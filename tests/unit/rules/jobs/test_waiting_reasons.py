@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from flamenco_p2p.api.pages.documents import MANUAL
+from flamenco_p2p.api.pages.documentation import MANUAL
 from flamenco_p2p.farm.activity import TEST_FRAMES_READY
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.ids import JobId, TagId, TaskKey, WorkerId

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec import json
 
-from flamenco_p2p.rules.notifications.chat_format import (
+from flamenco_p2p.rules.notifications import (
     ZERO_WIDTH_SPACE,
     parse_webhook_url,
     service_for_url,

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from flamenco_p2p.farm.jobs import JobSpec
-from flamenco_p2p.rules.notifications.mail_format import (
+from flamenco_p2p.rules.notifications import (
     MailServer,
     explain_login_error,
     job_owner_address,

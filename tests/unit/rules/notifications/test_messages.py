@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.farm.journal import JournalEntry, Requester
-from flamenco_p2p.rules.notifications.chat_format import escape_html
-from flamenco_p2p.rules.notifications.messages import (
+from flamenco_p2p.rules.notifications import (
     MAX_JOBS_PER_MESSAGE,
     JobNews,
+    escape_html,
     is_quiet_time,
     notification_text,
     parse_quiet_hours,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.notifications.mqtt_address import MqttAddress, parse_mqtt_address
+from flamenco_p2p.rules.notifications import MqttAddress, parse_mqtt_address
 
 
 @pytest.mark.parametrize(

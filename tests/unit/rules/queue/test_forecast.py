@@ -8,14 +8,19 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from flamenco_p2p.farm.conditions import Link
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import JobEstimate
+from flamenco_p2p.farm.jobs import Link
 from flamenco_p2p.rules.jobs.estimates import Pace
-from flamenco_p2p.rules.queue.forecast import NO_MACHINE, WAITS, Queue, Remaining, estimate_jobs
-from flamenco_p2p.rules.queue.order import JobOrder
-from flamenco_p2p.rules.queue.playthrough import Period
-from flamenco_p2p.rules.queue.seats import QueuedJob
+from flamenco_p2p.rules.queue.forecast import (
+    NO_MACHINE,
+    WAITS,
+    Period,
+    Queue,
+    Remaining,
+    estimate_jobs,
+)
+from flamenco_p2p.rules.queue.order import JobOrder, QueuedJob
 from flamenco_p2p.rules.queue.shares import Ledger
 
 MINUTE = Pace(50, 60, 70)

@@ -13,7 +13,6 @@ from msgspec import json
 
 from flamenco_p2p import __file__ as package
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.rules.durations import MAX_DURATION_MS, format_duration, parse_duration
 from flamenco_p2p.rules.settings.farm_settings import (
     SETTINGS,
     FarmSettings,
@@ -22,8 +21,8 @@ from flamenco_p2p.rules.settings.farm_settings import (
     setting_value,
 )
 from flamenco_p2p.rules.settings.validation import SettingKind, shared_storage_problem
-from flamenco_p2p.rules.settings.variable_format import parse_variable, render_variable
-from flamenco_p2p.rules.settings.variables import DEFAULT_VARIABLES
+from flamenco_p2p.rules.settings.variables import DEFAULT_VARIABLES, parse_variable, render_variable
+from flamenco_p2p.rules.units import MAX_DURATION_MS, format_duration, parse_duration
 from tests.sweeps import FEWER_EXAMPLES
 
 DEFAULTS = FarmSettings()

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.farm.devices import DeviceNeed, RenderDevices
-from flamenco_p2p.farm.software import PortableProgram
+from flamenco_p2p.features.software.records import PortableProgram
+from flamenco_p2p.features.software.rules import best_offer, lacks_blender
 from flamenco_p2p.rules.errors.remedies import repair_kinds
-from flamenco_p2p.rules.software.blender_copies import best_offer, lacks_blender
 from tests.unit.rules.jobs.test_one_blender import DENOISER, WITHOUT_DENOISER, job, machine
 
 

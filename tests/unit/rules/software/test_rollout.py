@@ -8,11 +8,16 @@ import pytest
 
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.farm.software import Build, MachineSoftware, UpdateFailure, UpdateStep
+from flamenco_p2p.features.software.records import Build, MachineSoftware, UpdateFailure, UpdateStep
+from flamenco_p2p.features.software.rules import (
+    Wish,
+    farm_update,
+    must_stop,
+    next_machine,
+    parse_wish,
+    unmet,
+)
 from flamenco_p2p.rules.journal import describe_action
-from flamenco_p2p.rules.software.requirements import unmet
-from flamenco_p2p.rules.software.rollout import Wish, must_stop, next_machine, parse_wish
-from flamenco_p2p.rules.software.update_report import farm_update
 
 OLD, NEW = Build(id="a" * 16, version="0.9.0"), Build(id="b" * 16, version="0.10.0")
 WISH = Wish(NEW.version, NEW.id, attempt=7, proven=1)

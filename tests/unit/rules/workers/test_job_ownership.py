@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.workers.job_ownership import is_own_job, submitter_name
+from flamenco_p2p.rules.workers.machine_use import is_own_job, submitter_name
 
 TWO = {"anna", "ben"}
 

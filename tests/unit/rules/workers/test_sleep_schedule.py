@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.statuses import WorkerStatus as W
 from flamenco_p2p.farm.workers import SleepSchedule
-from flamenco_p2p.rules.workers.sleep_schedule import (
+from flamenco_p2p.rules.workers.sleep import (
     PRESETS,
     describe_current_period,
     describe_schedule,

@@ -8,7 +8,7 @@ from msgspec import structs
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus as W
 from flamenco_p2p.farm.workers import StatusRequest, Worker
-from flamenco_p2p.rules.workers.wake_on_lan import (
+from flamenco_p2p.rules.workers.sleep import (
     FORGET_AFTER_S,
     INTERVAL_S,
     MAX_CALLS,

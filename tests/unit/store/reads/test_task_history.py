@@ -13,13 +13,13 @@ from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.rules.jobs.estimates import TaskDuration
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.reads.lists import Lists
-from flamenco_p2p.store.reads.task_history import (
+from flamenco_p2p.store.reads.history import (
     MAX_NAMED_DEPENDENCIES,
     SAMPLED_SECTIONS,
     TASKS_PER_SECTION,
     TaskHistory,
 )
+from flamenco_p2p.store.reads.lists import Lists
 from tests.unit.store.in_memory_farm import FarmOnPaper
 
 T = TypeVar("T")

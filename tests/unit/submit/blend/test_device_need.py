@@ -11,8 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.farm.blender_features import CYCLES, DENOISER
-from flamenco_p2p.farm.devices import DeviceNeed
+from flamenco_p2p.farm.devices import CYCLES, DENOISER, DeviceNeed
 from flamenco_p2p.submit.blend.scan import scan_blend
 from tests.forked_blender import OPTIONS, forking
 

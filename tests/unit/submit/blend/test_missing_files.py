@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.submit.blend.findings import FileReference
-from flamenco_p2p.submit.blend.missing_files import MissingFiles
+from flamenco_p2p.submit.blend.data_blocks import FileReference
+from flamenco_p2p.submit.blend.file_finder import MissingFiles
 
 
 @pytest.mark.parametrize("former", ["/home/anna/film", "C:\\Users\\anna\\film"])

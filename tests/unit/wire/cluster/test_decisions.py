@@ -13,7 +13,6 @@ from hypothesis import strategies as st
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.completion import Completion, TaskTimes
-from flamenco_p2p.farm.conditions import ConditionsChange, Link
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.farm.files import (
@@ -33,7 +32,7 @@ from flamenco_p2p.farm.ids import (
     TagId,
     WorkerId,
 )
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobSpec
+from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, ConditionsChange, JobSpec, Link
 from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule

@@ -5,7 +5,7 @@ from __future__ import annotations
 from flamenco_p2p.farm.events import LastRendered, TaskLogged
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus
-from flamenco_p2p.wire.cluster.ephemeral_state import (
+from flamenco_p2p.wire.cluster.peer_protocol import (
     VERSION,
     EphemeralBatch,
     LeaseProgress,

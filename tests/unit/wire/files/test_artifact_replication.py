@@ -7,7 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, format_task_id, new_job_id
-from flamenco_p2p.wire.files.artifact_replication import (
+from flamenco_p2p.wire.files.artifacts import (
+    PREVIEWS,
     PreviewName,
     StoredPart,
     format_part_line,
@@ -19,7 +20,6 @@ from flamenco_p2p.wire.files.artifact_replication import (
     parse_preview_name,
     preview_part,
 )
-from flamenco_p2p.wire.files.artifact_urls import PREVIEWS
 
 JOB = JobId(new_job_id(1_700_000_000_000, bytes(10)))
 STAMPS = st.integers(0, 2**63 - 1)

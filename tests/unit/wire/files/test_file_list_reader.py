@@ -10,9 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.farm.errors import Refused, TooLarge
-from flamenco_p2p.wire.files import file_list_reader
-from flamenco_p2p.wire.files.file_list_reader import FileListReader
-from flamenco_p2p.wire.files.shaman import ShamanCheckout, ShamanFileSpec, ShamanRequirementsRequest
+from flamenco_p2p.wire.files import uploads
+from flamenco_p2p.wire.files.uploads import (
+    FileListReader,
+    ShamanCheckout,
+    ShamanFileSpec,
+    ShamanRequirementsRequest,
+)
 from flamenco_p2p.wire.json import BadBody
 from tests.sweeps import FEWER_EXAMPLES
 
@@ -111,6 +115,6 @@ def test_an_oversized_element_is_refused_before_it_fills_the_memory() -> None:
 
 
 def test_too_many_files_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(file_list_reader, "MAX_FILES", 3)
+    monkeypatch.setattr(uploads, "MAX_FILES", 3)
     with pytest.raises(TooLarge):
         read(json.dumps({"files": [{"sha": SHA, "size": 1, "path": "x"}] * 4}).encode())

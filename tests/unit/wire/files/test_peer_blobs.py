@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.wire.files.peer_blobs import count_parts, has_part, pack_parts, part_range
+from flamenco_p2p.wire.files.peers import count_parts, has_part, pack_parts, part_range
 from tests.sweeps import FEWER_EXAMPLES
 
 GIB = 1024**3

@@ -8,8 +8,8 @@ from collections.abc import AsyncIterator
 import psutil
 import pytest
 
-from flamenco_p2p.worker.blender import early_blender
-from flamenco_p2p.worker.blender.early_blender import EarlyBlender
+from flamenco_p2p.worker.blender import resident_blender
+from flamenco_p2p.worker.blender.resident_blender import EarlyBlender
 from tests.unit.worker.test_process import until
 
 WAITS = (sys.executable, "-ISc", "input()")
@@ -17,8 +17,8 @@ WAITS = (sys.executable, "-ISc", "input()")
 
 @pytest.fixture
 async def early(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[EarlyBlender]:
-    monkeypatch.setattr(early_blender, "SPARE_AFTER_S", 0)
-    monkeypatch.setattr(early_blender, "ENOUGH_MEMORY", 0)
+    monkeypatch.setattr(resident_blender, "SPARE_AFTER_S", 0)
+    monkeypatch.setattr(resident_blender, "ENOUGH_MEMORY", 0)
     early = EarlyBlender(lambda _: None, lambda _: None)
     early.want_spare(WAITS)
     await early.start_spare()
@@ -38,7 +38,7 @@ async def test_none_starts_after_one_has_waited_in_vain(
     early: EarlyBlender, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pid = early.pid
-    monkeypatch.setattr(early_blender, "UNUSED_LIMIT_S", 0)
+    monkeypatch.setattr(resident_blender, "UNUSED_LIMIT_S", 0)
     await early.start_spare()
     await until(lambda: not psutil.pid_exists(pid))
     await early.start_spare()

@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender.open_blender import OpenBlender, Setup
+from flamenco_p2p.worker.blender.resident_blender import OpenBlender, Setup
 
 pytestmark = pytest.mark.posix
 

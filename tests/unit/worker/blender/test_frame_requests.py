@@ -4,11 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.worker.blender.frame_requests import (
-    FrameRequest,
-    only_sets_up,
-    split_frame_request,
-)
+from flamenco_p2p.worker.commands.blender import FrameRequest, only_sets_up, split_frame_request
 
 KEEP_EXISTING = (
     "import bpy; r = bpy.context.scene.render; r.use_file_extension = True; "

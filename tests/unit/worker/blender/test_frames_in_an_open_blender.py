@@ -22,9 +22,9 @@ import pytest
 from msgspec import structs
 from PIL import Image, ImageChops, ImageStat
 
-from flamenco_p2p.farm.task_file_provider import TaskFolders
-from flamenco_p2p.submit.scene_questions import ADDON_CORE, READ_SCENE
-from flamenco_p2p.worker.blender import early_blender, open_blender, resident_blender
+from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.submit.submissions import ADDON_CORE, READ_SCENE
+from flamenco_p2p.worker.blender import resident_blender
 from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line
@@ -433,7 +433,7 @@ def test_blender_ends_with_the_program_that_started_it(
 async def test_a_stuck_blender_is_replaced(
     context: RecordingContext, scenes: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(open_blender, "STUCK_S", 1.5)
+    monkeypatch.setattr(resident_blender, "STUCK_S", 1.5)
     file = scenes / "sparkling" / "scene.blend"
     await run_command("blender-render", render(file, tmp_path, 1), context)
     monkeypatch.setattr(context.resident_blender._idle, "_slowest_s", 0.0)
@@ -508,7 +508,7 @@ async def test_a_blender_that_started_early_in_vain_is_closed(
         group.create_task(start_early(program, context))
     async with asyncio.timeout(30):
         await context.first_start.wait()
-        monkeypatch.setattr(early_blender, "UNUSED_LIMIT_S", 0.0)
+        monkeypatch.setattr(resident_blender, "UNUSED_LIMIT_S", 0.0)
         await start_early(program, context)  # keeps the same Blender, but not for long
         await context.first_end.wait()
     assert len(context.started) == 1

@@ -5,8 +5,7 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.worker.blender.blender_issues import Effect
-from flamenco_p2p.worker.blender.output_parser import BlenderOutput, ParsedLine
+from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect, ParsedLine
 
 READ = 'Read blend: "/p/a.blend"'
 

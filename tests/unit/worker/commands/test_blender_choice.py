@@ -13,7 +13,7 @@ from PIL import Image
 
 from flamenco_p2p.farm.devices import DeviceNeed, RenderDevices
 from flamenco_p2p.worker.commands import CommandFailed, run_command
-from flamenco_p2p.worker.commands.blender_choice import run_best_blender
+from flamenco_p2p.worker.commands.context import run_best_blender
 from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
 from tests.forked_blender import OPTIONS
 from tests.unit.worker.recording_context import RecordingContext

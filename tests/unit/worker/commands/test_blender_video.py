@@ -14,8 +14,8 @@ import pytest
 
 from flamenco_p2p.rules.frames.overrides import apply_overrides
 from flamenco_p2p.worker.commands import run_command
-from flamenco_p2p.worker.commands.blender_video import sound_runs
 from flamenco_p2p.worker.commands.context import CommandFailed
+from flamenco_p2p.worker.commands.ffmpeg import sound_runs
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS
 from tests.on_disk import files_below

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.farm.task_file_provider import TaskFolders
+from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.worker.commands import CommandFailed, file_management, run_command
 from tests.unit.worker.recording_context import RecordingContext
 

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.farm.task_file_provider import TaskFolders
-from flamenco_p2p.rules.durations import format_duration
+from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.rules.units import format_duration
 from flamenco_p2p.worker.commands import CommandFailed, run_command
-from flamenco_p2p.worker.commands.parameters import Parameters, format_value, quote
+from flamenco_p2p.worker.commands.context import Parameters, format_value, quote
 from tests.unit.worker.recording_context import RecordingContext
 
 

@@ -12,7 +12,7 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.files.artifacts.frame_looks import read_look
+from flamenco_p2p.files.artifacts.thumbnails import read_look
 from flamenco_p2p.worker.tasks.preview_uploads import (
     FramePicture,
     PreviewUploader,

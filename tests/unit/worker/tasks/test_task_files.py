@@ -13,20 +13,21 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.answers import AssignedTask, Command, ContentName
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable
-from flamenco_p2p.farm.files import Blob, OutputFile
-from flamenco_p2p.farm.ids import TaskKey, format_id, format_task_id
-from flamenco_p2p.farm.task_file_provider import (
+from flamenco_p2p.farm.files import (
+    Blob,
+    OutputFile,
     ReportProgress,
     ReturnCause,
     TaskFilesRequest,
     TaskFolders,
 )
+from flamenco_p2p.farm.ids import TaskKey, format_id, format_task_id
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
-from flamenco_p2p.transfers.shared_storage import NotShared
+from flamenco_p2p.transfers.local_task_files import NotShared
 from flamenco_p2p.wire.jobs.tasks import parse_task_update
 from flamenco_p2p.wire.json import encode
 from flamenco_p2p.worker.outbox import Outbox
-from flamenco_p2p.worker.process_registry import ProcessRegistry
+from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.tasks.preview_uploads import PreviewUploader
 from flamenco_p2p.worker.tasks.slot import Slot

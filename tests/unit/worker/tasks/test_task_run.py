@@ -18,18 +18,17 @@ from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.farm.devices import DeviceNeed, GraphicsCard, RenderDevices
 from flamenco_p2p.wire.blender_versions import BlenderNeed
-from flamenco_p2p.wire.jobs.completion_message import read_completion
+from flamenco_p2p.wire.jobs.tasks import read_completion
 from flamenco_p2p.worker import commands
-from flamenco_p2p.worker.blender.blender_issues import CARD_FAILED, CARD_TOO_SMALL, NO_CARD
 from flamenco_p2p.worker.blender.devices import device_choice
+from flamenco_p2p.worker.blender.output_parser import CARD_FAILED, CARD_TOO_SMALL, NO_CARD
 from flamenco_p2p.worker.commands import CommandContext, CommandFailed
 from flamenco_p2p.worker.outbox import Outbox
-from flamenco_p2p.worker.process_registry import ProcessRegistry
+from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
 from flamenco_p2p.worker.tasks.preview_uploads import FramePicture
 from flamenco_p2p.worker.tasks.slot import Slot
-from flamenco_p2p.worker.tasks.task_needs import required_blender
-from flamenco_p2p.worker.tasks.task_run import TaskRun
+from flamenco_p2p.worker.tasks.task_run import TaskRun, required_blender
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 
 

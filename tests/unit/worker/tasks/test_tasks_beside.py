@@ -16,10 +16,10 @@ from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.options import WorkerOptions
-from flamenco_p2p.worker.process_registry import ProcessRegistry
+from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.tasks import task_runner
-from flamenco_p2p.worker.tasks.tasks_beside import TasksBeside
+from flamenco_p2p.worker.tasks.task_runner import TasksBeside
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 from tests.unit.worker.test_loop import at_work
 

@@ -50,7 +50,7 @@ escape_braces = runpy.run_path(str(Path(__file__).with_name("scene_settings.py")
 
 
 def run_video_request(request_path: str) -> None:
-    """Make what a file requests; see `VideoRequest` in worker/commands/blender_video.py."""
+    """Make what a file requests; see `VideoRequest` in worker/commands/ffmpeg.py."""
     request = json.loads(Path(request_path).read_text(encoding="utf-8"))
     scene = bpy.data.scenes.get(request["scene"] or "") or bpy.context.scene
     if bpy.context.window is not None:

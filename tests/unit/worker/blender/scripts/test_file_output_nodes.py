@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from flamenco_p2p.farm.task_file_provider import TaskFolders
+from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS

@@ -1,1 +1,0 @@
-"""Handlers for a locked farm."""

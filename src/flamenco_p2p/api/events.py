@@ -1,0 +1,273 @@
+"""Stream the farm's events and state to pages, add-ons and scripts.
+
+The stream has server-sent events with Flamenco's topics and payloads. It has no history: after a
+lost connection, a client reads the present state and then follows the events again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Set
+from typing import Final
+
+from aiohttp import hdrs, web
+from msgspec import UNSET, UnsetType, structs
+
+from flamenco_p2p import clock
+from flamenco_p2p.api.cluster.membership import render_cluster as render_cluster
+from flamenco_p2p.api.middleware.network_access import only_looks
+from flamenco_p2p.api.operations.query_parameters import parse_number, read_task_query
+from flamenco_p2p.api.pages.farm_page import read_page
+from flamenco_p2p.api.request_context import FARM, Farm, context_of, job_in_path, read_job_id
+from flamenco_p2p.api.streaming import send_chunks, stream_json_list
+from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.event_bus import EventStream
+from flamenco_p2p.farm.events import Event
+from flamenco_p2p.farm.ids import JobId, format_id
+from flamenco_p2p.manager.state_sync import ChangeSet, event_payloads
+from flamenco_p2p.store.reads.lists import TaskQuery
+from flamenco_p2p.wire.events import News
+from flamenco_p2p.wire.farm_info import Cluster
+from flamenco_p2p.wire.json import encode
+
+EVENT_STREAM_TYPE: Final = "text/event-stream"
+ALWAYS_SENT_TOPICS = frozenset({"/lifecycle", "/status"})
+KEEP_ALIVE_S = 15.0  # proxies close a silent connection, most after a minute
+WRITE_TIMEOUT_S = 20.0
+GATHER_S = 0.05
+"""Events of this time are sent together: a frame causes several."""
+
+
+async def disable_proxy_buffering(request: web.Request, response: web.StreamResponse) -> None:
+    """Tell proxies not to buffer event streams and long polls."""
+    if (
+        response.content_type == EVENT_STREAM_TYPE
+        or "wait" in request.headers.get("Prefer", "").lower()
+    ):
+        response.headers["X-Accel-Buffering"] = "no"  # nginx
+    if response.content_type == EVENT_STREAM_TYPE:
+        # Compression would buffer, too.
+        response.headers[hdrs.CACHE_CONTROL] = "no-store, no-transform"
+
+
+async def stream_events(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/events?topics=/jobs,/jobs/{id},/tasklog/{id},/workers,…; default: all."""
+    farm = request.app[FARM]
+    requested = {topic for topic in request.query.get("topics", "").split(",") if topic}
+    topics = ALWAYS_SENT_TOPICS | requested if requested else None
+    response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: EVENT_STREAM_TYPE})
+    with farm.bus.stream() as stream:
+        # Unread events would fill the memory.
+        await send_chunks(request, response, _lines(farm, stream, topics), WRITE_TIMEOUT_S)
+    return response
+
+
+async def _lines(farm: Farm, stream: EventStream, topics: Set[str] | None) -> AsyncIterator[bytes]:
+    yield b"retry: 1000\n: hello\n\n"
+    while (batch := await _next_batch(stream)) is not None:
+        lines = b"".join(
+            b"event: %s\ndata: %s\n\n" % (message.name.encode(), message.payload)
+            for event in batch
+            for message in event_payloads(event, farm.manager.live_state)
+            if topics is None or message.topic in topics
+        )
+        yield lines or b": still here\n\n"
+
+
+async def _next_batch(stream: EventStream) -> list[Event] | None:
+    """Return the next events; empty if there are none for a while, None when the stream ends."""
+    try:
+        async with asyncio.timeout(KEEP_ALIVE_S):
+            first = await stream.next()
+    except TimeoutError:
+        return []
+    if first is None:
+        return None
+    await asyncio.sleep(GATHER_S)
+    return [first, *stream.drain()]
+
+
+# --- Stream the farm's state to a page: first all of it, then the changes.
+# The id of each event is a position in the farm's log. After a lost connection, a page continues
+# from there, on any node.
+
+MIN_INTERVAL_S: Final = 0.1
+"""The shortest time between two events; changes in between are sent together."""
+
+MANAGER_POLL_S: Final = 0.2  # how soon a new manager is noticed
+CLUSTER_POLL_S: Final = 1.0  # how soon other changes without an event are noticed
+CLUSTER_REFRESH_S: Final = 5.0
+PAGE_SIZE: Final = 1000
+NO_POSITION: Final = "none"  # a client that continues from here gets the full state
+
+
+async def stream_state(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/follow?job=…&since=…; browsers may send `since` as `Last-Event-ID`."""
+    job = read_job_id(text) if (text := request.query.get("job", "")) else None
+    since = request.query.get("since") or request.headers.get("Last-Event-ID") or ""
+    response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: EVENT_STREAM_TYPE})
+    farm = request.app[FARM]
+    # A node that forwards this request serves its own page, perhaps of another version.
+    page = "" if context_of(request).forwarded else (await asyncio.to_thread(read_page)).version
+    with farm.bus.stream() as stream:
+        state_stream = _StateStream(farm, request, stream, job, page)
+        events = state_stream.events(await state_stream.initial_event(since))
+        # Unread events would fill the memory.
+        await send_chunks(request, response, events, WRITE_TIMEOUT_S)
+    return response
+
+
+class _StateStream:
+    """The events for one client. `page`: the version of the page that it should have, or ""."""
+
+    def __init__(
+        self, farm: Farm, request: web.Request, stream: EventStream, job: JobId | None, page: str
+    ) -> None:
+        self._farm = farm
+        self._request = request
+        self._page = page
+        self._stream = stream
+        self._job = job
+        self._position = NO_POSITION
+        self._last_sent: object = None  # the state of the cluster that was last sent
+        self._checked_s = self._sent_s = 0.0
+        self._looked_ms = clock.now_ms()  # for workers that left a job
+
+    async def initial_event(self, since: str) -> bytes:
+        """Return the first event; `since`: the id of the last event that the client received."""
+        farm = self._farm
+        index = farm.cluster.replica.applied_index
+        known = parse_log_position(farm.cluster, since)
+        self._advance_position()
+        if self._position != NO_POSITION and known is not None and known <= index:
+            news = await farm.manager.state_sync.changes_since(known, self._job)
+        else:
+            news = await farm.manager.state_sync.full_state()
+        cluster = self._changed_cluster()
+        return self._format_event(
+            structs.replace(news, node=format_id(farm.node_id), page=self._page), cluster
+        )
+
+    async def events(self, first: bytes) -> AsyncIterator[bytes]:
+        """Yield the first event, and all that follow."""
+        yield first
+        while (event := await self._next_event()) is not None:
+            yield event
+
+    async def _next_event(self) -> bytes | None:
+        """Return the next event; None when the stream ends because the node stops or restarts."""
+        await asyncio.sleep(MIN_INTERVAL_S)
+        changes = ChangeSet(self._job)
+        live_state = self._farm.manager.live_state
+        while True:
+            before_ms, self._looked_ms = self._looked_ms, clock.now_ms()
+            changes.worked_on |= live_state.left_by_workers(before_ms, self._looked_ms)
+            changes.renumbered |= live_state.versions.renumbered(before_ms, self._looked_ms)
+            for event in self._stream.drain():
+                changes.add(event)
+            cluster = self._changed_cluster()
+            if changes.has_changes or cluster is not UNSET:
+                self._advance_position()
+                return self._format_event(
+                    await self._farm.manager.state_sync.render_changes(changes), cluster
+                )
+            try:
+                async with asyncio.timeout(MANAGER_POLL_S):
+                    first = await self._stream.next()
+            except TimeoutError:
+                continue
+            if first is None:
+                return None
+            changes.add(first)
+
+    def _advance_position(self) -> None:
+        """Move to the end of the applied log, if the stream had all events up to there.
+
+        In a merge, the node changes its generation first, and then its tables, without events. A
+        client that continued from a position of that time would never get the other side's changes.
+        """
+        cluster = self._farm.cluster
+        if cluster.replica.has_own_generation and not self._stream.is_ending:
+            self._position = format_log_position(cluster, cluster.replica.applied_index)
+
+    def _changed_cluster(self) -> Cluster | UnsetType:
+        """Return the state of the cluster if it has changed, or was last sent a while ago."""
+        farm, now_s = self._farm, clock.steady_s()
+        summary = (
+            farm.cluster.manager(),
+            farm.manager.housekeeping.status,
+            farm.manager.settings.now,
+        )
+        is_same_summary = isinstance(self._last_sent, tuple) and self._last_sent[0] == summary
+        if is_same_summary and now_s - self._checked_s < CLUSTER_POLL_S:
+            return UNSET
+        self._checked_s = now_s
+        cluster = render_cluster(self._request)
+        nodes = [structs.replace(node, applied=0, lag=0, seen_s=None) for node in cluster.nodes]
+        strangers = [stranger.farm for stranger in cluster.strangers]
+        state = (
+            summary,
+            nodes,
+            cluster.voters,
+            cluster.notes,
+            cluster.disconnected,
+            strangers,
+            cluster.has_provider,
+            cluster.locked,
+        )
+        if state == self._last_sent and now_s - self._sent_s < CLUSTER_REFRESH_S:
+            return UNSET
+        self._last_sent, self._sent_s = state, now_s
+        return cluster
+
+    def _format_event(self, news: News, cluster: Cluster | UnsetType) -> bytes:
+        if cluster is not UNSET:
+            manager = self._farm.manager
+            news = structs.replace(
+                news, cluster=cluster, status=manager.housekeeping.status,
+                name=self._farm.name,
+                guest=only_looks(self._request),
+            )  # fmt: skip
+        return b"id: %s\ndata: %s\n" % (self._position.encode(), encode(news))
+
+
+async def fetch_task_summaries(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/jobs/{job_id}/cells?after=…&limit=…"""
+    farm = request.app[FARM]
+    job = await farm.manager.job_control.job(job_in_path(request))
+    query = read_task_query(request.query) or TaskQuery()
+    return await stream_json_list(
+        request, "cells", _task_summaries(farm, job.id, query), job.tally.total
+    )
+
+
+async def _task_summaries(farm: Farm, job: JobId, query: TaskQuery) -> AsyncIterator[bytes]:
+    after, left = query.after, query.limit
+    while left != 0:
+        page = await farm.manager.state_sync.task_summaries(
+            job, after, min(left or PAGE_SIZE, PAGE_SIZE)
+        )
+        if not page:
+            return
+        for cell in page:
+            yield encode(cell)[:-1]
+        after = page[-1].no
+        left = None if left is None else left - len(page)
+
+
+# --- Positions in the farm's log, as text that any node understands.
+# Each event of the state stream has one. A client sends it with its next request, which is then
+# answered by a node that has at least the same changes.
+
+LOG_POSITION_HEADER: Final = "X-Farm-Known"
+
+
+def format_log_position(cluster: ClusterStatus, index: int) -> str:
+    """Return the text for an index in the log."""
+    return f"{cluster.view().generation.hex()}-{index}"
+
+
+def parse_log_position(cluster: ClusterStatus, text: str) -> int | None:
+    """Return the index; None if the text is invalid or from another generation."""
+    generation, _, index = text.rpartition("-")
+    return parse_number(index) if generation == cluster.view().generation.hex() else None

@@ -1,1 +1,0 @@
-"""Streams: events as they happen, and the state of the farm kept in sync."""

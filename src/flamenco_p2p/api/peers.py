@@ -1,0 +1,380 @@
+"""Handlers for other nodes: connections, snapshots, job files, logs and pictures."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import logging
+from collections.abc import AsyncIterator
+from concurrent.futures import Executor
+from contextlib import suppress
+from socket import SHUT_RDWR
+
+import msgspec
+from aiohttp import hdrs, web
+
+from flamenco_p2p.api.operations.query_parameters import parse_number
+from flamenco_p2p.api.request_context import (
+    FARM,
+    blob_in_path,
+    caller_of,
+    json_response,
+    read_body,
+    read_job_id,
+    read_record,
+)
+from flamenco_p2p.api.streaming import (
+    FileResponse,
+    blob_response,
+    disconnect,
+    has_range,
+    requested_range,
+    send_chunks,
+)
+from flamenco_p2p.cluster.network.relay import Relay
+from flamenco_p2p.cluster.snapshots import SnapshotStream
+from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused, Unknown
+from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.ids import NodeId, parse_id, parse_task_id
+from flamenco_p2p.features.lock.records import Role
+from flamenco_p2p.files.artifacts.store import ArtifactStore
+from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
+from flamenco_p2p.system.background import run_cancellable
+from flamenco_p2p.transfers.uploads import PIECE_BYTES, OpenFile, Uploads
+from flamenco_p2p.wire.cluster.peer_protocol import (
+    INDEX_HEADER,
+    MAX_FRAME_BYTES,
+    NODE_HEADER,
+    SHA256_HEADER,
+)
+from flamenco_p2p.wire.files.artifacts import (
+    PartChunk,
+    StoredPart,
+    format_part_line,
+    parse_part_path,
+)
+from flamenco_p2p.wire.files.peers import (
+    ExpectedScene,
+    SharedFolder,
+    decode_blob_query,
+    render_view,
+)
+
+log = logging.getLogger(__name__)
+
+CLOSE_TIMEOUT_S = 1.0
+WRITE_TIMEOUT_S = 20.0
+GENERATION_ID_BYTES = 16
+
+
+async def connect_peer(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/peer, which becomes a WebSocket"""
+    port = request.get_extra_info("peername", ("", 0))[1]
+    websocket = await _open_websocket(request)
+    transport = request.app[FARM].transport
+    await transport.accept(websocket, request.remote or "", caller_of(request).key, port)
+    return websocket
+
+
+async def relay_line(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/peer/relay/{node_id}, which becomes a WebSocket"""
+    relay, node = _relay(request), NodeId(parse_id(request.match_info["node_id"]) or b"")
+    websocket = await _open_websocket(request)
+    await relay.serve(node, websocket)
+    return websocket
+
+
+async def take_call(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/peer/call-back/{call}, which becomes a WebSocket"""
+    relay = _relay(request)
+    websocket = await _open_websocket(request)
+    await relay.take_call(request.match_info["call"], websocket)
+    return websocket
+
+
+def _relay(request: web.Request) -> Relay:
+    if caller_of(request).role is not Role.NODE:
+        raise NotAllowed("Only the nodes of a locked farm may do this.")
+    return request.app[FARM].transport.relay
+
+
+async def _open_websocket(request: web.Request) -> web.WebSocketResponse:
+    websocket = web.WebSocketResponse(
+        autoping=False, compress=False, max_msg_size=MAX_FRAME_BYTES, timeout=CLOSE_TIMEOUT_S
+    )
+    if not websocket.can_prepare(request).ok:
+        raise Refused(
+            "This address is for nodes, which connect with a WebSocket.",
+            remedy="Use the other operations of the API.",
+        )
+    await websocket.prepare(request)
+    return websocket
+
+
+async def serve_snapshot(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/peer/snapshot?gid=…&least=…"""
+    require_peer(request)
+    gid, least = _requested_snapshot(request)
+    async with request.app[FARM].snapshots.serve(gid, least) as snapshot_stream:
+        return await _send_snapshot(request, snapshot_stream)
+
+
+async def _send_snapshot(
+    request: web.Request, snapshot_stream: SnapshotStream
+) -> web.StreamResponse:
+    sha256, size = snapshot_stream.snapshot.sha256, snapshot_stream.size
+    start = _range_start(request, f'"{sha256}"', size)
+    response = web.StreamResponse(
+        status=206 if start else 200,
+        headers={
+            hdrs.CONTENT_TYPE: "application/octet-stream",
+            hdrs.CONTENT_LENGTH: str(size - start),
+            hdrs.ACCEPT_RANGES: "bytes",
+            hdrs.ETAG: f'"{sha256}"',
+            SHA256_HEADER: sha256,
+            INDEX_HEADER: str(snapshot_stream.snapshot.index),
+        },
+    )
+    if start:
+        response.headers[hdrs.CONTENT_RANGE] = f"bytes {start}-{size - 1}/{size}"
+    # Other nodes wait for their turn.
+    await send_chunks(request, response, snapshot_stream.chunks(start), WRITE_TIMEOUT_S)
+    return response
+
+
+def _range_start(request: web.Request, tag: str, size: int) -> int:
+    """Return the first requested byte. Raises 416 if the file is shorter."""
+    if request.headers.get(hdrs.IF_RANGE, tag) != tag or not has_range(request):
+        return 0
+    start = request.http_range.start or 0
+    if start < 0 or (start and start >= size):
+        raise web.HTTPRequestRangeNotSatisfiable
+    return start
+
+
+def _requested_snapshot(request: web.Request) -> tuple[bytes, int]:
+    gid, least = request.query.get("gid", ""), parse_number(request.query.get("least", "0"))
+    try:
+        raw = bytes.fromhex(gid)
+    except ValueError:
+        raw = b""
+    if len(raw) != GENERATION_ID_BYTES or least is None:
+        raise Refused("A snapshot request needs `gid`, 32 hex digits, and `least`, a number.")
+    return raw, least
+
+
+def require_peer(request: web.Request) -> None:
+    """Raise `NotAllowed` unless a connected node asks."""
+    if caller_of(request).role is Role.NODE:
+        return
+    node, farm = parse_id(request.headers.get(NODE_HEADER, "")), request.app[FARM]
+    if node is None or not farm.transport.is_peer(NodeId(node), request.remote or ""):
+        raise NotAllowed(
+            "Only nodes that are connected to this one may do this.",
+            remedy="Connect first, from the same address.",
+        )
+
+
+# --- Handlers for other nodes that download job files.
+
+_WRITE_BYTES = 256 * 1024
+
+
+async def list_available_blobs(request: web.Request) -> web.Response:
+    """POST /api/p2p/v1/peer/blobs/which"""
+    uploads, blobs = _uploads(request), await _read_blobs(request)
+    offer = msgspec.msgpack.encode(await uploads.offer(blobs))
+    return web.Response(body=offer, content_type="application/octet-stream")
+
+
+async def serve_small_blobs(request: web.Request) -> web.StreamResponse:
+    """POST /api/p2p/v1/peer/blobs/some"""
+    uploads, blobs = _uploads(request), await _read_blobs(request)
+    async with uploads.reading_batch(blobs) as chunks:
+        response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/octet-stream"})
+        # Other nodes wait for their turn.
+        await send_chunks(request, response, chunks, WRITE_TIMEOUT_S)
+    return response
+
+
+async def accept_offered_blobs(request: web.Request) -> web.StreamResponse:
+    """POST /api/p2p/v1/peer/blobs/offer?job_bytes=…"""
+    require_peer(request)
+    blobs = decode_blob_query(await read_body(request))
+    job_bytes = parse_number(request.query.get("job_bytes", ""))
+    if blobs is None or job_bytes is None:
+        raise Refused("An offer needs a list of files as its body, and `job_bytes`, a number.")
+    response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/octet-stream"})
+    await response.prepare(request)
+    try:
+        await request.app[FARM].transfers.head_start.accept(
+            blobs, job_bytes, lambda: response.write(b"\n")
+        )
+    except* (FarmError, ConnectionError) as errors:
+        log.debug("stopped downloading offered files: %r", errors.exceptions)
+        disconnect(request)
+    return response
+
+
+async def serve_blob(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/peer/blobs/{sha}/{size}"""
+    uploads = _uploads(request)
+    blob = blob_in_path(request)
+    start, stop = requested_range(request, blob.size)
+    async with uploads.reading(blob, start, stop) as open_file:
+        response = blob_response(request, blob, start, stop)
+        if request.secure:
+            await response.prepare(request)
+            if request.method != hdrs.METH_HEAD:
+                await _send_encrypted(
+                    request, response, uploads.threads, open_file, range(start, stop, PIECE_BYTES)
+                )
+            return response
+        if request.transport is not None:
+            request.transport.set_write_buffer_limits(0)  # `drain` then sends all headers
+        writer = await response.prepare(request)
+        if writer is not None and request.method != hdrs.METH_HEAD:
+            await writer.drain()
+            await _send_file(request, uploads.threads, open_file, start, stop - start)
+    return response
+
+
+async def _send_encrypted(
+    request: web.Request,
+    response: web.StreamResponse,
+    threads: Executor,
+    open_file: OpenFile,
+    pieces: range,
+) -> None:
+    """Send a part of a file through the event loop, which has the keys of the connection."""
+
+    def read(start: int) -> bytes:
+        with open_file() as file:
+            file.seek(start)
+            return file.read(min(pieces.step, pieces.stop - start))
+
+    try:
+        for start in pieces:
+            piece = await asyncio.get_running_loop().run_in_executor(threads, read, start)
+            if len(piece) < min(pieces.step, pieces.stop - start):
+                raise EOFError
+            for at in range(0, len(piece), _WRITE_BYTES):
+                async with asyncio.timeout(WRITE_TIMEOUT_S):
+                    await response.write(memoryview(piece)[at : at + _WRITE_BYTES])
+    except (OSError, EOFError, FarmError):
+        disconnect(request)
+
+
+async def _send_file(
+    request: web.Request, threads: Executor, open_file: OpenFile, start: int, size: int
+) -> None:
+    """Send a part of a file with `sendfile`, so that its bytes never pass through this program."""
+    if size == 0 or request.transport is None:
+        return
+    connection = request.transport.get_extra_info("socket")
+
+    def send() -> bool:
+        with suppress(OSError), connection.dup() as copy, open_file() as file:
+            copy.settimeout(WRITE_TIMEOUT_S)
+            return bool(copy.sendfile(file, start, size) == size)
+        return False
+
+    def abort() -> None:
+        with suppress(OSError):  # the connection may be closed already
+            connection.shutdown(SHUT_RDWR)
+
+    if not await run_cancellable(threads, send, abort):
+        disconnect(request)
+
+
+def _uploads(request: web.Request) -> Uploads:
+    require_peer(request)
+    return request.app[FARM].transfers.uploads
+
+
+async def _read_blobs(request: web.Request) -> list[Blob]:
+    if (blobs := decode_blob_query(await read_body(request))) is None:
+        raise Refused("The body is not a list of files.")
+    return blobs
+
+
+# --- Handlers for other nodes: list, download and store copies of logs and pictures.
+
+ARTIFACT_WRITE_TIMEOUT_S = 60.0  # for a page of the list; the client downloads files in between
+
+
+async def list_parts(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/peer/files?task=…, ?job=… for its pictures, ?stills=…; default: everything"""
+    pages = _pages(_artifact_replication(request).parts, request)
+    response = web.StreamResponse(headers={"Content-Type": "text/plain; charset=utf-8"})
+    lines = ("".join(map(format_part_line, page)).encode() async for page in pages)
+    await send_chunks(request, response, lines, ARTIFACT_WRITE_TIMEOUT_S)
+    return response
+
+
+def _pages(parts: ArtifactStore, request: web.Request) -> AsyncIterator[list[StoredPart]]:
+    files = parts.files
+    if (text := request.query.get("task")) is not None:
+        if (task := parse_task_id(text)) is None:
+            raise Refused("The task's id is not a UUID.")
+        return parts.one_page(functools.partial(files.log_parts, task))
+    for name, find in (("job", files.picture_parts), ("stills", files.thumbnail_parts)):
+        if (text := request.query.get(name)) is not None:
+            return parts.one_page(functools.partial(find, read_job_id(text)))
+    return _all_parts(parts)
+
+
+async def _all_parts(parts: ArtifactStore) -> AsyncIterator[list[StoredPart]]:
+    for job in await parts.jobs():
+        async for page in parts.pages(job):
+            yield page
+
+
+async def serve_part(request: web.Request) -> web.StreamResponse:
+    """GET /api/p2p/v1/peer/file?part=…"""
+    parts = _artifact_replication(request).parts
+    part = parse_part_path(request.query.get("part", ""))
+    if part is None or not await asyncio.to_thread((path := parts.files.part(part)).is_file):
+        raise Unknown("There is no such file.")
+    return FileResponse(path, headers={"Content-Type": "application/octet-stream"})
+
+
+async def receive_pieces(request: web.Request) -> web.Response:
+    """POST /api/p2p/v1/peer/files"""
+    replication = _artifact_replication(request)
+    try:
+        pieces = msgspec.msgpack.decode(await read_body(request), type=list[PartChunk])
+    except msgspec.DecodeError:
+        raise Refused("The body is not a list of file parts.") from None
+    return json_response(await replication.receive(pieces))
+
+
+def _artifact_replication(request: web.Request) -> ArtifactSync:
+    require_peer(request)
+    return request.app[FARM].artifact_replication
+
+
+# --- Handler for other nodes on which a scene is being submitted.
+
+
+async def expect_scene(request: web.Request) -> None:
+    """POST /api/p2p/v1/peer/expected-scenes"""
+    require_peer(request)
+    farm, scene = request.app[FARM], await read_record(request, ExpectedScene, "scene")
+    if (worker := farm.worker()) is not None:
+        variables = farm.manager.settings.variables
+        await worker.start_blender_early(scene.saved_by, scene.device, variables, is_own=False)
+
+
+# --- Handler for other nodes that compare their shared folders with this node's.
+
+
+async def view_shared_folder(request: web.Request) -> SharedFolder:
+    """GET /api/p2p/v1/peer/shared-folder?name=…"""
+    require_peer(request)
+    asking = NodeId(parse_id(request.headers[NODE_HEADER]) or b"")
+    storage = request.app[FARM].transfers.shared_storage
+    view = await storage.view(request.query.get("name", ""), asking)
+    if view is None:
+        raise Unknown("This machine does not have this folder.")
+    return render_view(view)

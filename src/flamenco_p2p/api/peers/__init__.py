@@ -1,1 +1,0 @@
-"""Routes that only other nodes of the farm call."""

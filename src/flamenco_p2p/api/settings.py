@@ -1,0 +1,335 @@
+"""Handlers for the farm's settings and variables, also in Flamenco's format.
+
+A variable is the setting `variables.NAME`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from aiohttp import web
+from msgspec import UNSET, convert, to_builtins
+
+from flamenco_p2p.api.local_user import is_local_user
+from flamenco_p2p.api.request_context import (
+    FARM,
+    STORAGE_CHECKS,
+    Farm,
+    json_response,
+    read_record,
+    request_id,
+)
+from flamenco_p2p.farm.errors import Unknown
+from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.rules.settings.farm_settings import SETTINGS, FarmSettings, setting_value
+from flamenco_p2p.rules.settings.flamenco_configuration import (
+    changed_settings,
+    render_configuration,
+    setting_keys_in,
+    settings_from_setup_assistant,
+)
+from flamenco_p2p.rules.settings.validation import Setting, shared_storage_problem
+from flamenco_p2p.rules.settings.variables import render_variable
+from flamenco_p2p.wire.configuration import (
+    BlenderPathCheckResult,
+    BlenderPathSource,
+    ManagerConfiguration,
+    ManagerVariable,
+    MessageTrial,
+    PathCheckInput,
+    PathCheckResult,
+    PathOnPlatforms,
+    PathPreview,
+    SettingsList,
+    SetupAssistantConfig,
+    SharedStorageLocation,
+    ShownSetting,
+    ShownVariable,
+    VariablesList,
+    VariableValue,
+)
+from flamenco_p2p.worker.programs import (
+    BlenderProgram,
+    find_programs,
+    format_version,
+    probe_blender,
+)
+
+DEFAULTS = FarmSettings()
+
+
+async def fetch_settings(request: web.Request) -> SettingsList:
+    """GET /api/p2p/v1/settings"""
+    settings = request.app[FARM].manager.settings
+    return SettingsList(
+        settings=tuple(_render_setting(setting, settings) for setting in SETTINGS.values())
+    )
+
+
+async def change_settings(request: web.Request) -> None:
+    """PATCH /api/p2p/v1/settings"""
+    changes = await read_record(request, dict[str, Any], "list of settings")
+    await request.app[FARM].manager.settings.change(changes, request_id(request))
+
+
+async def fetch_variables(request: web.Request) -> VariablesList:
+    """GET /api/p2p/v1/variables"""
+    settings = request.app[FARM].manager.settings
+    names = settings.set_variables()
+    shown = [
+        ShownVariable(
+            name=variable.name,
+            is_twoway=variable.is_twoway,
+            values=convert(
+                to_builtins(render_variable(variable).values), tuple[VariableValue, ...]
+            ),
+            is_set=variable.name in names,
+        )
+        for variable in sorted(settings.now.variables, key=lambda variable: variable.name)
+    ]
+    return VariablesList(variables=tuple(shown))
+
+
+async def preview_path(request: web.Request) -> PathOnPlatforms:
+    """POST /api/p2p/v1/variables/preview"""
+    preview = await read_record(request, PathPreview, "path")
+    table = request.app[FARM].manager.settings.variables_with_changes(preview.changes)
+    return PathOnPlatforms(
+        linux=table.translate_path("linux", preview.path),
+        windows=table.translate_path("windows", preview.path),
+        darwin=table.translate_path("darwin", preview.path),
+    )
+
+
+async def send_test_message(request: web.Request) -> MessageTrial:
+    """POST /api/p2p/v1/messages/{way}/try"""
+    if (send_test := request.app[FARM].notification_tests.get(request.match_info["way"])) is None:
+        raise Unknown("There is no such message channel.", remedy="Use `chat` or `mail`.")
+    return MessageTrial(trouble=await send_test())
+
+
+def _render_setting(setting: Setting, settings: Settings) -> ShownSetting:
+    return ShownSetting(
+        key=setting.key,
+        value=UNSET if setting.secret else setting_value(settings.now, setting.key),
+        default=setting_value(DEFAULTS, setting.key),
+        kind=setting.kind,
+        words=setting.description,
+        is_set=settings.is_set(setting.key),
+        ours=setting.is_extension,
+        secret=setting.secret,
+    )
+
+
+# --- Handlers for the farm's configuration in Flamenco's format.
+
+NOT_ALLOWED_TO_CHECK: Final = (
+    "Only this machine's user may check other folders. Set this folder if you know that all "
+    "machines can read and write it."
+)
+
+
+async def get_configuration(request: web.Request) -> ManagerConfiguration:
+    """GET /api/v3/configuration"""
+    settings = request.app[FARM].manager.settings
+    return ManagerConfiguration(
+        storage_location=settings.jobs_folder,
+        shaman_enabled=settings.now.shaman_enabled,
+        is_first_run=False,  # a farm works with its defaults
+    )
+
+
+async def check_shared_storage_path(request: web.Request) -> PathCheckResult:
+    """POST /api/v3/configuration/check/shared-storage"""
+    path = await path_in_body(request)
+    farm = request.app[FARM]
+    if cause := shared_storage_problem(path):
+        return PathCheckResult(path=path, is_usable=False, cause=cause)
+    settings = farm.manager.settings
+    known = path in (settings.storage, settings.now.shared_storage_path)
+    if not known and not is_local_user(request):
+        return PathCheckResult(path=path, is_usable=False, cause=NOT_ALLOWED_TO_CHECK)
+    cause = await request.app[STORAGE_CHECKS].why_unusable(settings.storage if known else path)
+    return PathCheckResult(
+        path=path, is_usable=not cause, cause=cause or "Files can be stored there."
+    )
+
+
+async def save_setup_assistant_config(request: web.Request) -> None:
+    """POST /api/v3/configuration/setup-assistant"""
+    chosen = await read_record(request, SetupAssistantConfig, "choice")
+    blender = chosen.blender_executable
+    changes = settings_from_setup_assistant(
+        storage=chosen.storage_location, usable=blender.is_usable, source=blender.source,
+        path=blender.path, input_=blender.input,
+    )  # fmt: skip
+    await request.app[FARM].manager.settings.change(changes, request_id(request))
+
+
+async def get_configuration_file(request: web.Request) -> dict[str, Any]:
+    """GET /api/v3/configuration/file"""
+    farm = request.app[FARM]
+    now = farm.manager.settings.now
+    return render_configuration(
+        now, farm_name=farm.farm_name, machine=_node_specific_settings(request)
+    )
+
+
+async def update_configuration_file(request: web.Request) -> None:
+    """PUT /api/v3/configuration/file"""
+    file = await read_record(request, dict[str, Any], "configuration")
+    farm = request.app[FARM]
+    settings = farm.manager.settings
+    changes = changed_settings(
+        file, settings.now, farm_name=farm.farm_name, set_variables=settings.set_variables()
+    )
+    await settings.change(
+        changes, request_id(request), reaffirmed=setting_keys_in(file) - {*changes}
+    )
+
+
+def _node_specific_settings(request: web.Request) -> dict[str, str]:
+    """Return settings that Flamenco has in its file, and each node here has for itself."""
+    address = request.transport.get_extra_info("sockname") if request.transport else None
+    return {
+        "listen": f":{address[1]}" if address else "",
+        "database": "farm.db",
+        "local_manager_storage_path": "job-files",
+    }
+
+
+async def get_variables(request: web.Request) -> dict[str, ManagerVariable]:
+    """GET /api/v3/configuration/variables/{audience}/{platform}"""
+    audience, platform = request.match_info["audience"], request.match_info["platform"]
+    visible = request.app[FARM].manager.settings.variables.values_for(audience, platform)
+    return {
+        name: ManagerVariable(value=variable.value, is_twoway=variable.is_twoway)
+        for name, variable in visible.items()
+    }
+
+
+async def get_shared_storage(request: web.Request) -> SharedStorageLocation:
+    """GET /api/v3/configuration/shared-storage/{audience}/{platform}"""
+    audience, platform = request.match_info["audience"], request.match_info["platform"]
+    settings = request.app[FARM].manager.settings
+    return SharedStorageLocation(
+        location=settings.variables.expand(
+            settings.jobs_folder, platform=platform, audience=audience
+        ),
+        audience=audience,
+        platform=platform,
+        shaman_enabled=settings.now.shaman_enabled,
+    )
+
+
+# --- Handlers that find and check Blender on this machine, for Flamenco's setup assistant.
+# Everybody may see the Blenders that this node found; only this machine's user may check others.
+
+SEARCH_TIMEOUT_S: Final = 15.0
+COMMAND: Final = "blender"
+NOT_FOUND: Final = (
+    "No Blender was found on this machine. Install one from blender.org, or add its path to "
+    "`blenders` in the node's settings file."
+)
+NOT_ALLOWED_TO_RUN: Final = (
+    "The node does not know this program, and only this machine's user may try others. Add it to "
+    "`blenders` in the node's settings file, then restart the node."
+)
+
+
+async def find_blender_exe_path(request: web.Request) -> web.Response:
+    """GET /api/v3/configuration/check/blender"""
+    return json_response(await _available_blenders(request))
+
+
+async def check_blender_exe_path(request: web.Request) -> BlenderPathCheckResult:
+    """POST /api/v3/configuration/check/blender"""
+    path_to_check = await path_in_body(request)
+    known = await _available_blenders(request)
+    for blender in known:
+        if path_to_check in ("", blender.path) or (
+            path_to_check == COMMAND and blender.source is BlenderPathSource.PATH_ENVVAR
+        ):
+            return _result(path_to_check, blender.path, blender.source, blender.cause)
+    if not path_to_check:
+        return _result(path_to_check, "", BlenderPathSource.DEFAULT, NOT_FOUND)
+    is_path = "/" in path_to_check or "\\" in path_to_check
+    source = BlenderPathSource.INPUT_PATH if is_path else BlenderPathSource.PATH_ENVVAR
+    if not is_local_user(request):
+        return _result(path_to_check, "", source, NOT_ALLOWED_TO_RUN)
+    path = await asyncio.to_thread(
+        lambda: _program_at(path_to_check) if is_path else shutil.which(path_to_check)
+    )
+    if path is None:
+        return _result(path_to_check, "", source, "There is no such program.")
+    result = await probe_blender("configured", path)
+    if isinstance(result, str):
+        return _result(path_to_check, "", source, result)
+    return _result(path_to_check, path, source, _version_text(result))
+
+
+async def path_in_body(request: web.Request) -> str:
+    """Return the path to check; empty if there is no body. Raises `Refused`."""
+    if not request.body_exists:
+        return ""
+    return (await read_record(request, PathCheckInput, "path to check")).path
+
+
+async def _available_blenders(request: web.Request) -> list[BlenderPathCheckResult]:
+    """Return the Blenders that this node found; if there are none, search for its user."""
+    blenders = await _already_found(request.app[FARM])
+    if not blenders and is_local_user(request):
+        blenders = (await find_programs()).blenders
+    on_path = await asyncio.to_thread(shutil.which, COMMAND)
+    return [_render_program(blender, on_path) for blender in blenders]
+
+
+async def _already_found(farm: Farm) -> Sequence[BlenderProgram]:
+    if (worker := farm.worker()) is None:
+        return ()
+    programs = worker.programs
+    # The search may still be running; this request must not cancel it.
+    done, _ = await asyncio.wait([programs], timeout=SEARCH_TIMEOUT_S)
+    return () if not done or programs.cancelled() else programs.result().blenders
+
+
+def _render_program(program: BlenderProgram, on_path: str | None) -> BlenderPathCheckResult:
+    path, version = program.path, _version_text(program)
+    match program.kind:
+        case "embedded":  # jobs that ask for `blender` use it
+            return _result("", COMMAND, BlenderPathSource.DEFAULT, f"{version}, embedded")
+        case "configured" | "copied":
+            return _result(path, path, BlenderPathSource.INPUT_PATH, version)
+        case "installed" if path == on_path:
+            return _result(COMMAND, path, BlenderPathSource.PATH_ENVVAR, version)
+        case "installed":
+            return _result(path, path, BlenderPathSource.SYSTEM_LOCATION, version)
+
+
+def _program_at(path: str) -> str | None:
+    """Return the Blender at a path, which may also be its folder. Blocks."""
+    location = Path(path)
+    if location.suffix == ".app":
+        location /= "Contents/MacOS"
+    if location.is_dir():
+        names = {"win32": "blender.exe", "darwin": "Blender"}
+        location /= names.get(sys.platform, COMMAND)
+    return str(location) if location.is_absolute() and location.is_file() else None
+
+
+def _version_text(program: BlenderProgram) -> str:
+    return f"Blender {format_version(program.version)}"
+
+
+def _result(
+    requested: str, path: str, source: BlenderPathSource, cause: str
+) -> BlenderPathCheckResult:
+    """Return what was found for a request; without a `path`, nothing can be used."""
+    return BlenderPathCheckResult(
+        input=requested, path=path, source=source, is_usable=bool(path), cause=cause
+    )

@@ -1,1 +1,0 @@
-"""Routes for the settings of the farm."""

@@ -1,0 +1,483 @@
+"""Gather the doctor's facts: from this machine, its firewalls and the farm's nodes.
+
+These functions block and raise nothing; what cannot be read counts as unknown. They change nothing
+and need no root.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import platform
+import re
+import secrets
+import select
+import shutil
+import socket
+import sys
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import replace
+from datetime import datetime
+from pathlib import Path
+from typing import Final, NamedTuple, TypeVar
+from urllib.parse import urlsplit
+
+import msgspec
+import psutil
+
+from flamenco_p2p import clock
+from flamenco_p2p.cli.farm_requests import AnyJson
+from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.cluster.discovery.discovery import UDP_PORT
+from flamenco_p2p.cluster.discovery.mdns import SERVICE
+from flamenco_p2p.cluster.membership.upkeep import FULL_MESH_BELOW_NODES
+from flamenco_p2p.config import load_config
+from flamenco_p2p.data_folder import read_start_options
+from flamenco_p2p.farm.errors import FarmError, Locked, Unknown, WrongNode
+from flamenco_p2p.farm.ids import NodeId, format_id
+from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
+from flamenco_p2p.rules.doctor.facts import (
+    MDNS_PORT,
+    BroadcastEcho,
+    DataDisk,
+    DoctorFacts,
+    Firewall,
+    OtherNode,
+    OwnNode,
+)
+from flamenco_p2p.rules.doctor.firewalls import (
+    iptables_drops_input,
+    nftables_drops_input,
+    read_macos_firewall,
+    read_windows_firewall,
+)
+from flamenco_p2p.rules.files.network_filesystems import network_filesystem
+from flamenco_p2p.system import networks
+from flamenco_p2p.system.disk import mounts, real_path
+from flamenco_p2p.system.errors import connection_error_text, forbids_programs
+from flamenco_p2p.system.sockets import udp_socket
+from flamenco_p2p.system.tools import answer_of, output_of, text_of, user_id
+from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, Reach
+
+
+def inspect_machine(
+    data_dir: Path, tcp_port: int, *, asks_network: bool = True
+) -> tuple[DoctorFacts, dict[NodeId, str]]:
+    """Return the facts, and the addresses of nodes that answer by mDNS; takes a few seconds.
+
+    `asks_network`: contact machines outside the farm, unless the node is set not to.
+    """
+    try:
+        interfaces = networks.interfaces()
+    except OSError:
+        interfaces = ()
+    farm_interfaces = select_interfaces(interfaces, "")
+    routes = networks.parse_default_routes(text_of("/proc/net/route").splitlines())  # only Linux
+    searches = _searches(data_dir)
+    asks_network &= searches
+    asked = farm_interfaces if asks_network else ()
+    multicast, responders = probe_multicast(asked) if asked else ((), {})
+    return DoctorFacts(
+        all_interfaces=interfaces,
+        farm_interfaces=farm_interfaces,
+        searches=searches,
+        default_interface=routes[0].interface if routes else "",
+        gateway_answers=_gateway_answers(routes) if asks_network else None,
+        multicast=multicast,
+        broadcast=probe_broadcast(asked) if asked else (),
+        firewalls=active_firewalls(tcp_port),
+        disk=_disk(data_dir),
+        tcp_port=tcp_port,
+        udp_port=UDP_PORT,
+    ), responders
+
+
+def _searches(data_dir: Path) -> bool:
+    """Return whether settings and options let the node look for others on the network."""
+    config = load_config(data_dir, os.environ, {}).config
+    options = dict(one.partition("=")[::2] for one in read_start_options(data_dir))
+    host = options.get("--host", config.host)
+    is_local = host in ("localhost", "::1") or host.startswith("127.")
+    return config.discovery and "--no-discovery" not in options and not is_local
+
+
+def may_stay_awake() -> bool | None:
+    """Return whether logind lets this user prevent sleep; None where there is no logind."""
+    if output_of("systemd-inhibit", "--list", "--no-pager") is None:
+        return None
+    return output_of("systemd-inhibit", "--what=sleep", "--mode=block", "true") is not None
+
+
+def macos_version() -> int:
+    """Return the major version of macOS; 0 on other systems."""
+    major = platform.mac_ver()[0].partition(".")[0]
+    return int(major) if major.isdecimal() else 0
+
+
+def _gateway_answers(routes: Sequence[networks.Route]) -> bool | None:
+    if not routes:
+        return None
+    nearby = networks.find_nearby_networks()  # contacts the gateways
+    known = networks.parse_arp_table(text_of("/proc/net/arp").splitlines())
+    return bool(nearby.seen) and any((route.interface, route.gateway) in known for route in routes)
+
+
+def _disk(data_dir: Path) -> DataDisk | None:
+    try:
+        existing = next(path for path in (data_dir, *data_dir.parents) if path.exists())
+        free = shutil.disk_usage(existing).free
+    except OSError:
+        return None
+    network = network_filesystem(str(real_path(data_dir)), mounts())
+    return DataDisk(
+        path=str(data_dir), free=free, network=network, noexec=forbids_programs(existing)
+    )
+
+
+# --- Gathers the doctor's facts from nodes: this machine's own, and all others of the farm.
+# Each other node is called, and asked to connect back. A node that does not answer is a fact, not
+# an error.
+
+ANSWER_TIMEOUT_S: Final = 5.0
+MAX_PEERS: Final = 50  # enough to show a problem of the network
+MAX_CONCURRENT: Final = 10
+
+T = TypeVar("T")
+
+
+class _NoAnswer(NamedTuple):
+    why: str
+    status: int = 0
+
+
+def port_of(url: str) -> int:
+    """Return the port of a node's address."""
+    return urlsplit(url).port or 80
+
+
+async def query_own_node(url: str) -> Cluster | None:
+    """Return the farm as the node at `url` sees it; None if no node answers."""
+    async with FarmClient(url) as farm:
+        answer = await _answer_or_error(farm.cluster)
+    try:
+        return None if isinstance(answer, _NoAnswer) else msgspec.convert(answer, Cluster)
+    except msgspec.ValidationError:  # another program, or a much newer one
+        return None
+
+
+async def probe_peers(
+    cluster: Cluster, facts: DoctorFacts, responders: Mapping[NodeId, str]
+) -> DoctorFacts:
+    """Call the farm's nodes, and ask them to connect back; add that to this machine's facts.
+
+    `responders`: from where nodes answered by mDNS.
+    """
+    port, addresses = facts.tcp_port, {each.address for each in facts.all_interfaces if each.up}
+    heard_at = {format_id(node): host for node, host in responders.items()}
+    online = (node for node in cluster.nodes if node.online)  # another may have had this address
+    own = next((n for n in online if port_of(n.url) == port and _is_local(n, addresses)), None)
+    others = [node for node in cluster.nodes if node is not own]
+    local = [node.name for node in others if _is_local(node, addresses) and node.online]
+    limit = asyncio.Semaphore(MAX_CONCURRENT)
+
+    async def probe(node: ClusterNode) -> OtherNode:
+        async with limit:
+            other = await _probe_peer(node, port, heard_at.get(node.id, ""))
+        is_relayed = cluster.locked and node.online and not node.url
+        return replace(other, reached=True, unreachable_reason="") if is_relayed else other
+
+    async with asyncio.TaskGroup() as group:
+        tasks = [group.create_task(probe(node)) for node in others[:MAX_PEERS]]
+        unreachable = group.create_task(_unreachable_addresses(facts.farm_interfaces, port))
+    strangers = [each.node_name for each in cluster.strangers if _host(each.url) in addresses]
+    return replace(
+        facts,
+        own_node=OwnNode(
+            name="this node" if own is None else own.name,
+            port=port,
+            version="" if own is None else own.version,
+            manager_known=cluster.manager is not None,
+            unreachable_addresses=unreachable.result(),
+            notes=cluster.notes,
+            foreign_nodes=tuple(each.node_name for each in cluster.strangers),
+            connects_to_all=len(cluster.nodes) < FULL_MESH_BELOW_NODES
+            or (own is not None and own.role == "leader"),
+        ),
+        other_nodes=tuple(task.result() for task in tasks),
+        other_local_nodes=tuple(dict.fromkeys([*local, *strangers])),
+    )
+
+
+async def _probe_peer(node: ClusterNode, port: int, heard_at: str) -> OtherNode:
+    """Call one node, compare the clocks, and ask it to connect back."""
+    if heard_at and not node.online:  # the known address may be outdated
+        its_port = port_of(node.url) if node.url else port
+        node = msgspec.structs.replace(node, url=f"http://{heard_at}:{its_port}")
+    host = _host(node.url)
+    known = OtherNode(
+        name=node.name, host=host, port=port_of(node.url), online=node.online, seen_s=node.seen_s,
+        version=node.version, multicast=bool(heard_at),
+        unreachable_reason="" if node.url else "its address is not known",
+    )  # fmt: skip
+    if not node.url:
+        return known
+    async with FarmClient(node.url, addressee=node.id) as farm:
+        started_s = clock.steady_s()
+        answer = await _answer_or_error(farm.cluster)
+        took_s = clock.steady_s() - started_s
+        if isinstance(answer, _NoAnswer):
+            if answer.status == Locked.status:  # it tells only other nodes more
+                return replace(known, reached=True)
+            has_moved = answer.status in (WrongNode.status, Unknown.status)  # or a web server
+            return replace(known, unreachable_reason=answer.why, has_moved=has_moved)
+        known = replace(known, reached=True, clock_skew_s=_clock_skew_s(answer, took_s))
+        reach_answer = await _answer_or_error(lambda: farm.reach(port))
+    try:
+        reach = msgspec.convert(reach_answer, Reach)
+    except msgspec.ValidationError:  # an older node, without this request
+        return known
+    return replace(known, can_call_back=reach.reached, call_back_error=reach.why)
+
+
+def _clock_skew_s(cluster: AnyJson, took_s: float) -> float | None:
+    """Return how far a node's clock is ahead, assuming that it was read midway through the call."""
+    try:
+        theirs = datetime.fromisoformat(cluster.get("now", ""))
+    except ValueError:
+        return None
+    return (theirs - clock.local_now()).total_seconds() + took_s / 2
+
+
+async def _unreachable_addresses(interfaces: Sequence[Interface], port: int) -> tuple[str, ...]:
+    """Return this machine's addresses at which its node does not answer."""
+    unreachable = []
+    for address in sorted(each.address for each in interfaces if not each.loopback):
+        host = f"[{address}]" if ":" in address else address
+        async with FarmClient(f"http://{host}:{port}") as farm:
+            if isinstance(await _answer_or_error(farm.version), _NoAnswer):
+                unreachable.append(address)
+    return tuple(unreachable)
+
+
+async def _answer_or_error(request: Callable[[], Awaitable[T]]) -> T | _NoAnswer:
+    """Return the answer, or the reason why there is none."""
+    try:
+        async with asyncio.timeout(ANSWER_TIMEOUT_S):
+            return await request()
+    except TimeoutError:
+        return _NoAnswer("no answer")
+    except FarmUnreachable as error:
+        return _NoAnswer(error.why)
+    except FarmError as error:
+        return _NoAnswer(str(error), error.answered if isinstance(error, FarmSaid) else 0)
+
+
+def _is_local(node: ClusterNode, addresses: set[str]) -> bool:
+    host = _host(node.url)
+    return host in addresses or host == "localhost"
+
+
+def _host(url: str) -> str:
+    return urlsplit(url).hostname or ""
+
+
+# --- Queries the firewalls of this machine; rules/doctor/firewalls interprets their answers.
+# A firewall that does not answer in time, or only to root, counts as unknown.
+
+_ACTIVE_PROFILES_COMMAND: Final = (
+    "powershell", "-NoProfile", "-Command",
+    "(New-Object -ComObject HNetCfg.FwPolicy2).CurrentProfileTypes",
+)  # fmt: skip
+_MACOS_FIREWALL_TOOL: Final = "/usr/libexec/ApplicationFirewall/socketfilterfw"
+
+
+def active_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
+    """Return the active firewalls; None if unknown."""
+    match sys.platform:
+        case "linux":
+            return _linux_firewalls(tcp_port)
+        case "win32":
+            return _windows_firewalls(tcp_port)
+        case "darwin":
+            return read_macos_firewall(
+                answer_of(_MACOS_FIREWALL_TOOL, "--getglobalstate"),
+                answer_of(_MACOS_FIREWALL_TOOL, "--listapps"),
+                _program_path(),
+            )
+        case _:
+            return None
+
+
+def _linux_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
+    active: list[Firewall] = []
+    if _ufw_is_on():
+        active.append(Firewall(kind="ufw", allows=_ufw_allows(tcp_port)))
+    if Path("/run/firewalld").exists() and "running" in answer_of("firewall-cmd", "--state"):
+        active.append(Firewall(kind="firewalld", allows=_firewalld_allows(tcp_port)))
+    if not active and user_id() != 0:
+        return None  # only root can read the rules
+    if not active:  # ufw and firewalld consist of such rules
+        rules = answer_of("nft", "list", "ruleset")
+        if nftables_drops_input(rules):
+            active.append(Firewall(kind="nftables", allows=f" dport {tcp_port} accept" in rules))
+        rules = answer_of("iptables", "-S", "INPUT")
+        if not active and iptables_drops_input(rules):
+            allows = f"--dport {tcp_port} -j ACCEPT" in rules
+            active.append(Firewall(kind="iptables", allows=allows))
+    return tuple(active)
+
+
+def _ufw_is_on() -> bool:
+    lines = text_of("/etc/ufw/ufw.conf").splitlines()
+    return any(line.replace(" ", "").lower() == "enabled=yes" for line in lines)
+
+
+def _ufw_allows(port: int) -> bool:
+    return any(
+        line.split()[:1] in ([f"{port}"], [f"{port}/tcp"]) and "ALLOW" in line
+        for line in answer_of("ufw", "status").splitlines()
+    )
+
+
+def _firewalld_allows(port: int) -> bool:
+    return answer_of("firewall-cmd", "--query-port", f"{port}/tcp").strip() == "yes"
+
+
+def _windows_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
+    """Read the registry: unlike the output of commands, it is not translated."""
+    own = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
+    domain = r"SOFTWARE\Policies\Microsoft\WindowsFirewall"  # overrides the other
+    settings = {
+        "Domain": _read_registry(rf"{own}\DomainProfile")
+        | _read_registry(rf"{domain}\DomainProfile"),
+        "Private": _read_registry(rf"{own}\StandardProfile")
+        | _read_registry(rf"{domain}\PrivateProfile"),
+        "Public": _read_registry(rf"{own}\PublicProfile")
+        | _read_registry(rf"{domain}\PublicProfile"),
+    }
+    rules = [
+        str(rule)
+        for key in (own, domain)
+        for rule in _read_registry(rf"{key}\FirewallRules").values()
+    ]
+    in_use = answer_of(*_ACTIVE_PROFILES_COMMAND).strip()
+    return read_windows_firewall(
+        settings, rules, int(in_use) if in_use.isdecimal() else 0, _program_path(), tcp_port
+    )
+
+
+def _read_registry(path: str) -> dict[str, object]:
+    """Return the values of a key, with %VARIABLES% replaced; empty if there is no such key."""
+    values: dict[str, object] = {}
+    if sys.platform == "win32":
+        import winreg
+
+        with suppress(OSError), winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, path) as key:
+            for number in range(winreg.QueryInfoKey(key)[1]):
+                name, value, _ = winreg.EnumValue(key, number)
+                text = isinstance(value, str)
+                values[name] = winreg.ExpandEnvironmentStrings(value) if text else value
+    return values
+
+
+def _program_path() -> str:
+    """Return the program that firewalls see; a virtual environment's Python only launches it."""
+    try:
+        return psutil.Process().exe() or sys.executable
+    except (psutil.Error, OSError):
+        return sys.executable
+
+
+# --- Tests whether multicast and broadcast messages of this machine come back to it.
+# Each test takes two seconds and raises nothing. Other nodes ignore the broadcast, and answer the
+# mDNS query as any other.
+
+LISTEN_S: Final = 2.0
+_MDNS_GROUP: Final = "224.0.0.251"
+_AS_RESPONDERS: Final[list[tuple[int, int, int]]] = []
+if sys.platform == "linux":
+    _AS_RESPONDERS.append((socket.SOL_SOCKET, socket.SO_REUSEPORT, 1))
+_MAX_DATAGRAM_BYTES: Final = 9000
+_ID_LABEL: Final = rb"\x20([0-9a-f]{32})"  # a label begins with its length
+_RESPONSE_FLAG: Final = 0x80  # in the third byte of an mDNS message
+
+
+def probe_multicast(
+    interfaces: Sequence[Interface],
+) -> tuple[tuple[BroadcastEcho, ...], dict[NodeId, str]]:
+    """Query all networks for nodes by mDNS; return what came back, and where nodes answered."""
+    tokens = {secrets.token_bytes(2): each for each in interfaces if not each.is_ipv6}
+    received: set[bytes] = set()
+    responders: dict[NodeId, str] = {}
+    errors: dict[Interface, str] = {}
+    with ExitStack() as stack:
+        sockets = []
+        for token, interface in tokens.items():
+            try:
+                listener = stack.enter_context(udp_socket(MDNS_PORT, *_AS_RESPONDERS))
+                own = socket.inet_aton(interface.address)
+                group = socket.inet_aton(_MDNS_GROUP)
+                listener.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, group + own)
+                listener.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, own)
+                listener.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, 255)
+                listener.sendto(_mdns_query(token), (_MDNS_GROUP, MDNS_PORT))
+                sockets.append(listener)
+            except OSError as error:
+                errors[interface] = connection_error_text(error)
+        for data, host in _listen(sockets, lambda: False):
+            received.add(data[:2])
+            if (
+                len(data) > 2
+                and data[2] & _RESPONSE_FLAG
+                and SERVICE.split(".")[0].encode() in data
+            ):
+                for label in re.findall(_ID_LABEL, data):
+                    responders[NodeId(bytes.fromhex(label.decode()))] = host
+    echoes = tuple(
+        BroadcastEcho(interface=interface, heard=token in received, error=errors.get(interface, ""))
+        for token, interface in tokens.items()
+    )
+    return echoes, responders
+
+
+def probe_broadcast(interfaces: Sequence[Interface]) -> tuple[BroadcastEcho, ...]:
+    """Send a broadcast that nodes ignore to every network, and listen for it."""
+    tokens = {secrets.token_bytes(16): interface for interface in interfaces if interface.broadcast}
+    tokens = {token: interface for token, interface in tokens.items() if not interface.loopback}
+    received: set[bytes] = set()
+    errors: dict[Interface, str] = {}
+    try:
+        with udp_socket(UDP_PORT, (socket.SOL_SOCKET, socket.SO_BROADCAST, 1)) as listener:
+            for token, interface in tokens.items():
+                try:
+                    listener.sendto(token, (interface.broadcast or "", UDP_PORT))
+                except OSError as error:
+                    errors[interface] = connection_error_text(error)
+            for data, _ in _listen([listener], lambda: received.issuperset(tokens)):
+                received.add(data)
+    except OSError as error:
+        errors = dict.fromkeys(tokens.values(), connection_error_text(error))
+    return tuple(
+        BroadcastEcho(interface=interface, heard=token in received, error=errors.get(interface, ""))
+        for token, interface in tokens.items()
+    )
+
+
+def _mdns_query(token: bytes) -> bytes:
+    """Return the mDNS query for all nodes, with `token` as its id, which responders ignore."""
+    labels = b"".join(bytes([len(part)]) + part.encode() for part in SERVICE.split("."))
+    return token + bytes.fromhex("0000 0001 0000 0000 0000") + labels + bytes.fromhex("000c 0001")
+
+
+def _listen(
+    sockets: Sequence[socket.socket], enough: Callable[[], bool]
+) -> Iterator[tuple[bytes, str]]:
+    """Yield datagrams and their senders, for two seconds or until `enough` returns True."""
+    until_s = clock.steady_s() + LISTEN_S
+    while sockets and not enough() and (left_s := until_s - clock.steady_s()) > 0:
+        for listener in select.select(sockets, (), (), left_s)[0]:
+            with suppress(OSError):
+                data, (host, _) = listener.recvfrom(_MAX_DATAGRAM_BYTES)
+                yield data, host

@@ -1,1 +1,0 @@
-"""`import` and `export`: move a farm from the folder of Flamenco's manager, and back."""

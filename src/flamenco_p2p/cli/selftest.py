@@ -1,0 +1,536 @@
+"""`flamenco-p2p selftest`: tests this machine, and writes a report without private data."""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import os
+import platform
+import re
+import shutil
+import socket
+import tempfile
+import traceback
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final, Literal
+
+import click
+import msgspec
+from msgspec import Raw
+
+from flamenco_p2p import __version__, clock
+from flamenco_p2p.bundled_files import example_scene, is_standalone
+from flamenco_p2p.cli.demo.command import picture_size
+from flamenco_p2p.cli.demo.local_farm import (
+    AnyLiveNode,
+    DemoNode,
+    ignored_interrupts,
+    require_blender,
+    stop_nodes_on_exit,
+)
+from flamenco_p2p.cli.doctor.facts import inspect_machine
+from flamenco_p2p.cli.errors import find_farm_error
+from flamenco_p2p.cli.farm_requests import AnyJson, connected_node
+from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay, TaskFailure
+from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
+from flamenco_p2p.cli.output import escape_controls, print_line, print_note
+from flamenco_p2p.cli.target import data_dir_option, target_node
+from flamenco_p2p.config import DEFAULT_PORT, PREFIX, load_config, os_name
+from flamenco_p2p.farm.cluster import Finding
+from flamenco_p2p.farm.errors import (
+    FarmError,
+    InternalError,
+    name_error,
+)
+from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.farm.text import count_noun, is_or_has
+from flamenco_p2p.features.software.copy_folder import CopyFolder
+from flamenco_p2p.files.blend_file import check_blend_file
+from flamenco_p2p.files.output_folder import find_delivered
+from flamenco_p2p.library import job_builder
+from flamenco_p2p.library.node_submission import submit_scene
+from flamenco_p2p.library.results import wait_for_results
+from flamenco_p2p.library.submission import prepare_job, submitted_id
+from flamenco_p2p.presence.person import user_name
+from flamenco_p2p.rules.doctor.checks import run_checks
+from flamenco_p2p.rules.units import size_text
+from flamenco_p2p.system.background import background
+from flamenco_p2p.system.disk import real_path
+from flamenco_p2p.system.hardware import hardware
+from flamenco_p2p.wire.jobs.submissions import SubmissionWanted
+from flamenco_p2p.worker.process import folder_of_this_process
+from flamenco_p2p.worker.programs import BlenderRequirement, Programs, find_programs
+
+
+@click.command()
+@click.option(
+    "--report",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE",
+    help="File for the report. Default: a new file in the current folder.",
+)
+@data_dir_option()
+def selftest(*, report: Path | None) -> None:
+    """Test whether this machine can render, and write a report.
+
+    A temporary node renders three frames; it is killed midway, restarts and finishes them. Then the
+    doctor checks the machine. This takes a minute or two. The report is only written to a file, for
+    you to send. The exit status is 1 if a test failed.
+    """
+    stop_nodes_on_exit()
+    with folder_of_this_process() as temporary:
+        test = SelfTest(temporary, target_node().data_dir)
+        try:
+            asyncio.run(test.run())
+        finally:  # write a partial report after Ctrl+C, too
+            _write_report(render_report(test.report, _redactions(str(temporary))), report)
+    if not test.report.passed:
+        click.get_current_context().exit(1)
+
+
+def _write_report(text: str, chosen: Path | None) -> None:
+    """Write the report to the first writable place, and print its path."""
+    for path in _report_paths(chosen):
+        try:
+            path.write_text(text, encoding="utf-8")
+        except OSError as error:
+            print_note(f"The report cannot be written to {path}: {error.strerror}.")
+        else:
+            print_line(f"The report is in {path}")
+            return
+    print_line(text)
+
+
+def _report_paths(chosen: Path | None) -> Iterator[Path]:
+    name = f"flamenco-p2p-selftest-{clock.local_now():%Y-%m-%d-%H%M%S}.txt"
+    yield (chosen or Path(name)).absolute()
+    with suppress(RuntimeError):  # this user has no home folder
+        yield Path.home() / name
+    yield Path(tempfile.gettempdir()) / name
+
+
+def _redactions(temporary: str) -> Redactions:
+    """Return the private texts of this machine, with their replacements."""
+    folders = {str(real_path(temporary)): "(temporary folder)", temporary: "(temporary folder)"}
+    with suppress(RuntimeError):
+        home = str(Path.home())
+        folders |= {str(real_path(home)): "~", home: "~"}
+    host = socket.gethostname()
+    hosts = {host: "(this machine)", host.partition(".")[0]: "(this machine)"}
+    return Redactions(folders, {**hosts, user_name(): "(user)"})
+
+
+# --- Runs the steps of `selftest`: a local node renders, is killed midway, restarts and delivers.
+# The node connects to no other. If a step fails, the steps that depend on it are skipped.
+
+FRAME_COUNT: Final = 3
+PICTURE_SIZE: Final = (448, 252)  # of the example scene
+LOG_LINES: Final = 40
+_STEP_TIMEOUT_S: Final = 600.0  # the first start of Blender from a slow disk takes minutes
+_LOG_FETCH_TIMEOUT_S: Final = 5.0
+_NAME: Final = "selftest"
+_TYPE: Final = "simple-blender-render"
+
+
+class SelfTest:
+    """Runs all steps. `report` is valid at any time, also after a cancellation."""
+
+    def __init__(self, folder: Path, data_dir: Path) -> None:
+        """`folder`: a temporary folder. `data_dir`: the data folder of this machine's own node."""
+        self.report = Report()
+        self._folder = folder
+        self._data_dir = data_dir
+        self._results = folder / "results"
+        self._blenders: tuple[str, ...] = ()
+        self._programs = Programs()
+        self._node: DemoNode | None = None
+        self._job = JobProgress("", "")
+        self._display = _RecordingDisplay()
+
+    async def run(self) -> None:
+        """Run all steps; failures are in the report."""
+        try:
+            can_render = await self._run_step("machine", self._inspect_machine)
+            starts = await self._run_step("start", self._start)
+            if can_render and starts:
+                # Each step needs the one before.
+                _ = (
+                    await self._run_step("render", self._render)
+                    and await self._run_step("restart", self._restart)
+                    and await self._run_step("results", self._check_results)
+                )
+        finally:
+            if self._node is not None:
+                with ignored_interrupts():
+                    await self._node.shut_down()
+        await self._run_step("doctor", self._ask_doctor)
+
+    async def _run_step(self, name: StepName, work: Callable[[], Awaitable[str]]) -> bool:
+        print_note(f"{STEPS[name]}?")
+        began_s = clock.steady_s()
+        passed, remedy = False, ""
+        try:
+            async with asyncio.timeout(_STEP_TIMEOUT_S):
+                message = await work()
+            passed = True
+        except asyncio.CancelledError:
+            seconds = clock.steady_s() - began_s
+            self.report.steps.append(Step(name, False, seconds, "The test was interrupted."))
+            await self._collect_logs()
+            raise
+        except TimeoutError:
+            message = (
+                f"This was not finished within {_STEP_TIMEOUT_S / 60:.0f} minutes. "
+                f"{self._display.last_notice}"
+            )
+        except Exception as error:
+            if (farm_error := find_farm_error(error)) is not None:
+                message, remedy = farm_error.problem, farm_error.remedy
+            else:
+                message = f"flamenco-p2p has an internal error ({name_error(error)})."
+                lines = "".join(traceback.format_exception(error)).splitlines()
+                self.report.logs["Traceback"] = lines
+        step = Step(name, passed, clock.steady_s() - began_s, message, remedy)
+        self.report.steps.append(step)
+        print_note(f"  {step}")
+        if not passed and name != "doctor":
+            await self._collect_logs()
+        return passed
+
+    async def _collect_logs(self) -> None:
+        """Add the logs to the report, before the temporary folder is deleted."""
+        logs = self.report.logs
+        for failure in self._display.task_failures:
+            logs[f"Log of the task {failure.task}"] = failure.log
+        if self._node is None:
+            return
+        with suppress(FarmError, TimeoutError):  # the node may be what failed
+            async with asyncio.timeout(_LOG_FETCH_TIMEOUT_S), self._target.connect() as farm:
+                for task in () if self._job.is_finished else self._job.active_tasks():
+                    lines = (await farm.task_log_tail(task.id)).splitlines()
+                    logs[f"Log of the running task {task.name}"] = lines[-LOG_LINES:]
+        logs["Output of the node"] = (await asyncio.to_thread(self._node.output_lines))[-LOG_LINES:]
+        log = self._node.data_dir / "logs" / "node.log"
+        with suppress(OSError):  # the node may have stopped before it created one
+            text = await asyncio.to_thread(log.read_text, "utf-8", "replace")
+            logs["Log of the node"] = text.splitlines()[-LOG_LINES:]
+
+    async def _inspect_machine(self) -> str:
+        facts = self.report.machine
+        facts |= await asyncio.to_thread(_program_and_system)
+        settings = await asyncio.to_thread(load_config, self._data_dir, os.environ, {})
+        copies = await asyncio.to_thread(CopyFolder(self._data_dir).blenders)
+        self._blenders = (*settings.config.blenders, *copies)
+        facts |= await asyncio.to_thread(_hardware, self._folder)
+        self._programs = await find_programs(self._blenders)
+        facts["Programs"] = " ".join(f"{each.rstrip('.')}." for each in self._programs.describe())
+        scene = await asyncio.to_thread(_scene)
+        requirement = BlenderRequirement(scene.saved_by, newer_allowed=True)
+        return f"Found Blender {await require_blender(self._programs, requirement)}."
+
+    async def _start(self) -> str:
+        settings = {f"{PREFIX}BLENDERS": os.pathsep.join(self._blenders)} if self._blenders else {}
+        self._node = await DemoNode.start(_NAME, self._folder, "--solo", settings=settings)
+        await self._node.wait_until_ready()
+        return ""
+
+    async def _render(self) -> str:
+        """Submit a job with its own files, and wait until its first frame is rendered."""
+        scene = await asyncio.to_thread(_scene)
+        request = job_builder.JobRequest(
+            file=scene.path,
+            job_type=_TYPE,
+            settings={"frames": f"1-{FRAME_COUNT}", "render_output_root": str(self._results)},
+        )
+        async with (
+            connected_node(self._target) as farm,
+            job_builder.scene_in_blender(request, scene, self._programs) as open_scene,
+        ):
+            job = await prepare_job(farm, request, scene, open_scene)
+        submission_request = SubmissionWanted(
+            blendfile=str(scene.path),
+            job=Raw(msgspec.json.encode(job)),
+            way="peer",  # so that the farm records a checksum of each result
+            output=str(self._results),
+        )
+        submission = await submit_scene(self._target, submission_request, lambda _: None)
+        self._job = JobProgress(submitted_id(submission), "The job")
+        async with background(follow(self._target, self._job, self._display)):
+            await wait_until_midway(self._job, lambda done, _: done > 0)
+        return (
+            "All frames are rendered." if self._is_completed() else "The first frame is rendered."
+        )
+
+    async def _restart(self) -> str:
+        """Kill the node with its child processes, restart it, and wait for the job's end."""
+        assert self._node is not None  # noqa: S101 -- it has rendered
+        too_late = self._is_completed()
+        await asyncio.to_thread(self._node.kill)
+        await self._node.process.wait()
+        await self._start()
+        await follow(self._target, self._job, self._display)
+        self._is_completed()
+        return "The job was completed before the kill." if too_late else "The job is completed."
+
+    async def _check_results(self) -> str:
+        """Compare the results in the folder with the farm's records."""
+        await wait_for_results(
+            self._target, self._job.id, str(self._results), self._display.notice, print_note
+        )
+        async with connected_node(self._target) as farm:
+            outputs = [one async for one in farm.job_outputs(self._job.id)]
+            remarks = (await farm.job_details(self._job.id)).get("remarks", ())
+        problems = await asyncio.to_thread(find_result_errors, self._results, outputs)
+        if problems:
+            raise InternalError(" ".join((*problems, *remarks)))
+        return (
+            f"{FRAME_COUNT} frames and a video, {size_text(sum(one['size'] for one in outputs))}."
+        )
+
+    async def _ask_doctor(self) -> str:
+        facts, _ = await asyncio.to_thread(inspect_machine, self._data_dir, DEFAULT_PORT)
+        findings = run_checks(facts)
+        # Whether this machine's own node runs does not matter here.
+        self.report.findings = [each for each in findings if each.name != "node"]
+        for finding in self.report.findings:
+            if finding.verdict == "problem":
+                raise InternalError(finding.finding, remedy=finding.remedy)
+        warnings = sum(each.verdict == "warning" for each in self.report.findings)
+        return f"{count_noun(warnings, 'warning')}." if warnings else "No warnings."
+
+    @property
+    def _target(self) -> AnyLiveNode:
+        assert self._node is not None  # noqa: S101 -- asked after its start only
+        return AnyLiveNode(self._node.data_dir, nodes=(self._node,))
+
+    def _is_completed(self) -> bool:
+        """Return whether the job is completed. Raises `InternalError` if it ended otherwise."""
+        if self._job.is_finished and self._job.status != "completed":
+            why = "".join(one.headline() for one in self._display.task_failures[-1:])
+            raise InternalError(f"The job {is_or_has(self._job.status)}. {why}".rstrip())
+        return self._job.is_finished
+
+
+class _RecordingDisplay(LineDisplay):
+    """Prints progress, and keeps what the report needs."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.task_failures: list[TaskFailure] = []
+
+    def task_failed(self, failure: TaskFailure) -> None:
+        """Print the failure; keep its log for the report."""
+        self.task_failures.append(failure)
+        print_note(failure.headline())
+
+
+def find_result_errors(folder: Path, outputs: Sequence[AnyJson]) -> list[str]:
+    """Return a sentence for each result that is missing or incomplete. Blocks.
+
+    `outputs`: the farm's records of the results.
+    """
+    newest = {one["path"]: one for one in sorted(outputs, key=lambda one: str(one["at"]))}
+    problems = [
+        f"{path} is missing, or differs from the farm's record."
+        for path, one in newest.items()
+        if not find_delivered(folder, path, Blob(one["sha"], one["size"]), os_name())
+    ]
+    frames = [folder / path for path in newest if path.endswith(".png")]
+    problems += [
+        f"{path.name} is not a complete image."
+        for path in frames
+        if picture_size(path) != PICTURE_SIZE
+    ]
+    if len(frames) != FRAME_COUNT:
+        problems.append(f"There are {len(frames)} frames instead of {FRAME_COUNT}.")
+    videos = [folder / path for path in newest if path.endswith(".mp4")]
+    problems += [
+        f"{path.name} is not a complete video." for path in videos if not is_whole_video(path)
+    ]
+    if not videos:
+        problems.append("There is no video.")
+    return problems
+
+
+def is_whole_video(path: Path) -> bool:
+    """Return whether an MP4 file is complete. Blocks."""
+    try:
+        content = path.read_bytes()
+    except OSError:
+        return False
+    parts, at = set(), 0
+    while at + 8 <= len(content):
+        length = int.from_bytes(content[at : at + 4], "big")
+        parts.add(content[at + 4 : at + 8])
+        at += max(8, length)
+    return at == len(content) and {b"ftyp", b"moov", b"mdat"} <= parts
+
+
+def _scene() -> job_builder.Scene:
+    """Return the example scene. Raises `Refused`. Blocks."""
+    return job_builder.Scene(*check_blend_file(example_scene()))
+
+
+def _program_and_system() -> dict[str, str]:
+    kind = "a download with its own Python" if is_standalone() else "a Python package"
+    return {
+        "flamenco-p2p": f"{__version__}, {kind}",
+        "Python": f"{platform.python_implementation()} {platform.python_version()}",
+        "System": platform.platform(),
+    }
+
+
+def _hardware(folder: Path) -> dict[str, str]:
+    machine = hardware(folder)
+    cards = [
+        f"{card.name} ({size_text(card.memory_bytes)})" if card.memory_bytes else card.name
+        for card in machine.graphics
+    ]
+    return {
+        "System": f"{machine.system}, {platform.platform()}",
+        "Processor": f"{machine.processor}, {machine.cores} cores",
+        "Memory": size_text(machine.memory_bytes),
+        "Free disk": f"{size_text(shutil.disk_usage(folder).free)} for temporary files",
+        "Graphics": ", ".join(cards) or "none found",
+    }
+
+
+# --- Renders the report of `selftest` as Markdown, without private data. Does no I/O.
+
+StepName = Literal["machine", "start", "render", "restart", "results", "doctor"]
+
+STEPS: Final[Mapping[StepName, str]] = {
+    "machine": "This machine has the programs to render",
+    "start": "A node starts",
+    "render": "The node renders",
+    "restart": "The node finishes a job after being killed",
+    "results": "The frames and the video are complete",
+    "doctor": "Other machines can be found from here",
+}
+"""The steps of the test, in order."""
+
+_GENERIC_NAMES: Final = frozenset(
+    {"admin", "administrator", "blender", "localhost", "node", "render", "root", "user"}
+)
+"""Common names of users and machines; they identify nobody, and the report uses these words."""
+
+_HOME_FOLDERS: Final = re.compile(r"(?i)(?:\b[a-z]:)?[\\/]+(?:users|home)[\\/]+[^\\/\s:\"'”]+")
+_SECRET: Final = re.compile(r"(?i)(?<![0-9a-z])[0-9a-f]{32,}(?![0-9a-z])")
+_IPV4: Final = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\d)")
+_COLON_ADDRESSES: Final = re.compile(
+    r"(?i)(?<![\w:.])[0-9a-f]{0,4}(?::[0-9a-f]{0,4}){2,7}(?![\w:])"
+)
+_MAC_ADDRESS: Final = re.compile(r"(?i)[0-9a-f]{2}(:[0-9a-f]{2}){5}")
+
+_REDACTION_NOTE: Final = (
+    "This report leaves out the names of this user and machine, home folders (~), network "
+    "addresses and possible keys."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """The outcome of one of `STEPS`; `remedy` says what to do if it failed."""
+
+    name: StepName
+    passed: bool
+    seconds: float
+    message: str
+    remedy: str = ""
+
+    def __str__(self) -> str:
+        """Return the outcome as one line."""
+        verdict = "passed" if self.passed else "failed"
+        text = f"{self.message} {self.remedy}".strip()
+        return f"{verdict}: {STEPS[self.name]} ({self.seconds:.1f} s). {text}".rstrip()
+
+
+@dataclass(slots=True)
+class Report:
+    """The results so far. `logs`: the last lines of each log, by title."""
+
+    machine: dict[str, str] = field(default_factory=dict)
+    steps: list[Step] = field(default_factory=list)
+    findings: Sequence[Finding] = ()
+    logs: dict[str, Sequence[str]] = field(default_factory=dict)
+
+    @property
+    def passed(self) -> bool:
+        """Whether all steps were run and passed."""
+        return len(self.steps) == len(STEPS) and all(step.passed for step in self.steps)
+
+
+@dataclass(frozen=True, slots=True)
+class Redactions:
+    """Private folders and names, with their replacements."""
+
+    folders: Mapping[str, str]
+    names: Mapping[str, str]
+
+
+def render_report(report: Report, private: Redactions) -> str:
+    """Return the whole report."""
+    return "\n".join(redact(escape_controls(line), private) for line in _lines(report)) + "\n"
+
+
+def _lines(report: Report) -> Iterator[str]:
+    yield "# Selftest of flamenco-p2p: " + ("passed" if report.passed else "failed")
+    yield ""
+    done = {step.name: step for step in report.steps}
+    for name, title in STEPS.items():
+        yield f"- {done.get(name, f'not run: {title}.')}"
+    yield from ("", "## This machine", "")
+    for label, value in report.machine.items():
+        yield f"- {label}: {value}"
+    if report.findings:
+        yield from ("", "## Findings of the doctor", "")
+    for finding in report.findings:
+        remedy = f" → {finding.remedy}" if finding.remedy else ""
+        yield f"- {finding.verdict}: {finding.name}: {finding.finding}{remedy}"
+    for heading, lines in report.logs.items():
+        yield from ("", f"## {heading}", "")
+        yield from (f"    {line}" for line in lines)
+    yield from ("", _REDACTION_NOTE)
+
+
+def redact(text: str, private: Redactions) -> str:
+    """Replace the private parts of a text."""
+    for folder in _longest_first(private.folders):
+        text = _path_pattern(folder).sub(_literal_replacement(private.folders[folder]), text)
+    text = _HOME_FOLDERS.sub("~", text)
+    for name in _longest_first(private.names):
+        if name.lower() not in _GENERIC_NAMES:
+            word = rf"(?i)(?<![^\W_]){re.escape(name)}(?![^\W_])"
+            text = re.sub(word, _literal_replacement(private.names[name]), text)
+    text = _SECRET.sub("(key)", text)
+    return _COLON_ADDRESSES.sub(_redact_address, _IPV4.sub(_redact_address, text))
+
+
+def _longest_first(texts: Iterable[str]) -> list[str]:
+    return sorted((text for text in texts if text.strip("\\/")), key=len, reverse=True)
+
+
+def _literal_replacement(text: str) -> Callable[[re.Match[str]], str]:
+    """Return a replacement for `re.sub` that takes backslashes literally."""
+    return lambda _: text
+
+
+def _path_pattern(folder: str) -> re.Pattern[str]:
+    """Return a pattern for a folder, with either slash, also doubled as in JSON."""
+    slash = r"[\\/]+"
+    written = slash.join(re.escape(part) for part in re.split(slash, folder.rstrip("\\/")))
+    return re.compile(rf"(?i)(?<!\w){written}(?![\w-])")
+
+
+def _redact_address(match: re.Match[str]) -> str:
+    """Replace an address, unless it is a loopback or unspecified one."""
+    if _MAC_ADDRESS.fullmatch(match[0]):
+        return "(address)"
+    try:
+        address = ipaddress.ip_address(match[0])
+    except ValueError:  # a time of day, for example
+        return match[0]
+    return match[0] if address.is_loopback or address.is_unspecified else "(address)"

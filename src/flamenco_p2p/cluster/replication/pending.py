@@ -1,0 +1,341 @@
+"""What waits for the consensus core or the disk: proposals, messages and reads.
+
+A batch is one log entry and needs one fsync. While one batch is written the next one gathers.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final, NamedTuple, Protocol
+
+import msgspec
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm import decisions as d
+from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.decisions import Applied
+from flamenco_p2p.farm.errors import (
+    FarmError,
+    NotManager,
+    TemporarilyUnavailable,
+    TooLarge,
+    unexpected,
+)
+from flamenco_p2p.farm.ids import NodeId, RequestId
+from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
+from flamenco_p2p.raft import effects as e
+from flamenco_p2p.raft import messages as m
+from flamenco_p2p.raft.effects import Propose, Proposed
+from flamenco_p2p.raft.types import Entry, EntryKind, MemberId
+from flamenco_p2p.store.farm_state import DecisionResult
+from flamenco_p2p.wire.cluster.decisions import encode_batch, encode_decision
+
+MAX_IN_BATCH = 500
+MAX_BATCH_BYTES = 200 * 1024
+MAX_DECISION_BYTES = 768 * 1024  # alone in a batch, it still fits a message between nodes
+MAX_QUEUED = 20_000
+PROPOSAL_TIMEOUT_S = 10.0
+
+SETUP_DECISIONS: Final = (
+    d.CreateFarm, d.AdmitNode, d.AddTrustedNetwork, d.RegisterWorker, d.SignOnWorker,
+    d.SetWorkerStatus,
+    d.SignOffWorker, jd.HandBackTasks, d.ForgetRequests, d.CheckConsistency,
+    d.RaiseLevel,
+)  # fmt: skip
+"""Decisions that leave a farm unused: it may still join any other farm by itself."""
+
+Answer = asyncio.Future[Applied]
+
+
+class _PendingProposal(NamedTuple):
+    decision: d.AnyDecision
+    request: RequestId | None
+    answer: Answer
+    requester: Requester | None
+
+
+class _AppendedBatch(NamedTuple):
+    gid: bytes
+    term: int
+    batch: list[_PendingProposal]
+
+
+class Proposals:
+    """The decisions that this node proposes while it manages the farm."""
+
+    def __init__(
+        self,
+        node: NodeId,
+        hybrid_clock: clock.HybridClock,
+        *,
+        propose: Callable[[Propose], None],
+        can_propose: Callable[[], bool],
+    ) -> None:
+        """`propose` calls `on_proposed` before it returns. `can_propose`: whether to try now."""
+        self._node = node
+        self._hybrid_clock = hybrid_clock
+        self._propose = propose
+        self._can_propose = can_propose
+        self._queue: deque[_PendingProposal] = deque()
+        self._ticket = 0
+        self._sent: dict[int, list[_PendingProposal]] = {}
+        self._appended: dict[int, _AppendedBatch] = {}
+        self._delayed: list[tuple[_PendingProposal, DecisionResult]] | None = None
+        self._sending_scheduled = self._refused = False
+
+    # --- proposing
+
+    async def propose(self, decision: d.AnyDecision, request: RequestId | None) -> Applied:
+        """Propose a decision and return its result.
+
+        Raises `TemporarilyUnavailable` if too many decisions wait, or this one waits too long.
+        """
+        answer: Answer = asyncio.get_running_loop().create_future()
+        self.enqueue(decision, request, answer)
+        self.schedule_sending()
+        try:
+            async with asyncio.timeout(PROPOSAL_TIMEOUT_S):
+                return await answer
+        except TimeoutError:
+            raise TemporarilyUnavailable(
+                "The farm's machines did not save this change in time; a disk may be very slow.",
+                remedy="The change may still happen. Check in a moment.",
+            ) from None
+
+    def enqueue(self, decision: d.AnyDecision, request: RequestId | None, answer: Answer) -> None:
+        """Queue a decision. Raises `TemporarilyUnavailable` if too many are waiting."""
+        if len(self._queue) >= MAX_QUEUED:
+            raise TemporarilyUnavailable(
+                "There are more changes at present than this machine's disk can save.",
+                remedy="Try again in a moment; nothing accepted is lost.",
+            )
+        self._queue.append(_PendingProposal(decision, request, answer, CURRENT_REQUESTER.get()))
+
+    def schedule_sending(self) -> None:
+        """Propose the queued decisions soon, because it may be possible now."""
+        if self._queue and not self._sending_scheduled:
+            self._sending_scheduled = True
+            asyncio.get_running_loop().call_soon(self._send_queued)
+
+    def _send_queued(self) -> None:
+        """Propose the queued decisions while this is possible.
+
+        A batch that is refused, because too many are uncommitted, is retried after the next commit.
+        """
+        self._sending_scheduled = self._refused = False
+        while (
+            self._queue
+            and self._can_propose()
+            and not self._refused
+            and (proposal := self.next_batch()) is not None
+        ):
+            self._propose(proposal)
+
+    def next_batch(self) -> Propose | None:
+        """Return the next queued decisions as one log entry, ready to be proposed."""
+        batch: list[_PendingProposal] = []
+        parts: list[msgspec.Raw] = []
+        size = 0
+        while self._queue and len(batch) < MAX_IN_BATCH:
+            if (part := self._encode(self._queue[0])) is None:
+                self._queue.popleft()
+                continue
+            size += len(part)
+            if batch and size > MAX_BATCH_BYTES:
+                break
+            batch.append(self._queue.popleft())
+            parts.append(part)
+        if not batch:
+            return None
+        is_setup = all(isinstance(pending.decision, SETUP_DECISIONS) for pending in batch)
+        self._ticket += 1
+        self._sent[self._ticket] = batch
+        payload = encode_batch(self._node, parts)
+        return Propose(self._ticket, EntryKind.SETUP if is_setup else EntryKind.WORK, payload)
+
+    def _encode(self, pending: _PendingProposal) -> msgspec.Raw | None:
+        """Return a decision as stored in the log; None if it is invalid or nobody waits for it."""
+        if pending.answer.done():
+            return None
+        envelope = d.Envelope(
+            self._hybrid_clock.stamp(), pending.decision, pending.request, pending.requester,
+            self._hybrid_clock.ahead_ms(),
+        )  # fmt: skip
+        try:
+            part = encode_decision(envelope)
+        except Exception as error:  # whatever it is, only this decision fails
+            pending.answer.set_exception(_encoding_failed(error))
+            return None
+        if len(part) > MAX_DECISION_BYTES:
+            pending.answer.set_exception(_too_large(len(part)))
+            return None
+        return part
+
+    def on_proposed(self, proposed: Proposed) -> bool:
+        """Record a batch's place in the log; queue it again and return False if it was refused."""
+        batch = self._sent.pop(proposed.ticket)
+        self._refused = not proposed.index
+        if proposed.index:
+            self._appended[proposed.index] = _AppendedBatch(
+                proposed.generation_id, proposed.term, batch
+            )
+        else:
+            self._queue.extendleft(reversed(batch))
+        return not self._refused
+
+    # --- results
+
+    def on_applied(
+        self, entries: Sequence[Entry], outcomes: dict[int, list[DecisionResult]]
+    ) -> None:
+        """Answer the requests whose decisions were applied."""
+        for entry in entries:
+            if (appended := self._appended.pop(entry.index, None)) is None:
+                continue
+            if (appended.gid, appended.term) != (entry.generation_id, entry.term):
+                _fail(appended.batch, NotManager)
+                continue
+            for pending, outcome in zip(appended.batch, outcomes[entry.index], strict=True):
+                if self._delayed is None:
+                    _answer(pending.answer, outcome)
+                else:
+                    self._delayed.append((pending, outcome))
+
+    def delay_answers(self, *, enabled: bool) -> None:
+        """Delay answers while only this node has the newest changes and others are near."""
+        if enabled:
+            self._delayed = self._delayed or []
+            return
+        delayed, self._delayed = self._delayed or [], None
+        for pending, outcome in delayed:
+            _answer(pending.answer, outcome)
+
+    def fail_all(self, error: Callable[[], FarmError] = NotManager) -> None:
+        """Fail all pending proposals, because their outcome is unknown here."""
+        batches = [[*self._queue], *self._sent.values()]
+        batches += [appended.batch for appended in self._appended.values()]
+        batches.append([pending for pending, _ in self._delayed or ()])
+        self._queue.clear()
+        self._appended.clear()
+        if self._delayed is not None:
+            self._delayed = []
+        for batch in batches:
+            _fail(batch, error)
+
+
+def _answer(answer: Answer, outcome: DecisionResult) -> None:
+    if answer.done():
+        return
+    if outcome.refusal is not None:
+        answer.set_exception(outcome.refusal)
+    else:
+        answer.set_result(Applied(outcome.index, outcome.assignment))
+
+
+def _fail(batch: Iterable[_PendingProposal], error: Callable[[], FarmError]) -> None:
+    for pending in batch:
+        if not pending.answer.done():
+            pending.answer.set_exception(error())
+
+
+def _encoding_failed(error: Exception) -> FarmError:
+    problem = unexpected("This change could not be saved; nothing else is lost", error)
+    problem.__cause__ = error
+    return problem
+
+
+def _too_large(size: int) -> FarmError:
+    return TooLarge(
+        f"This change has {size // 1024} KiB, which is too large.",
+        remedy=f"Make it smaller than {MAX_DECISION_BYTES // 1024} KiB.",
+    )
+
+
+# --- Consensus messages to other nodes; each waits until everything that it claims is durable.
+
+
+class RaftMessageSender(Protocol):
+    """Sends messages, which may be lost."""
+
+    def send(self, node: NodeId, data: bytes, *, droppable: bool) -> None:
+        """Send to a node."""
+
+    def broadcast(self, data: bytes, but: frozenset[NodeId]) -> None:
+        """Send to all other reachable nodes."""
+
+
+class PendingMessages:
+    """The messages that wait for the disk."""
+
+    def __init__(self, sender: RaftMessageSender) -> None:
+        self._sender = sender
+        self._requested_token = self._persisted_token = 0
+        self._held: list[e.Send] = []
+        self._member_id: MemberId | None = None
+
+    def on_write_requested(self, write: e.Persist | e.InstallSnapshot) -> None:
+        """Record a write; tokens only grow."""
+        self._requested_token = write.token
+        if write.hard_state is not None:
+            self._member_id = write.hard_state.member_id
+
+    def on_persisted(self, token: int) -> None:
+        """Send the messages that waited for writes up to this token.
+
+        Drop messages of an earlier member id of this node: it may have ended with this write.
+        """
+        self._persisted_token = token
+        held, self._held = self._held, []
+        for send in held:
+            if self._member_id in (None, send.envelope.sender):
+                self.send(send)
+
+    @property
+    def all_persisted(self) -> bool:
+        """Whether all requested writes are durable."""
+        return self._persisted_token >= self._requested_token
+
+    def send(self, send: e.Send) -> None:
+        """Send a message to one node, once everything that it claims is durable."""
+        if send.after > self._persisted_token:
+            self._held.append(send)
+            return
+        droppable = isinstance(send.envelope.body, m.AppendEntries | m.SnapshotOffer | m.RowChunk)
+        self._sender.send(send.to, m.encode(send.envelope), droppable=droppable)
+
+    def broadcast(self, broadcast: e.Broadcast) -> None:
+        """Send a message to all nodes at once; it claims nothing durable."""
+        self._sender.broadcast(m.encode(broadcast.envelope), broadcast.but)
+
+
+# --- Requests that wait for an answer of the consensus core.
+
+
+class PendingReads:
+    """Requests to the core that are answered later, if ever."""
+
+    def __init__(self) -> None:
+        self._last = 0
+        self._pending: dict[int, asyncio.Future[int]] = {}
+
+    async def ask(self, send_request: Callable[[int], None], timeout_s: float) -> int | None:
+        """Send a request with a ticket; return the answer, or None if it is 0 or too late."""
+        self._last += 1
+        ticket = self._last
+        answer = self._pending[ticket] = asyncio.get_running_loop().create_future()
+        try:
+            send_request(ticket)
+            async with asyncio.timeout(timeout_s):
+                return await answer or None
+        except TimeoutError:
+            return None
+        finally:
+            del self._pending[ticket]
+
+    def answer(self, ticket: int, value: int) -> None:
+        """Answer the request with this ticket, if it still waits."""
+        future = self._pending.get(ticket)
+        if future is not None and not future.done():
+            future.set_result(value)

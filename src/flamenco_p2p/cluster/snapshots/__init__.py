@@ -1,1 +1,0 @@
-"""Snapshots of the farm's tables, for members that are far behind."""

@@ -1,0 +1,120 @@
+"""Blender's add-on as a zip file for every Blender since 3.1.
+
+Older versions of Blender accept a zip with one folder that has `bl_info`. Newer ones also accept an
+extension's manifest in this folder. So there is only one file, and nobody can choose the wrong one.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import os
+import tomllib
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path
+from typing import Any, Final
+
+from msgspec import Struct
+
+from flamenco_p2p import __version__
+from flamenco_p2p.bundled_files import bundled_folder
+
+FOLDER: Final = "flamenco_p2p_addon"
+"""The add-on's name in older Blenders. The program's own package may be installed beside `bpy`."""
+
+ORIGIN_FILE: Final = "core/origin.json"
+_SHARED: Final = {
+    "core/frame_grammar.py": "rules/frames/frame_grammar.py",
+    "core/node_search.py": "system/node_search.py",
+    "core/output_mark.py": "files/output_mark.py",
+    "core/windows_names.py": "rules/files/windows_names.py",
+    "ui/range_merging.py": "worker/blender/scripts/range_merging.py",
+}
+"""Files of the add-on that only import a module of the program, which replaces them."""
+_MANIFEST: Final = "blender_manifest.toml"
+_SOURCE_VERSION_PLACEHOLDER: Final = "0.1.0"
+"""The version in the source. The archive gets the program's, so that Blender offers updates."""
+_DATE: Final = (2026, 1, 1, 0, 0, 0)  # for all files, so that the same source makes the same bytes
+
+
+class Archive(Struct, frozen=True):
+    """The zip file and its manifest."""
+
+    name: str
+    content: bytes
+    manifest: dict[str, Any]
+
+    @property
+    def oldest_extension(self) -> str:
+        """The first Blender that accepts it as an extension."""
+        return str(self.manifest["blender_version_min"])
+
+    def repository_index(self) -> dict[str, Any]:
+        """Return the listing of a repository with only this add-on. `archive_url` is relative."""
+        entry = {
+            **self.manifest,
+            "archive_url": f"./{self.name}",
+            "archive_size": len(self.content),
+            "archive_hash": f"sha256:{hashlib.sha256(self.content).hexdigest()}",
+        }
+        return {"version": "v1", "blocklist": [], "data": [entry]}
+
+
+@lru_cache(maxsize=8)
+def addon_archive(data_dir: str = "", url: str = "") -> Archive:
+    """Return the add-on of this program. Blocks briefly at the first call.
+
+    `data_dir`, `url`: of the node from which people get it, so that the add-on finds that one.
+    """
+    import zipfile
+
+    source = bundled_folder("blender_addon")
+    manifest = tomllib.loads(_with_version(source / _MANIFEST))
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
+        for path in _files(source):
+            name = path.relative_to(source).as_posix()
+            entry = zipfile.ZipInfo(f"{FOLDER}/{name}", _DATE)
+            entry.compress_type = zipfile.ZIP_DEFLATED
+            entry.external_attr = 0o644 << 16
+            content = Path(__file__).parents[1] / _SHARED[name] if name in _SHARED else path
+            archive.writestr(entry, _with_version(content))
+        if data_dir or url:
+            entry = zipfile.ZipInfo(f"{FOLDER}/{ORIGIN_FILE}", _DATE)
+            entry.external_attr = 0o644 << 16
+            archive.writestr(entry, json.dumps({"data_dir": data_dir, "url": url}))
+    name = f"{manifest['id']}-{manifest['version']}.zip"
+    return Archive(name, buffer.getvalue(), manifest)
+
+
+def is_installed() -> bool:
+    """Return whether one of this user's Blenders has the add-on in a usual place. Blocks."""
+    home = Path(os.path.expanduser("~"))  # noqa: PTH111 -- there may be no home folder
+    folders = (
+        Path(os.environ.get("XDG_CONFIG_HOME") or home / ".config", "blender"),
+        home / ".var/app/org.blender.Blender/config/blender",
+        home / "Library/Application Support/Blender",
+        Path(os.environ.get("APPDATA") or home, "Blender Foundation/Blender"),
+    )
+    places = (f"*/scripts/addons/{FOLDER}", "*/extensions/*/flamenco_p2p")
+    with suppress(OSError):
+        return any(any(folder.glob(place)) for folder in folders for place in places)
+    return False
+
+
+def _with_version(path: Path) -> str:
+    text = path.read_text(encoding="utf-8").replace(
+        f'"{_SOURCE_VERSION_PLACEHOLDER}"', f'"{__version__}"'
+    )
+    old, new = (
+        f"({', '.join(one.split('.'))})" for one in (_SOURCE_VERSION_PLACEHOLDER, __version__)
+    )
+    return text.replace(old, new)
+
+
+def _files(source: Path) -> Iterator[Path]:
+    paths = (path for path in source.rglob("*") if path.suffix in (".py", ".toml"))
+    return iter(sorted(path for path in paths if "__pycache__" not in path.parts))

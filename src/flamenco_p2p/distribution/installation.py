@@ -1,0 +1,163 @@
+"""What the download for Linux installs in the user's home folder: program, command, menu entry.
+
+The download's start script only unpacks the program; this module does the rest. Windows has an
+installer instead.
+"""
+
+from __future__ import annotations
+
+import shutil
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import psutil
+from msgspec import Struct
+
+from flamenco_p2p.bundled_files import bundled_file, standalone_folder
+from flamenco_p2p.rules.files.network_filesystems import network_filesystem
+from flamenco_p2p.system.disk import mounts, replace
+from flamenco_p2p.system.tools import runs_on
+
+NAME: Final = "flamenco-p2p"
+_ENTRY: Final = """\
+[Desktop Entry]
+Type=Application
+Name=Render Farm
+Comment=Make this computer part of a Blender render farm
+Exec={command}
+Icon={icon}
+Categories=Graphics;3DGraphics;
+"""
+
+
+class Installation(Struct, frozen=True):
+    """An installation. `program`: the folder of the running version. All methods block."""
+
+    program: Path
+    home: Path
+
+    @property
+    def versions(self) -> Path:
+        """The folder with all unpacked versions."""
+        return self.program.parent
+
+    @property
+    def command(self) -> Path:
+        """The link that makes `flamenco-p2p` a command in the user's terminals."""
+        return self.home / ".local" / "bin" / NAME
+
+    @property
+    def menu_entry(self) -> Path:
+        """The entry in the desktop's menu."""
+        return self.versions.parents[1] / "applications" / f"{NAME}.desktop"
+
+    @property
+    def lasting_command(self) -> Path:
+        """The link, which leads to the newest version; the program if the link is another's."""
+        return self.command if self._is_own_command() else self.program / "bin" / NAME
+
+    def update(self) -> None:
+        """Add missing files, and remove versions that are not in use. Raises `OSError`."""
+        start = self.program / "bin" / NAME
+        if self._is_own_command() or not self.command.exists():
+            self.command.parent.mkdir(parents=True, exist_ok=True)
+            part = self.command.with_name(f".{NAME}.part")
+            part.unlink(missing_ok=True)
+            part.symlink_to(start)
+            replace(part, self.command)
+        self.menu_entry.parent.mkdir(parents=True, exist_ok=True)
+        self.menu_entry.write_text(
+            _ENTRY.format(
+                command=desktop_command((str(start), "--open")),
+                icon=bundled_file("icons/favicon.png"),
+            ),
+            encoding="utf-8",
+        )
+        for unused in self._unused_versions():
+            shutil.rmtree(unused, ignore_errors=True)
+
+    def installed_paths(self) -> list[Path]:
+        """Return all installed files and folders."""
+        own = [self.command] if self._is_own_command() else []
+        return [*own, *(path for path in (self.menu_entry, self.versions) if path.exists())]
+
+    def remove(self) -> None:
+        """Remove the installation. Raises `OSError`."""
+        for path in self.installed_paths():
+            if path.is_dir():
+                shutil.rmtree(path)
+            else:
+                path.unlink()
+        with suppress(OSError):  # fails if it still contains a node's data
+            self.versions.parent.rmdir()
+
+    def _is_own_command(self) -> bool:
+        """Return whether the command belongs to this installation."""
+        return self.command.is_symlink() and self.versions in self.command.readlink().parents
+
+    def _unused_versions(self) -> Iterator[Path]:
+        if network_filesystem(str(self.versions), mounts()) is not None:
+            return  # another machine may be running one of them
+        running = {Path(one.info["exe"] or "/") for one in psutil.process_iter(["exe"])}
+        for folder in self.versions.iterdir():
+            being_unpacked = folder.suffix[1:].isdecimal() and psutil.pid_exists(
+                int(folder.suffix[1:])
+            )
+            is_used = any(folder in program.parents for program in running)
+            if folder != self.program and not being_unpacked and not is_used:
+                yield folder
+
+
+def installation() -> Installation | None:
+    """Return the running program's installation, if it is a download that unpacked itself."""
+    folder = standalone_folder()
+    if not runs_on("linux") or folder is None or folder.parent.name != "program":
+        return None
+    return Installation(folder, Path.home())
+
+
+def setup_files() -> list[Path]:
+    """Return the downloads that the running program came from, for other machines."""
+    folder = standalone_folder()
+    return [] if folder is None else sorted(folder.glob(f"{NAME}-*-*-*"))
+
+
+def desktop_command(command: Sequence[str]) -> str:
+    """Return a command as the line `Exec` of desktop entries needs it."""
+    if "%" in command[0]:  # GLib looks for the program before it turns "%%" into "%"
+        command = ("/bin/sh", "-c", 'exec "$0" "$@"', *command)
+    return " ".join(map(_desktop_word, command))
+
+
+def _desktop_word(text: str) -> str:
+    """Return a word of a command as desktop entries need it, with special characters escaped."""
+    for character in '\\"`$':
+        text = text.replace(character, f"\\{character}")
+    return '"' + text.replace("\\", "\\\\").replace("%", "%%") + '"'
+
+
+def program_command() -> tuple[str, ...]:
+    """Return the command that starts this program."""
+    packed = getattr(sys, "frozen", False)
+    return (sys.executable,) if packed else (sys.executable, "-P", "-m", "flamenco_p2p.cli")
+
+
+def download_command() -> Path | None:
+    """Return the script that starts this program, if it is a download for Linux or macOS."""
+    if (download := installation()) is not None:
+        return download.lasting_command
+    folder = standalone_folder()
+    if sys.platform == "darwin" and folder is not None:
+        return folder.parent / "MacOS" / NAME
+    return None
+
+
+def lasting_command() -> tuple[str, ...]:
+    """Return a command that starts this program, also after an update of it. Raises `OSError`."""
+    if (download := installation()) is not None:
+        download.update()  # it may not have run as a node yet
+    script = download_command()
+    return program_command() if script is None else (str(script),)

@@ -1,0 +1,178 @@
+"""`flamenco-p2p hooks`: lists, adds and deletes the commands and addresses that get events."""
+
+from __future__ import annotations
+
+import math
+import secrets
+from pathlib import Path
+
+import click
+import msgspec
+
+from flamenco_p2p.cli.farm_requests import call_farm, farm_options, find_node
+from flamenco_p2p.cli.output import print_json, print_line, print_result
+from flamenco_p2p.cli.tables import print_table
+from flamenco_p2p.cli.target import TargetNode, local_node_token, node_options, target_node
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.data_folder import read_node_id
+from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.features.hooks.executables import (
+    HookCommand,
+    check_interpreted_script,
+    find_program,
+    load_command,
+    save_command,
+)
+from flamenco_p2p.features.hooks.records import DEFAULT_EVENTS, Hook, HookEvent
+from flamenco_p2p.features.hooks.rules import check_hook, check_name
+from flamenco_p2p.rules.units import parse_duration
+
+timeout_option = click.option(
+    "--timeout",
+    metavar="TIME",
+    help="A try fails after this time. Default: 30s for an address, 10m for a command.",
+)
+header_option = click.option(
+    "--header", "headers", multiple=True, metavar="'NAME: VALUE'", help="Send this header, too."
+)
+
+
+@click.group(invoke_without_command=True)
+@farm_options
+@click.pass_context
+def hooks(context: click.Context, /, *, as_json: bool) -> None:
+    """List, add or delete hooks: commands or addresses for events.
+
+    A hook gets each event as JSON, and is tried again until it succeeds.
+    """
+    if context.invoked_subcommand is not None:
+        return
+    listed = call_farm(FarmClient.hooks)
+    if as_json:
+        print_json({"hooks": listed})
+        return
+    rows = [
+        (one["name"], one["host"] or "a command", one["machine"] or "the manager",
+         ", ".join(one["events"]), str(one["waiting"]))
+        for one in listed
+    ]  # fmt: skip
+    no_hooks = "There are no hooks. Add one: flamenco-p2p hooks add NAME ADDRESS"
+    print_table(("hook", "to", "on", "events", "waiting"), rows, no_hooks)
+    for one in listed:
+        if one["trouble"]:
+            print_line(f"{one['name']}: {one['trouble']}")
+
+
+@hooks.command()
+@click.argument("name")
+@click.argument("receiver", nargs=-1, required=True, metavar="ADDRESS | -- COMMAND…")
+@click.option(
+    "--event",
+    "events",
+    multiple=True,
+    type=click.Choice([event.value for event in HookEvent]),
+    help=f"An event to send; may be repeated. Default: {', '.join(DEFAULT_EVENTS)}.",
+)
+@click.option(
+    "--on", "machine", metavar="MACHINE", help="Send from this machine. Default: the manager."
+)
+@header_option
+@timeout_option
+@farm_options
+def add(
+    *,
+    name: str,
+    receiver: tuple[str, ...],
+    events: tuple[str, ...],
+    machine: str | None,
+    headers: tuple[str, ...],
+    timeout: str | None,
+    as_json: bool,
+) -> None:
+    """Send events to ADDRESS, or run COMMAND for them on this machine.
+
+    ADDRESS gets a POST with JSON. COMMAND gets the JSON as its input, and runs in the present
+    folder. A hook with the same NAME is replaced, and its waiting events go to the new one.
+    """
+    hook = hook_for(check_name(name), receiver, machine=machine, headers=headers, timeout=timeout)
+    chosen = tuple(dict.fromkeys(map(HookEvent, events))) or DEFAULT_EVENTS
+    hook = msgspec.structs.replace(hook, events=chosen)
+    call_farm(FarmClient.save_hook, name, msgspec.to_builtins(hook))
+    saved = next((one for one in call_farm(FarmClient.hooks) if one["name"] == name), {})
+    place = saved.get("machine") or "whichever machine is the manager"
+    text = f"The hook “{name}” gets {', '.join(hook.events)}, on {place}."
+    print_result(saved, text, as_json=as_json)
+
+
+def hook_for(
+    name: str,
+    receiver: tuple[str, ...],
+    *,
+    machine: str | None,
+    headers: tuple[str, ...],
+    timeout: str | None,
+) -> Hook:
+    """Return the hook for an address, or for a command, which this stores. Raises `Refused`."""
+    node = "" if machine is None else call_farm(find_node, machine)["id"]
+    hook = Hook(node=node, headers=dict(map(_header, headers)), timeout_s=_seconds(timeout))
+    if len(receiver) == 1 and "://" in receiver[0] and " " not in receiver[0]:
+        return check_hook(msgspec.structs.replace(hook, address=receiver[0]))
+    return _with_command(hook, name, receiver, target_node())
+
+
+def _with_command(hook: Hook, name: str, argv: tuple[str, ...], target: TargetNode) -> Hook:
+    """Store a command on this machine; return the hook that refers to it."""
+    own = read_node_id(target.data_dir) if local_node_token(target) else ""
+    if not own or hook.node not in ("", own):
+        raise Refused(
+            "A command can only be added on the machine that runs it.",
+            remedy="Start a node there, and add the command as its user.",
+        )
+    if hook.headers:
+        raise Refused("Headers are only for addresses.", remedy="Leave out --header.")
+    program = find_program(argv[0])
+    check_interpreted_script(argv)
+    # A replaced command keeps its id, so the hook is never without one.
+    known = load_command(target.data_dir, name)
+    id_ = secrets.token_hex(16) if known is None else known.id
+    hook = check_hook(msgspec.structs.replace(hook, node=own, command_id=id_))
+    try:
+        save_command(target.data_dir, name, HookCommand(id_, (program, *argv[1:]), str(Path.cwd())))
+    except (OSError, UnicodeError) as error:
+        raise Refused(f"The command cannot be stored in {target.data_dir}: {error}.") from None
+    return hook
+
+
+def _header(text: str) -> tuple[str, str]:
+    name, colon, value = text.partition(":")
+    if not colon:
+        raise Refused("A header lacks its value.", remedy="Write --header 'Name: value'.")
+    return name.strip(), value.strip()
+
+
+def _seconds(text: str | None) -> int:
+    try:
+        return 0 if text is None else math.ceil(parse_duration(text) / 1000)
+    except ValueError as error:
+        raise Refused(f"--timeout: {error}.", remedy="Write 10m, for example.") from None
+
+
+@hooks.command()
+@click.argument("name")
+@node_options
+def delete(*, name: str) -> None:
+    """Delete the hook NAME; its waiting events are not sent."""
+    call_farm(FarmClient.delete_hook, name)
+    print_line(f"The hook “{name}” is deleted.")
+
+
+@hooks.command()
+@click.argument("name")
+@node_options
+def skip(*, name: str) -> None:
+    """Leave out the events at which the hook NAME fails.
+
+    Later ones follow then.
+    """
+    call_farm(FarmClient.skip_hook_events, name)
+    print_line(f"The hook “{name}” goes on with the next events.")

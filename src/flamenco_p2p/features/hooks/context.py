@@ -1,0 +1,34 @@
+"""What hooks and the provider need of their node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.store.local.output_folders import OutputFolders
+from flamenco_p2p.store.reads.farm import FarmReads
+
+if TYPE_CHECKING:
+    from flamenco_p2p.worker.process import ProcessRegistry
+
+
+class HookContext(Struct, frozen=True, kw_only=True):
+    """What hooks need of their node.
+
+    `url`: its address on this machine; `public_url`: that of the farm for other machines.
+    `commands`: those of hooks and the provider that run.
+    """
+
+    node: NodeId
+    data_dir: Path
+    reads: FarmReads
+    settings: Settings
+    output_folders: Callable[[], OutputFolders]
+    url: Callable[[], str]
+    public_url: Callable[[], str]
+    commands: ProcessRegistry

@@ -1,0 +1,139 @@
+"""Stores hooks and their progress. `integrations/hooks` runs them."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from functools import partial
+from typing import Final
+from urllib.parse import urlsplit
+
+import msgspec
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.decisions import ChangeSettings, SaveHookProgress
+from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
+from flamenco_p2p.farm.ids import RequestId, format_id, parse_id
+from flamenco_p2p.features.hooks import rules
+from flamenco_p2p.features.hooks.records import HOOK_PREFIX, Hook, HookProgress
+from flamenco_p2p.features.hooks.wire import HookReport, ShownHook
+from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.manager.jobs.control import OlderMembers
+from flamenco_p2p.store.database import FAIR_FAILURES
+from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.hooks import log_state, next_events, stored_progress
+
+MAX_HOOKS: Final = 50
+_LEVEL_WAIT_S: Final = 5.0
+_LEVEL_POLL_S: Final = 0.05
+_MAX_COUNTED: Final = 1000
+_MAX_CLOCK_ERROR_MS: Final = 24 * 3_600_000
+
+
+class Hooks(ManagerPart):
+    """Carries out requests about hooks."""
+
+    def all(self) -> dict[str, Hook]:
+        """Return the hooks by name."""
+        return rules.parse_hooks(self._settings.stored_below(HOOK_PREFIX))
+
+    async def save(self, name: str, hook: Hook, request: RequestId) -> None:
+        """Add a hook for the events from now on, or replace one, which keeps its waiting events."""
+        name, hook, known = rules.check_name(name), rules.check_hook(hook), self.all()
+        await require_level(self._reads)
+        if hook.node and hook.node not in {format_id(node.id) for node in self._nodes()}:
+            raise Refused("The farm has no such machine.", remedy="See `flamenco-p2p nodes`.")
+        if name not in known and len(known) >= MAX_HOOKS:
+            raise Refused(f"A farm can have {MAX_HOOKS} hooks.", remedy="Delete one first.")
+        stored = await self._reads.ask(partial(stored_progress, hook=name))
+        if name not in known or stored is None:
+            log = await self._reads.ask(log_state)
+            progress = HookProgress(
+                serial=0 if stored is None else stored[1].serial + 1, scanned=log.applied,
+                lineage=log.lineage, since_ms=clock.now_ms() - _MAX_CLOCK_ERROR_MS,
+            )  # fmt: skip
+            await self._proposer.propose(SaveHookProgress(hook=name, progress=_text(progress)))
+        values: dict[str, str | None] = {HOOK_PREFIX + name: _text(hook)}
+        await self._proposer.propose(ChangeSettings(values=values), request=request)
+
+    async def delete(self, name: str, request: RequestId) -> None:
+        """Delete a hook; its waiting events are not delivered."""
+        if not await self._reads.knows_request(request):
+            self._require(name)
+        values: dict[str, str | None] = {HOOK_PREFIX + name: None}
+        await self._proposer.propose(ChangeSettings(values=values), request=request)
+
+    async def skip(self, name: str, request: RequestId) -> None:
+        """Leave out the events at which a hook fails."""
+        self._require(name)
+        if await self._reads.knows_request(request):
+            return
+        stored = await self._reads.ask(partial(stored_progress, hook=name))
+        if stored is None or not stored[1].trouble:
+            raise Conflict(f"The hook “{name}” does not fail at any event.")
+        progress = _text(rules.with_skipped(stored[1]))
+        await self._proposer.propose(
+            SaveHookProgress(hook=name, progress=progress), request=request
+        )
+
+    async def report(self, name: str, report: HookReport) -> None:
+        """Store a hook's progress. Raises `Conflict` if it has gone on elsewhere."""
+        self._require(name)
+        try:
+            msgspec.json.decode(report.progress, type=HookProgress)
+            previous = bytes.fromhex(report.previous)
+        except (msgspec.DecodeError, ValueError) as error:
+            raise Refused(f"The hook's progress is invalid: {error}.") from None
+        await self._proposer.propose(
+            SaveHookProgress(
+                hook=name, progress=report.progress, previous=previous,
+                job=parse_id(report.job) or b"", note=report.note,
+            )
+        )  # fmt: skip
+
+    async def shown(self) -> list[ShownHook]:
+        """Return all hooks with their state."""
+        nodes, shown = {format_id(node.id): node for node in self._nodes()}, []
+        for name, hook in self.all().items():
+            waiting, trouble = await self._reads.ask(partial(_state, name, hook, clock.now_ms()))
+            node = nodes.get(hook.node)
+            if hook.node and node is None:
+                trouble = "Its machine has left the farm. Add it again, on another one."
+            elif node is not None and not node.online:
+                trouble = f"{node.name} cannot be reached."
+            shown.append(
+                ShownHook(
+                    name=name, events=hook.events, host=urlsplit(hook.address).hostname or "",
+                    machine=hook.node if node is None else node.name, waiting=waiting,
+                    trouble=trouble,
+                )
+            )  # fmt: skip
+        return shown
+
+    def _require(self, name: str) -> None:
+        if self._settings.stored(HOOK_PREFIX + name) is None:
+            raise Unknown(
+                f"There is no hook “{name[:50]}”.", remedy="List them with `flamenco-p2p hooks`."
+            )
+
+
+async def require_level(reads: FarmReads) -> None:
+    """Raise `OlderMembers`, unless the farm is only too new to have raised its level."""
+    until_s = clock.steady_s() + _LEVEL_WAIT_S
+    while await reads.level() < FAIR_FAILURES:
+        if clock.steady_s() > until_s:
+            raise OlderMembers("Update them first.")
+        await asyncio.sleep(_LEVEL_POLL_S)
+
+
+def _state(name: str, hook: Hook, now_ms: int, db: sqlite3.Connection) -> tuple[int, str]:
+    """Return the number of waiting events, and the trouble."""
+    if (stored := stored_progress(db, name)) is None:
+        return 0, "Its progress is lost. Add it again."
+    progress = rules.in_lineage(stored[1], log_state(db).lineage, now_ms)
+    found = next_events(db, progress, hook.events, _MAX_COUNTED)
+    return sum(map(len, found.values())), progress.trouble
+
+
+def _text(record: Hook | HookProgress) -> str:
+    return msgspec.json.encode(record).decode()

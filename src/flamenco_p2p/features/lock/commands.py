@@ -1,0 +1,342 @@
+"""`lock`, `unlock`, `access`, `admit`, `invite`, `join`, `remove` and `links`: a locked farm."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from typing import Final
+
+import click
+
+from flamenco_p2p import clock
+from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options, yes_option
+from flamenco_p2p.cli.output import ago, confirm, print_json, print_line, print_note, short_id
+from flamenco_p2p.cli.tables import print_table
+from flamenco_p2p.cli.target import node_options
+from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable
+from flamenco_p2p.farm.text import normalize_name
+
+_JOIN_WAIT_S: Final = 60.0
+_POLL_S: Final = 0.25
+_PLAIN_LINK: Final = "Whoever has it, or records the traffic of this network, can use it."
+
+
+@click.command()
+@yes_option
+@node_options
+def lock(*, yes: bool) -> None:
+    """Lock the farm: only its machines, and people with a link, can use it.
+
+    It first lists the machines that stay in. New ones are let in with `admit` or `invite`.
+    """
+    state = _access()
+    if state["locked"]:
+        print_line("The farm is locked already. `flamenco-p2p access` shows who is let in.")
+        return
+    _print_machines(state)
+    for effect in state["effects"]:
+        print_line(effect)
+    if not yes and not any(one["outdated"] for one in state["machines"]):
+        confirm("Lock the farm?")
+    seen = None if yes else [one["id"] for one in state["machines"]]
+    link = call_farm(FarmClient.lock, seen)["link"]
+    print_line("The farm is locked.")
+    if link is not None:
+        print_line(f"This computer is not one of its machines. Its link: --manager {link['url']}")
+
+
+@click.command()
+@yes_option
+@node_options
+def unlock(*, yes: bool) -> None:
+    """Unlock the farm: everybody on its network can use it again."""
+    if not _access()["locked"]:
+        print_line("The farm is not locked.")
+        return
+    confirm("Let everybody on the network run programs on all machines? All links end.", yes=yes)
+    call_farm(FarmClient.unlock)
+    print_line("The farm is unlocked.")
+
+
+@click.command()
+@farm_options
+def access(*, as_json: bool) -> None:
+    """Show whether the farm is locked, who is let in, and who asks to be."""
+    state = call_farm(FarmClient.access)
+    if as_json:
+        print_json(state)
+    elif not state["locked"]:
+        print_line("The farm is open to everybody on its network. Lock it: flamenco-p2p lock")
+    elif state["role"] != "everything":
+        print_line(f"The farm is locked. This link has the role “{state['role']}”.")
+    else:
+        print_line("The farm is locked.")
+        _print_machines(state)
+        _print_links(state)
+        for one in state["requests"]:
+            print_line(f"{_applicant(one)} asks to join: flamenco-p2p admit {short_id(one['id'])}")
+
+
+@click.command()
+@click.argument("machine", metavar="[MACHINE]", required=False)
+@click.option("--decline", is_flag=True, help="Decline its request instead.")
+@yes_option
+@node_options
+def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
+    """Let in MACHINE, which asks to join the locked farm.
+
+    MACHINE is its name or fingerprint. It can be left out if only one asks.
+    """
+    state = _locked_access()
+    while state.get("more_requests") and not _matches(machine, state["requests"]):
+        time.sleep(_POLL_S)
+        state = _locked_access()
+    requests = state["requests"]
+    if not requests:
+        raise Refused(
+            "No machine asks to join.",
+            remedy="Start flamenco-p2p there, or get a code for it: `flamenco-p2p invite`.",
+        )
+    one = _find(machine, requests, "machine that asks to join", _applicant)
+    if decline:
+        call_farm(FarmClient.decline, one["id"])
+        print_line(f"“{one['name']}” stays out.")
+        return
+    for old in state["machines"]:
+        if old["name"] == one["name"]:
+            print_line(
+                f"{_machine(old)} is let in already. If the new one replaces it, remove the old "
+                f"key: flamenco-p2p remove {short_id(old['id'])}"
+            )
+    confirm(f"Admit {_applicant(one)}?", yes=yes)
+    call_farm(FarmClient.admit, one["id"])
+    print_line(f"“{one['name']}” is admitted.")
+
+
+@click.command()
+@click.option(
+    "--outside", is_flag=True, help="The machine is far away, as in a VPN: it never votes."
+)
+@farm_options
+def invite(*, outside: bool, as_json: bool) -> None:
+    """Make a code with which one machine can join the locked farm."""
+    code = call_farm(FarmClient.create_code, outside=outside)
+    if as_json:
+        print_json(code)
+        return
+    print_line(
+        f"The code {code['code']} lets one machine in, within {code['valid_s'] // 60} minutes."
+    )
+    print_line("Start flamenco-p2p there, and enter the code on its page, or run:")
+    print_line(f"  flamenco-p2p join {code['code']} {code['address']}")
+    if outside:
+        print_line(
+            f"{code['address']} is the address on the farm's network. Replace it with the one that "
+            "the machine can reach: in the VPN, or the public one with the forwarded port."
+        )
+    elif not code["nearby"]:
+        print_line("The address is needed: nobody finds this node (--solo, --no-discovery).")
+
+
+@click.command()
+@click.argument("code", metavar="CODE")
+@click.argument("address", metavar="[HOST[:PORT]]", default="")
+@node_options
+def join(*, code: str, address: str) -> None:
+    """Let this machine join a locked farm with CODE, from `invite`.
+
+    Its node must be running. HOST is any machine of the farm; on its network, it can be left out.
+    """
+    name, until_s = _send_code(code, address), clock.steady_s() + _JOIN_WAIT_S
+    while clock.steady_s() < until_s:
+        if _has_joined():
+            print_line(f"This machine has joined the farm “{name}”.")
+            print_note("Its jobs have come along. The settings and hooks are now the farm's.")
+            return
+        time.sleep(_POLL_S)
+    raise TemporarilyUnavailable(
+        f"The farm “{name}” has admitted this machine, but its data has not arrived yet.",
+        remedy="The node keeps trying. `flamenco-p2p doctor` shows which machines it cannot reach.",
+    )
+
+
+def _send_code(code: str, address: str) -> str:
+    """Return the farm's name. A machine that was removed first restarts with a new key."""
+    until_s: float | None = None
+    while True:
+        try:
+            return call_farm(FarmClient.join, code, address)
+        except FarmError as error:
+            if isinstance(error, FarmSaid):
+                if error.answered != TemporarilyUnavailable.status:
+                    raise
+                if until_s is None:
+                    print_note("This machine was removed from the farm, and gets a new key.")
+                    until_s = clock.steady_s() + _JOIN_WAIT_S
+            if until_s is None or clock.steady_s() > until_s:
+                raise
+        time.sleep(4 * _POLL_S)
+
+
+def _has_joined() -> bool:
+    try:
+        cluster = call_farm(FarmClient.cluster)
+        admitted = call_farm(FarmClient.access)["machines"]
+    except FarmError:
+        return False
+    roles = [node["role"] for node in cluster["nodes"] if node["online"]]
+    is_one_farm = len(admitted) > 1 and len(roles) > 1
+    return cluster["manager"] is not None and is_one_farm and "guest" not in roles
+
+
+@click.command()
+@click.argument("machine", metavar="MACHINE")
+@yes_option
+@node_options
+def remove(*, machine: str, yes: bool) -> None:
+    """Remove MACHINE from the locked farm, at once and for good.
+
+    MACHINE is its name or fingerprint, or one of Flamenco's workers. Its frames are requeued.
+    """
+    state = _locked_access()
+    one = _find(machine, [*state["machines"], *state["workers"]], "admitted machine", _machine)
+    confirm(f"Remove {_machine(one)} for good?", yes=yes)
+    if "node" not in one:
+        call_farm(FarmClient.delete_worker, one["id"])
+        print_line(f"“{one['name']}” is removed. If it has a link, revoke that, too.")
+        return
+    call_farm(FarmClient.remove_machine, one["id"])
+    print_line(f"“{one['name']}” is removed.")
+    print_line("It keeps what it has seen. Change the passwords for mail, chat and MQTT, if any.")
+
+
+@click.group(invoke_without_command=True)
+@farm_options
+@click.pass_context
+def links(context: click.Context, *, as_json: bool) -> None:
+    """List, add or revoke the links of the locked farm."""
+    if context.invoked_subcommand is None:
+        state = _locked_access()
+        if as_json:
+            print_json(state["links"])
+        else:
+            _print_links(state)
+
+
+@links.command()
+@click.argument("name", metavar="NAME")
+@click.option(
+    "--role", type=click.Choice(["look", "submit", "everything"]), default="look",
+    help="What it allows. Default: look.",
+)  # fmt: skip
+@farm_options
+def add(*, name: str, role: str, as_json: bool) -> None:
+    """Make a link for the person or program NAME.
+
+    It is the farm's address for a browser, for --manager, for scripts and for Blender's add-ons.
+    """
+    before = call_farm(FarmClient.access)["links"]
+    link = call_farm(FarmClient.add_link, name, role)
+    if as_json:
+        print_json(link)
+        return
+    print_line(link["url"])
+    print_note(f"This link has the role “{role}”, and is shown only now. {_PLAIN_LINK}")
+    for old in before:
+        if old["name"] == normalize_name(name):
+            print_note(
+                f"An older link “{old['name']}” still works, with the role “{old['role']}”. "
+                f"To end it: flamenco-p2p links revoke {short_id(old['id'])}"
+            )
+
+
+@links.command()
+@click.argument("name", metavar="NAME")
+@node_options
+def revoke(*, name: str) -> None:
+    """Revoke the link with this NAME or id, at once."""
+    link = _find(name, _locked_access()["links"], "link", lambda one: f"“{one['name']}”")
+    call_farm(FarmClient.revoke_link, link["id"])
+    print_line(f"The link “{link['name']}” is revoked.")
+
+
+def _access() -> AnyJson:
+    """Return who is let in. Raises `Refused` unless the caller may change that."""
+    state = call_farm(FarmClient.access)
+    if state["role"] != "everything":
+        raise Refused(
+            f"That needs the role “everything”, not “{state['role']}”.",
+            remedy="Run the command on a machine of the farm.",
+        )
+    return state
+
+
+def _locked_access() -> AnyJson:
+    state = _access()
+    if not state["locked"]:
+        raise Refused(
+            "This farm is not locked, so everybody on its network is let in.",
+            remedy="To lock it, run `flamenco-p2p lock`.",
+        )
+    return state
+
+
+def _find(
+    text: str | None, candidates: Sequence[AnyJson], noun: str, label: Callable[[AnyJson], str]
+) -> AnyJson:
+    """Return the one with this name, fingerprint or beginning of an id. Raises `Refused`."""
+    matches = _matches(text, candidates)
+    if len(matches) == 1:
+        return matches[0]
+    if not matches:
+        raise Refused(f"There is no {noun} “{text}”.", remedy="See `flamenco-p2p access`.")
+    listed = ", ".join(f"{short_id(one['id'])}: {label(one)}" for one in matches)
+    raise Refused(f"There are several: {listed}.", remedy="Give the id of one.")
+
+
+def _matches(text: str | None, candidates: Sequence[AnyJson]) -> list[AnyJson]:
+    if text is None:
+        return [*candidates]
+    names = {normalize_name(text), text.upper()}
+    named = [one for one in candidates if names & {one["name"], one.get("fingerprint") or None}]
+    return named or [one for one in candidates if len(text) > 3 and one["id"].startswith(text)]
+
+
+def _applicant(one: AnyJson) -> str:
+    details = (one.get("fingerprint") or "Flamenco's worker", one.get("address"))
+    return f"“{one['name']}” ({', '.join(filter(None, details))})"
+
+
+def _machine(one: AnyJson) -> str:
+    if "node" not in one:
+        return _applicant(one)
+    return f"“{one['name']}” ({one['fingerprint']}, {_state_of(one)})"
+
+
+def _state_of(one: AnyJson) -> str:
+    if one["outdated"]:
+        return "must be updated first"
+    if one["replaced"]:
+        return "not connected, replaced: the next lock leaves it out"
+    kinds = filter(one.get, ("outside", "temporary"))
+    return ", ".join(("on" if one["online"] else "not connected", *kinds))
+
+
+def _print_machines(state: AnyJson) -> None:
+    rows = [(one["name"], one["fingerprint"], _state_of(one)) for one in state["machines"]]
+    rows += [(one["name"], "", f"Flamenco's worker, {one['address']}") for one in state["workers"]]
+    print_table(("machine", "fingerprint", "state"), rows, "The farm has no machines yet.")
+
+
+def _print_links(state: AnyJson) -> None:
+    rows = [
+        (
+            short_id(one["id"]), one["name"], one["role"], ago(one["created"]),
+            ago(one["used"]) if one["used"] else "never",
+        )
+        for one in state["links"]
+    ]  # fmt: skip
+    empty = "There are no links. Make one: flamenco-p2p links add NAME --role submit"
+    print_table(("id", "link", "role", "made", "last used"), rows, empty)

@@ -1,0 +1,418 @@
+"""Rules of a locked farm: its stored rows, roles, invitation codes and newcomers.
+
+Each row belongs to one lock, and none is ever reset: unlocking, removing and revoking add rows. So
+they win in every merge, and nothing from an earlier lock or from another farm opens this one.
+Only the admission of a temporary machine is deleted, and again if a merge brings it back.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
+from itertools import chain, starmap
+from typing import Any, Final, NamedTuple
+
+import msgspec
+from msgspec import Struct
+
+from flamenco_p2p.farm.errors import Locked, NotAllowed, Refused
+from flamenco_p2p.farm.ids import NodeId, parse_id
+from flamenco_p2p.features.lock.records import (
+    ACCESS_PREFIX,
+    LINK_PREFIX,
+    Access,
+    Admission,
+    AdmittedMachine,
+    Caller,
+    Link,
+    LinkRole,
+    Role,
+    link_in,
+)
+from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, TABLE_MERGES, Row
+
+Rows = dict[str, str]
+
+_LINK_ID_DIGITS: Final = 16
+
+
+class KnownLock(Struct, frozen=True, kw_only=True):
+    """What a node must know of a locked farm while its own tables do not say it.
+
+    `keys`: of the permanent machines, since the tables may forget others before this node has seen
+    them. `farms`: the farm's ids. `outside`: this machine is. `invited`: it has applied, so
+    tables without its admission are of another history.
+    """
+
+    locks: frozenset[str]
+    keys: frozenset[bytes]
+    farms: frozenset[bytes]
+    outside: bool = False
+    invited: bool = False
+
+
+def parse_access(stored: Mapping[str, str | None]) -> Access:
+    """Return what the farm's stored settings say; rows of newer versions are ignored."""
+    rows = [
+        (*[*key.removeprefix(ACCESS_PREFIX).split(".", 2), "", ""][:3], text)
+        for key, text in sorted(stored.items())
+        if key.startswith(ACCESS_PREFIX) and text is not None
+    ]
+    removals = {(lock, name) for lock, kind, name, _ in rows if kind == "removed"}
+    unlocks = {(lock, name) for lock, kind, name, _ in rows if kind == "unlocked"}
+    ended = frozenset(lock for lock, _ in unlocks)
+    locks = frozenset(lock for lock, kind, _, _ in rows if kind == "locked") - ended
+    admitted: list[Admission] = []
+    names: dict[str, tuple[int, str]] = {}
+    links: dict[str, Link] = {}
+    used_ms: dict[str, int] = {}
+    removed, revoked = set(), set()
+    for lock, kind, name, text in rows:
+        with suppress(ValueError):
+            match kind, lock in locks:
+                case "machine", _:
+                    one = Admission(
+                        lock=lock, key=bytes.fromhex(name), removed=(lock, name) in removals,
+                        machine=msgspec.json.decode(text, type=AdmittedMachine),
+                    )  # fmt: skip
+                    admitted.append(one)
+                case "named", _:
+                    names[lock] = msgspec.json.decode(text, type=tuple[int, str])
+                case "removed", True:
+                    removed.add(bytes.fromhex(name))
+                case "link", True:
+                    links[name] = msgspec.json.decode(text, type=Link)
+                case "revoked", True:
+                    revoked.add(name)
+                case "used", True:
+                    used_ms[name] = max(int(text), used_ms.get(name, 0))
+                case _:
+                    pass
+
+    def recency(lock: str) -> tuple[bool, int, str]:
+        return lock in locks, *names.get(lock, (0, ""))
+
+    by_node: dict[NodeId, list[Admission]] = {}
+    for one in sorted(admitted, key=lambda one: (recency(one.lock), not one.removed)):
+        by_node.setdefault(NodeId(parse_id(one.machine.node) or b""), []).append(one)
+    return Access(
+        name=max(map(recency, ("", *names)))[2], locks=locks, ended=ended,
+        removed=frozenset(removed), used_ms=used_ms, admissions=by_node, unlocks=frozenset(unlocks),
+        machines={a.key: a.machine for a in admitted if a.lock in locks and a.key not in removed},
+        links={name: one for name, one in links.items() if name not in revoked},
+    )  # fmt: skip
+
+
+def locking(lock: str, machines: Mapping[bytes, AdmittedMachine]) -> Rows:
+    """Return the rows that lock the farm with these machines in it."""
+    rows = _rows([lock], "locked", True)
+    for key, machine in machines.items():
+        rows |= admitting([lock], key, machine)
+    return rows
+
+
+def naming(lock: str, name: str, now_ms: int) -> Rows:
+    """Return the rows that keep the farm's name when an older farm is merged into it."""
+    return _rows([lock], "named", (now_ms, name))
+
+
+def unlocking(locks: Iterable[str], key: bytes) -> Rows:
+    """Return the rows that end these locks, as asked on the machine with this key."""
+    return _rows(locks, f"unlocked.{key.hex()}", True)
+
+
+def admitting(locks: Iterable[str], key: bytes, machine: AdmittedMachine) -> Rows:
+    """Return the rows that let a machine in."""
+    return _rows(locks, f"machine.{key.hex()}", machine)
+
+
+def admissions(locks: Iterable[str], keys: Iterable[bytes]) -> tuple[str, ...]:
+    """Return the names of the rows that let these machines in."""
+    return tuple(name for key in keys for name in _rows(locks, f"machine.{key.hex()}", None))
+
+
+def removing(locks: Iterable[str], key: bytes) -> Rows:
+    """Return the rows that keep a key out for good."""
+    return _rows(locks, f"removed.{key.hex()}", True)
+
+
+def adding_link(locks: Iterable[str], link: Link) -> Rows:
+    """Return the rows of a new link."""
+    return _rows(locks, f"link.{link_id(link.digest)}", link)
+
+
+def revoking(locks: Iterable[str], link: str) -> Rows:
+    """Return the rows that end a link for good."""
+    return _rows(locks, f"revoked.{link}", True)
+
+
+def using(locks: Iterable[str], link: str, now_ms: int) -> Rows:
+    """Return the rows that say when a link was last used."""
+    return _rows(locks, f"used.{link}", now_ms)
+
+
+def _rows(locks: Iterable[str], name: str, value: object) -> Rows:
+    text = msgspec.json.encode(value).decode()
+    return {f"{ACCESS_PREFIX}{lock}.{name}": text for lock in sorted(locks)}
+
+
+def digest_of(link_key: str) -> str:
+    """Return what the farm stores of a link's key. Keys are random, so a quick hash is enough."""
+    return hashlib.sha256(link_key.encode(errors="replace")).hexdigest()
+
+
+def link_id(digest: str) -> str:
+    """Return the id of the link with this digest."""
+    return digest[:_LINK_ID_DIGITS]
+
+
+def find_link(access: Access, link_key: str) -> str | None:
+    """Return the id of the valid link with this key, or None."""
+    digest = digest_of(link_key)
+    link = access.links.get(link_id(digest))
+    return link_id(digest) if link is not None and link.digest == digest else None
+
+
+def known_lock(access: Access, key: bytes, farms: Iterable[bytes]) -> KnownLock | None:
+    """Return what the node with this key keeps of its tables; None if the farm is open."""
+    if not access.locks:
+        return None
+    own = access.machines.get(key, AdmittedMachine(node="", name=""))
+    return KnownLock(
+        locks=access.locks, keys=access.permanent_keys(), farms=frozenset(farms),
+        outside=own.outside, invited=own.applied and not own.temporary,
+    )  # fmt: skip
+
+
+def valid_access(stored: Access, known: KnownLock | None, key: bytes) -> Access:
+    """Return what counts of a node's tables: after an invitation, nothing until they have it."""
+    own = (one.lock for ones in stored.admissions.values() for one in ones if one.key == key)
+    if known and known.invited and key in known.keys and known.locks.isdisjoint(own):
+        return Access()
+    return stored
+
+
+def is_ahead_of(known: KnownLock, access: Access) -> bool:
+    """Return whether a node knows more than its tables: it is joining, or has lost them."""
+    in_tables = access.machines.keys() | access.removed
+    return bool(known.locks - access.ended) and not known.keys <= in_tables
+
+
+def admitted_keys(access: Access, known: KnownLock | None) -> frozenset[bytes] | None:
+    """Return the keys with which a node talks; None if the farm is open."""
+    if known is not None and is_ahead_of(known, access):
+        return (known.keys | frozenset(access.machines)) - access.removed
+    return frozenset(access.machines) if access.locks else None
+
+
+def may_introduce(access: Access, manager: bytes) -> bool:
+    """Return whether to tell others a manager's key; some may have missed an unlock."""
+    return manager in access.machines if access.locks else bool(access.ended)
+
+
+def introduced_keys(access: Access, managers: Mapping[bytes, bytes]) -> frozenset[bytes]:
+    """Return the unknown keys of the managers that admitted machines follow. `managers`: by those.
+
+    A node hears of admissions only from the manager, so it must talk with one that is new to it.
+    """
+    known = {b"", *(one.key for ones in access.admissions.values() for one in ones)}
+    return frozenset(managers[key] for key in managers.keys() & access.machines.keys()) - known
+
+
+# --- Decide what a caller of a locked farm may do, and say why not.
+
+_NEEDS: Final = {
+    Role.SUBMIT: "Ask for a link with the role “submit”.",
+    Role.EVERYTHING: "Use a machine of the farm, or ask for a link with the role “everything”.",
+}
+
+
+def role_of_link(role: LinkRole) -> Role:
+    """Return the role that a link's word means."""
+    return Role[role.upper()]
+
+
+def refusal(caller: Caller, needed: Role) -> NotAllowed | None:
+    """Return why a caller may not use a route; None if they may."""
+    if caller.role >= needed:
+        return None
+    if needed is Role.NODE:
+        return Locked("This farm is locked, and only its own nodes may do that.")
+    if caller.role is Role.OPEN:
+        return Locked(
+            "This farm is locked.",
+            remedy="Use a link as its address. People on its machines make one with "
+            "`flamenco-p2p links add NAME`, or on the page under Settings, Access.",
+        )
+    what = {Role.LOOK: "only look", Role.SUBMIT: "only look and manage jobs"}
+    return NotAllowed(
+        f"This link may {what[caller.role]}." if caller.role in what else "No link may do that.",
+        remedy=_NEEDS.get(needed, "Do it on the node's own machine."),
+    )
+
+
+def is_still_valid(caller: Caller, access: Access, admitted: frozenset[bytes]) -> bool:
+    """Return whether the link and the node of a running request are still let in."""
+    return (not caller.link or caller.link in access.links) and (
+        not caller.via or caller.via in admitted
+    )
+
+
+# --- Codes with which machines join a locked farm, and the fingerprints of their keys.
+# Both machines prove that they know the code, together with the two keys that they see on their
+# line. A machine between them sees other keys, and would have to try 2^40 codes in ten minutes,
+# each of which takes a tenth of a second.
+
+CODE_BYTES: Final = 5
+CODE_VALID_S: Final = 600
+
+_ALPHABET: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"  # Crockford's: nothing that looks alike
+_LOOK_ALIKES: Final = str.maketrans("OIL", "011", " -")
+_CODE_LENGTH: Final = 8
+
+
+class CodeProofs(NamedTuple):
+    """What each side sends to show that it knows the code."""
+
+    newcomer: bytes
+    farm: bytes
+
+
+def format_code(random: bytes) -> str:
+    """Return a code such as 7KQ2-M9XD."""
+    return _in_groups(random, _CODE_LENGTH)
+
+
+def parse_secret(text: str) -> tuple[str, str]:
+    """Return what both sides know of a code or link that a person typed, and the link's key.
+
+    Raises `Refused`.
+    """
+    if key := link_in(text.strip()).removeprefix(LINK_PREFIX):
+        return digest_of(key), key
+    plain = text.strip().upper().translate(_LOOK_ALIKES)
+    if len(plain) != _CODE_LENGTH or not set(plain) <= set(_ALPHABET):
+        raise Refused(
+            "A code has eight letters and digits, such as 7KQ2-M9XD.",
+            remedy="Get one on a machine of the farm: `flamenco-p2p invite`.",
+        )
+    return f"{plain[:4]}-{plain[4:]}", ""
+
+
+def fingerprint(key: bytes) -> str:
+    """Return twelve characters by which people recognise a key."""
+    return _in_groups(hashlib.sha256(key).digest(), 12)
+
+
+def code_proofs(code: str, *, newcomer: bytes, member: bytes, nonce: bytes) -> CodeProofs:
+    """Return both proofs for two keys and the newcomer's random bytes. Slow on purpose."""
+    salt = b"flamenco-p2p code 1\0" + newcomer + member + nonce
+    secret = hashlib.scrypt(code.encode(), salt=salt, n=1 << 15, r=8, p=1, maxmem=1 << 26)
+    return CodeProofs(*(hmac.digest(secret, side, "sha256") for side in (b"newcomer", b"farm")))
+
+
+def _in_groups(data: bytes, length: int) -> str:
+    number = int.from_bytes(data)
+    text = "".join(_ALPHABET[number >> 5 * place & 31] for place in range(length))
+    return "-".join(text[start : start + 4] for start in range(0, length, 4))
+
+
+# --- Decide which machine is a newcomer to a locked farm, and which of its rows are merged.
+# A newcomer's history was written outside the farm. It lacks what has let the machine in (its
+# admission or, after its removal, the unlock), or a removed machine has unlocked it. The farm never
+# merges into such a history, and takes from it only the jobs that it does not have.
+
+
+def record_of(access: Access, node: NodeId) -> tuple[str, ...]:
+    """Return the admissions of a node and the unlocks that a history has."""
+    own = map(_admission, access.admissions.get(node, ()))
+    return (*own, *starmap(_unlock, sorted(access.unlocks)))
+
+
+def _admission(one: Admission) -> str:
+    return f"{one.lock}+{one.key.hex():.16}"
+
+
+def _unlock(lock: str, key: str) -> str:
+    return f"{lock}-{key:.16}"
+
+
+def is_newcomer(access: Access, node: NodeId, record: Collection[str]) -> bool:
+    """Return whether a node whose own history has this `record_of` it is new to the farm.
+
+    A machine that was off when the farm was locked lacks its admission, too, but did not apply.
+    """
+    if unknown := {*record}.difference(record_of(access, node)):
+        removed = (one for one in chain(*access.admissions.values()) if one.removed)
+        if any(_unlock(one.lock, one.key.hex()) in unknown for one in removed):
+            return True
+    for one in reversed(access.admissions.get(node, ())):
+        if _admission(one) in record:
+            unlocks = {_unlock(lock, key) for lock, key in access.unlocks if lock == one.lock}
+            has_new_key = any(name.startswith(f"{one.lock}+") for name in unknown)
+            return one.removed and unlocks.isdisjoint(record) and not has_new_key
+        if one.machine.applied and one.lock in access.locks:
+            return True
+    return False
+
+
+def ended_by_others(access: Access, key: bytes) -> frozenset[str]:
+    """Return the locks that no removed machine has ended, nor the one with this key."""
+    removed = (one for one in chain(*access.admissions.values()) if one.removed or one.key == key)
+    return access.ended - {
+        one.lock for one in removed if (one.lock, one.key.hex()) in access.unlocks
+    }
+
+
+def presumed_record(access: Access, node: NodeId, *, is_member: bool) -> tuple[str, ...]:
+    """Return the record of a node of version 0.2.0, which sends none."""
+    if is_member:
+        return record_of(access, node)
+    return tuple(_admission(one) for one in access.admissions.get(node, ()) if one.removed)
+
+
+class NewcomerRows:
+    """Selects from one payload of a newcomer; tables come in the order of `TABLE_MERGES`.
+
+    `exists`: whether the farm has a job, a worker or a tag, by table and id. `arriving`: the jobs
+    that earlier payloads have begun, which do not exist yet.
+    """
+
+    def __init__(
+        self, node: NodeId, exists: Callable[[str, bytes], bool], arriving: Iterable[bytes]
+    ) -> None:
+        self._node = node
+        self._exists = exists
+        self.jobs = set(arriving)
+
+    def select(self, table: str, rows: list[Row]) -> list[Row]:
+        """Return the rows that are merged: its own jobs, and tags and workers, which jobs name."""
+        if table in ("jobs", "workers", "worker_tags"):
+            rows = [row for row in rows if not self._exists(table, row[0])]
+        if table == "jobs":
+            # A deleted one may be the farm's, which only another of its branches has so far.
+            self.jobs -= {row[0] for row in rows}
+            self.jobs |= {row[0] for row in rows if not _is_deleted(_named(table, row))}
+        if table in JOB_TABLES:
+            return [row for row in rows if row[0] in self.jobs]
+        if table == "journal":
+            return [row for row in rows if _named(table, row)["about"] in self.jobs]
+        if table == "workers":
+            return [self._worker(_named(table, row)) for row in rows]
+        return rows if table == "worker_tags" else []
+
+    def _worker(self, worker: dict[str, Any]) -> Row:
+        """Return the worker of another machine as deleted: its password must not let it in."""
+        if worker["node_id"] != self._node and worker["deleted_ms"] is None:
+            worker["deleted_ms"] = worker["updated_ms"]
+        return tuple(worker.values())
+
+
+def _named(table: str, row: Row) -> dict[str, Any]:
+    return dict(zip(TABLE_MERGES[table].columns, row, strict=True))
+
+
+def _is_deleted(job: dict[str, Any]) -> bool:
+    return bool(job["binned"] or job["delete_requested_ms"])

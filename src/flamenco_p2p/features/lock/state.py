@@ -1,0 +1,159 @@
+"""Whether this node's farm is locked, and which keys are admitted.
+
+The farm's tables say that. A file says it, too: for a node that is just joining, and so that a node
+whose tables are lost or behind is never open for a moment.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from flamenco_p2p.client.lines import Lines
+from flamenco_p2p.cluster.discovery.problem_log import ProblemLog
+from flamenco_p2p.farm.events import SettingsChanged
+from flamenco_p2p.farm.ids import FarmId
+from flamenco_p2p.features.lock.records import ACCESS_PREFIX, Access
+from flamenco_p2p.features.lock.rules import (
+    KnownLock,
+    admitted_keys,
+    introduced_keys,
+    is_ahead_of,
+    known_lock,
+    parse_access,
+    valid_access,
+)
+from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.system.disk import read_json, write_atomically
+
+log = logging.getLogger(__name__)
+
+FILE_NAME: Final = "admitted.json"
+
+
+class LockState:
+    """`stored`: what the tables say. `access`: the same, unless they are from before an invitation.
+
+    `farms` returns the farm's ids, as far as the tables have them.
+    """
+
+    def __init__(
+        self, folder: Path, lines: Lines, reads: FarmReads, farms: Callable[[], Iterable[FarmId]]
+    ) -> None:
+        self.lines = lines
+        self.access = self.stored = Access()
+        self._path = folder / FILE_NAME
+        self._reads = reads
+        self._farms = farms
+        self._rows: dict[str, str | None] = {}
+        self._known: KnownLock | None = None
+        self._managers: dict[bytes, bytes] = {}
+        self._unsaved = asyncio.Event()
+        self._saving = asyncio.Lock()
+        self._listeners: list[Callable[[], None]] = []
+        self._problem_log = ProblemLog(log, f"Cannot write {self._path}")
+
+    @property
+    def locks(self) -> frozenset[str]:
+        """The ids of the locks that are in force."""
+        known = frozenset() if self._known is None else self._known.locks
+        return (self.access.locks | known) - self.access.ended
+
+    @property
+    def joining(self) -> frozenset[FarmId]:
+        """The ids of the farm that has admitted this node, until its tables have arrived."""
+        if self._known is None or not is_ahead_of(self._known, self.access):
+            return frozenset()
+        return frozenset(map(FarmId, self._known.farms))
+
+    @property
+    def is_outside(self) -> bool:
+        """Whether this machine is outside the network of its locked farm."""
+        return self._known is not None and self._known.outside
+
+    def listen(self, listener: Callable[[], None]) -> None:
+        """Call `listener` after each change; it must be quick and must not fail."""
+        self._listeners.append(listener)
+
+    def read_file(self, *, has_left: bool) -> None:
+        """Read what the last run knew, unless this node has left that farm. Blocks."""
+        if has_left:
+            self._path.unlink(missing_ok=True)
+        self._known = read_json(self._path, KnownLock, warns=True) or self._known
+
+    async def load(self) -> None:
+        """Read the tables."""
+        stored = await self._reads.settings()
+        self._rows = {key: text for key, text in stored.items() if key.startswith(ACCESS_PREFIX)}
+        self._update()
+
+    def on_event(self, event: SettingsChanged) -> None:
+        """Follow the tables."""
+        rows = {k: text for k, text in event.values.items() if k.startswith(ACCESS_PREFIX)}
+        if rows:
+            self._rows = {k: text for k, text in (self._rows | rows).items() if text}
+            self._update()
+
+    async def accept(self, invitation: KnownLock) -> None:
+        """Belong to the locked farm that has admitted this node, from now on."""
+        self._known = invitation
+        self._unsaved.set()
+        self._update()
+        await self._save()
+
+    def set_managers(self, managers: dict[bytes, bytes]) -> None:
+        """Follow what connected nodes say; see `introduced_keys`."""
+        before, self._managers = self._managers, managers
+        if introduced_keys(self.access, managers) != introduced_keys(self.access, before):
+            self._update()
+
+    def withdraw(self) -> None:
+        """Stop waiting for a farm that has admitted this node: the own tables count again."""
+        if self._known is not None and self._known.invited:
+            self._known = msgspec.structs.replace(self._known, invited=False)
+            self._unsaved.set()
+            self._update()
+
+    def _update(self) -> None:
+        self.stored = parse_access(self._rows)
+        self.access = access = valid_access(self.stored, self._known, self.lines.own.public)
+        if not self.joining:
+            known = known_lock(access, self.lines.own.public, self._farms())
+            if known != self._known:
+                self._known = known
+                self._unsaved.set()
+        admitted = admitted_keys(access, self._known)
+        self.lines.admit_only(admitted and admitted | introduced_keys(access, self._managers))
+        for listener in self._listeners:
+            listener()
+
+    async def run(self) -> None:
+        """Keep the file up to date until cancelled."""
+        try:
+            while True:
+                await self._unsaved.wait()
+                await self._save()
+        finally:
+            await self._save()
+
+    async def _save(self) -> None:
+        async with self._saving:
+            if not self._unsaved.is_set():
+                return
+            self._unsaved.clear()
+            try:
+                await asyncio.to_thread(self._write, self._known)
+                self._problem_log.resolve()
+            except OSError as error:
+                self._problem_log.report(error.strerror)
+
+    def _write(self, known: KnownLock | None) -> None:
+        if known is None:
+            self._path.unlink(missing_ok=True)
+        else:
+            write_atomically(self._path, msgspec.json.encode(known), private=True)

@@ -1,0 +1,1 @@
+"""Import from Flamenco's manager, and export to it."""

@@ -1,0 +1,340 @@
+"""`import` and `export`: move a farm from and to the folder of Flamenco's manager."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import tempfile
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from flamenco_p2p import clock
+from flamenco_p2p.cli.farm_requests import farm_options, worker_details, yes_option
+from flamenco_p2p.cli.output import (
+    ProgressNotes,
+    can_ask,
+    confirm,
+    count_text,
+    print_json,
+    print_line,
+)
+from flamenco_p2p.cli.target import target_node
+from flamenco_p2p.client.base_client import AnyJson
+from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.errors import InternalError, Refused, Unknown, single_error
+from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.features.migration import plan as manager_folder
+from flamenco_p2p.features.migration import rules as rows
+from flamenco_p2p.features.migration.plan import NewJob, Plan, Planner, job_steps
+from flamenco_p2p.features.migration.wire import MovedTask, from_ranges, in_order
+from flamenco_p2p.library.members import Members
+from flamenco_p2p.rules.settings.farm_settings import SETTINGS, VARIABLES_PREFIX
+from flamenco_p2p.store.flamenco_database import FlamencoDatabase, created, opened_copy
+from flamenco_p2p.system.disk import rename_durably, write_atomically
+
+PATIENCE_S: Final = 60.0
+_JOBS_AT_ONCE: Final = 8
+_RUNNING: Final = (JobStatus.QUEUED, JobStatus.ACTIVE, JobStatus.REQUEUEING)
+
+
+@click.command("import")
+@click.argument("folder", type=click.Path(exists=True, path_type=Path))
+@yes_option
+@click.option("--check", "only_check", is_flag=True, help="Only say what would be imported.")
+@farm_options
+def import_(*, folder: Path, yes: bool, only_check: bool, as_json: bool) -> None:
+    """Take over settings, tags and jobs from the FOLDER of Flamenco's manager.
+
+    FOLDER has the file flamenco-manager.yaml, and is not changed. What the farm has already stays,
+    so the command can be repeated. Exit status 1: something is damaged; the rest is imported.
+    """
+    folder = (folder if folder.is_dir() else folder.parent).absolute()
+    configuration, target = manager_folder.read_configuration(folder), target_node()
+    members = Members([target], PATIENCE_S)
+    with opened_copy(manager_folder.database_path(folder, configuration)) as database:
+        planner = Planner(folder, configuration, database, manager_folder.own_job_types(target))
+        plan = asyncio.run(members.call(planner.plan))
+        if not as_json:
+            for line in _plan_lines(plan):
+                print_line(line)
+        refused: list[str] = []
+        if is_imported := not plan.is_empty and not only_check:
+            if not yes and as_json and not can_ask(quiet=False):
+                raise Refused("Nobody can confirm the import.", remedy="Add --yes, or --check.")
+            confirm("Import this?", yes=yes)
+            _copy_scripts(plan)
+            refused = asyncio.run(_Import(members, database).run(plan))
+    if as_json:
+        print_json(_as_json(plan, refused) | {"imported": is_imported})
+    elif is_imported:
+        for line in refused:
+            print_line(line)
+        print_line("Everything else is imported." if refused else "Imported.")
+    if plan.damaged or refused:
+        click.get_current_context().exit(1)
+
+
+def _plan_lines(plan: Plan) -> Iterator[str]:
+    yield "There is nothing new to import." if plan.is_empty else "To import:"
+    for key, value in plan.settings.items():
+        if key.startswith(VARIABLES_PREFIX):
+            yield f"  variable {{{key.removeprefix(VARIABLES_PREFIX)}}}"
+        else:
+            shown = str(value).lower() if isinstance(value, bool) else str(value).strip()
+            shown = shown or "(empty, in place of the farm's value)"
+            yield f"  setting {key}" + ("" if SETTINGS[key].secret else f": {shown}")
+    yield from (
+        f"  job type file {source.name}, to {to.parent}" for source, to in plan.scripts.items()
+    )
+    yield from (f"  tag {tag.name}" for tag in plan.tags)
+    if plan.workers:
+        schedules = sum(worker.sleep_schedule is not None for worker in plan.workers)
+        workers = count_text(len(plan.workers), "worker")
+        yield f"  {workers} with {count_text(schedules, 'sleep schedule')}"
+    if plan.jobs:
+        statuses = Counter(one.job.status for one in plan.jobs)
+        tasks = count_text(sum(one.task_count for one in plan.jobs), "task")
+        by_status = ", ".join(f"{number:,} {status}" for status, number in statuses.most_common())
+        yield f"  {count_text(len(plan.jobs), 'job')} with {tasks}: {by_status}"
+    if present := [count_text(number, noun) for noun, number in plan.present.items() if number]:
+        yield f"In the farm already, or deleted there: {', '.join(present)}."
+    for heading, lines in (
+        ("Cannot come along:", plan.left),
+        ("Damaged, left out:", plan.damaged),
+        ("Comes along, but will not work:", plan.warnings),
+    ):
+        if lines:
+            yield heading
+            yield from (f"  {line}" for line in lines)
+    if plan.scripts:
+        yield "Job types belong to a machine: repeat the import on the farm's other machines."
+    if any(one.job.status in _RUNNING for one in plan.jobs):
+        yield "Queued jobs start at once. Stop Flamenco's manager first, or both will render them."
+
+
+def _as_json(plan: Plan, refused: list[str]) -> dict[str, Any]:
+    return {
+        "settings": [*plan.settings],
+        "job_types": [str(path) for path in plan.scripts.values()],
+        "tags": [tag.name for tag in plan.tags],
+        "workers": [worker.name for worker in plan.workers],
+        "jobs": [
+            {"id": one.id, "flamenco_id": str(one.row["uuid"]), "name": one.job.name}
+            for one in plan.jobs
+        ],
+        "left": plan.left,
+        "warnings": plan.warnings,
+        "damaged": [*plan.damaged, *refused],
+    }
+
+
+def _copy_scripts(plan: Plan) -> None:
+    for source, target in plan.scripts.items():
+        try:
+            write_atomically(target, source.read_bytes())
+        except OSError as error:
+            raise Refused(
+                f"{source} cannot be copied to {target}: {error.strerror}.",
+                remedy="Correct this, and repeat the import.",
+            ) from None
+
+
+class _Import:
+    """Sends a plan to the farm. Each request may be repeated, at whichever node answers."""
+
+    def __init__(self, members: Members, database: FlamencoDatabase) -> None:
+        self._members = members
+        self._database = database
+        self._refused: list[str] = []
+        self._reading = asyncio.Lock()
+
+    async def run(self, plan: Plan) -> list[str]:
+        """Return sentences about what the farm has refused. Jobs come last, as they start."""
+        if plan.settings:
+            await self._members.call(lambda farm: farm.change_settings(plan.settings))
+        for id_, name, description in plan.tags:
+            request = partial(FarmClient.import_tag, tag=id_, name=name, description=description)
+            await self._members.call(request)
+        for worker in plan.workers:
+            await self._members.call(partial(FarmClient.import_worker, worker=worker))
+        waiting, done, notes = iter(plan.jobs), itertools.count(1), ProgressNotes()
+
+        async def send_jobs() -> None:
+            for job in waiting:
+                await self._send_job(job)
+                notes.show(f"{next(done):,} of {len(plan.jobs):,} jobs are imported.")
+
+        with single_error():
+            async with asyncio.TaskGroup() as group:
+                for _ in range(_JOBS_AT_ONCE):
+                    group.create_task(send_jobs())
+        return self._refused
+
+    async def _send_job(self, new: NewJob) -> None:
+        try:
+            async with self._reading:
+                steps = await asyncio.to_thread(job_steps, self._database, new.row, new.job)
+            for step in steps:
+                await self._members.call(partial(FarmClient.import_job, job=new.id, step=step))
+        except FarmSaid as error:
+            if error.answered >= InternalError.status:
+                raise
+            self._refused.append(f"The farm refuses the job “{new.job.name}”: {error}")
+
+
+# --- `flamenco-p2p export`: writes the farm as a folder in which Flamenco's manager can start.
+
+
+@click.command()
+@click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
+@farm_options
+def export(*, folder: Path, as_json: bool) -> None:
+    """Write settings, tags and jobs to a new FOLDER for Flamenco's manager.
+
+    The farm is not changed. To keep it from rendering the same jobs, use `pause --farm` first.
+    """
+    folder, target = folder.absolute(), target_node()
+    names = (manager_folder.CONFIGURATION, manager_folder.DATABASE, manager_folder.SCRIPTS)
+    if taken := [name for name in names if (folder / name).exists()]:
+        raise Refused(f"{folder / taken[0]} exists already.", remedy="Choose a new folder.")
+    members = Members([target], PATIENCE_S)
+    configuration = asyncio.run(members.call(FarmClient.configuration_file))
+    job_types = manager_folder.own_job_types(target)
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=folder, prefix=".flamenco-p2p-") as temporary:
+            with created(unfinished := Path(temporary, manager_folder.DATABASE)) as database:
+                written = _Export(members, database)
+                asyncio.run(written.run(configuration))
+            rename_durably(unfinished, folder / manager_folder.DATABASE)
+        if job_types is None:
+            written.left.append("Job types: they are on the farm's machines, in `job-types`.")
+        else:
+            written.counts["job type file"] = _copy_all(job_types, folder / manager_folder.SCRIPTS)
+        text = manager_folder.configuration_text(configuration)
+        write_atomically(folder / manager_folder.CONFIGURATION, text.encode())
+    except OSError as error:
+        raise Refused(
+            f"{folder} cannot be written: {error.strerror}.", remedy="Choose another folder."
+        ) from None
+    if as_json:
+        counts = {f"{noun.replace(' ', '_')}s": number for noun, number in written.counts.items()}
+        print_json({"folder": str(folder), **counts, "left": written.left})
+        return
+    listed = [count_text(number, noun) for noun, number in written.counts.items() if number]
+    print_line(f"Written to {folder}: {', '.join(('settings and variables', *listed))}.")
+    print_line("Cannot come along:")
+    for line in written.left:
+        print_line(f"  {line}")
+
+
+def _copy_all(source: Path, target: Path) -> int:
+    files = manager_folder.files_in(source)
+    for file in files:
+        write_atomically(target / file, (source / file).read_bytes())
+    return len(files)
+
+
+class _Export:
+    """Fills a database. `counts`: what it has, by noun. `left`: sentences about what it lacks."""
+
+    def __init__(self, members: Members, database: FlamencoDatabase) -> None:
+        self._call = members.call
+        self._insert = database.insert
+        self._now = rows.go_time(clock.local_now())
+        self._tags: dict[str, int] = {}
+        self.counts = Counter(dict.fromkeys(("tag", "worker", "job", "task"), 0))
+        self.left = ["Logs, previews, the journal, deleted jobs, and which worker did a task."]
+
+    async def run(self, configuration: AnyJson) -> None:
+        """Read the farm. Raises `FarmError`."""
+        settings = await self._call(FarmClient.settings)
+        own = [one["key"] for one in settings if one["is_set"] and (one["ours"] or one["secret"])]
+        if own:
+            self.left.append(f"Secrets, and settings that Flamenco lacks: {', '.join(own)}.")
+        if not configuration["shared_storage_path"]:
+            self.left.append("Work without a shared storage: Flamenco's manager will ask for one.")
+        for tag in await self._call(FarmClient.tags):
+            await asyncio.to_thread(
+                self._add_tag, tag["id"], tag["name"], tag.get("description", "")
+            )
+        for worker in await self._call(worker_details):
+            await asyncio.to_thread(self._add_worker, worker)
+        if self.counts["worker"]:
+            self.left.append(
+                "The passwords of workers. They register anew, and need their tags and schedules "
+                "again; the old entries show them."
+            )
+        jobs = {job["id"]: job for job in await self._call(FarmClient.jobs)}
+        for job in jobs.values():
+            if not rows.can_leave(job):
+                self.left.append(
+                    f"The unfinished job “{job['name']}” ({job['id']}): the farm copies its files."
+                )
+            elif "delete_requested_at" not in job:
+                tasks = await self._call(partial(_tasks, job["id"]))
+                if awaited := ", ".join(rows.awaited_by(job, jobs, clock.local_now())):
+                    why = f"Flamenco cannot wait for {awaited}. Queue it there when it is due."
+                    job = job | {"status": "paused", "activity": f"Paused, as {why}"}
+                    tasks = rows.paused(tasks)
+                    self.left.append(f"“{job['name']}” ({job['id']}) is exported paused, as {why}")
+                await asyncio.to_thread(self._add_job, job, tasks)
+
+    def _add_tag(self, id_: str, name: str, description: str) -> None:
+        row = {"created_at": self._now, "uuid": id_, "name": name, "description": description}
+        self._tags[id_] = self._insert("worker_tags", row)
+        self.counts["tag"] += 1
+
+    def _add_worker(self, worker: AnyJson) -> None:
+        row = self._insert("workers", rows.worker_row(worker, self._now))
+        for tag in worker.get("tags", ()):
+            if tag["id"] in self._tags:
+                membership = {"worker_tag_id": self._tags[tag["id"]], "worker_id": row}
+                self._insert("worker_tag_membership", membership)
+        if schedule := worker.get("sleep_schedule"):
+            self._insert("sleep_schedules", rows.schedule_row(schedule, row, self._now))
+            if schedule.get("time_zone") or schedule.get("is_lazy"):
+                self.left.append(
+                    f"The time zone of the schedule of {worker['name']}, and that it finishes its "
+                    "task first."
+                )
+        self.counts["worker"] += 1
+
+    def _add_job(self, job: AnyJson, tasks: Sequence[MovedTask]) -> None:
+        tag = job.get("worker_tag")
+        if tag and tag not in self._tags:  # else the job would run on all machines
+            self._add_tag(tag, f"deleted-{tag}", "")
+        row = self._insert("jobs", rows.job_row(job, tasks, self._tags.get(tag or "")))
+        by_number = {task.number: task for task in tasks}
+        # A task that is added while the others are read may be missing.
+        waits_for = {
+            task.number: [one for one in from_ranges(task.waits_for) if one in by_number]
+            for task in tasks
+        }
+        task_rows: dict[int, int] = {}
+        for index, number in enumerate(in_order(waits_for), 1):
+            own = self._insert("tasks", rows.task_row(job, row, by_number[number], index))
+            task_rows[number] = own
+            for before in sorted(task_rows[one] for one in waits_for[number]):
+                self._insert("task_dependencies", {"task_id": own, "dependency_id": before})
+        self.left += (
+            f"“{job['name']}” ({job['id']}) {loss}." for loss in rows.job_losses(job, tasks)
+        )
+        self.counts.update(job=1, task=len(tasks))
+
+
+async def _tasks(job: str, farm: FarmClient) -> list[MovedTask]:
+    try:
+        return await farm.whole_tasks(job)
+    except FarmSaid as error:
+        if error.answered != Unknown.status:
+            raise
+        if any(one["id"] == job for one in await farm.jobs()):
+            raise
+        raise Refused("A job was deleted meanwhile.", remedy="Try again.") from None

@@ -1,0 +1,193 @@
+"""Store the jobs and workers that are imported from Flamenco's manager.
+
+The decisions are those of a submission and of a person who ends tasks. They are made while the job
+is still invisible, so no finished task runs again, and nobody is notified of an old job's end.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+
+from flamenco_p2p.farm import decisions as d
+from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
+from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, parse_id
+from flamenco_p2p.farm.jobs import JobSpec
+from flamenco_p2p.farm.journal import CURRENT_REQUESTER
+from flamenco_p2p.farm.statuses import (
+    AttemptOutcome,
+    DesiredState,
+    JobStatus,
+    TaskStatus,
+    WorkerStatus,
+)
+from flamenco_p2p.farm.text import normalize_name
+from flamenco_p2p.farm.workers import SleepSchedule, Worker
+from flamenco_p2p.features.migration.wire import JobImportStep, MovedJob, MovedTask, TaskOutcome
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.files.task_log_notes import TaskLogNotes
+from flamenco_p2p.store.database import FAIR_FAILURES
+
+_MAX_DEPENDENCIES: Final = 1_000_000  # of one step
+_DESIRED: Final = {
+    JobStatus.PAUSED: DesiredState.PAUSED,
+    JobStatus.PAUSE_REQUESTED: DesiredState.PAUSED,
+    JobStatus.CANCELED: DesiredState.CANCELED,
+    JobStatus.CANCEL_REQUESTED: DesiredState.CANCELED,
+}
+_OUTCOMES: Final = {
+    TaskStatus.COMPLETED: AttemptOutcome.COMPLETED,
+    TaskStatus.FAILED: AttemptOutcome.FAILED,
+    TaskStatus.CANCELED: AttemptOutcome.CANCELED,
+}
+
+
+class JobImports(ManagerPart):
+    """Carries out the steps of imports."""
+
+    def __init__(self, context: ManagerContext, log_notes: TaskLogNotes) -> None:
+        super().__init__(context)
+        self._log_notes = log_notes
+
+    async def step(self, job: JobId, step: JobImportStep) -> None:
+        """Carry out a step; a job that the farm has is left as it is. Raises `Refused`."""
+        if job[13:] != bytes(3):
+            raise Refused("The id of a job must end in 000000.")
+        if await self._reads.job(job) is not None:
+            return
+        payload = _packed(step.tasks)
+        requester = CURRENT_REQUESTER.set(None)  # the journal gets one line for each job
+        try:
+            if step.slice == 1:
+                await self._proposer.propose(
+                    jd.BeginJob(job=job, spec=_spec(step.job), created_ms=step.job.created_ms)
+                )
+            if step.tasks:
+                await self._proposer.propose(
+                    jd.AddTasks(job=job, slice=step.slice, payload=payload)
+                )
+            await self._end_tasks(job, step.outcomes)
+            if step.task_count is not None:
+                await self._set_status(job, step.job)
+        finally:
+            CURRENT_REQUESTER.reset(requester)
+        if step.task_count is not None:
+            await self._proposer.propose(jd.CompleteJob(job=job, task_count=step.task_count))
+
+    async def _end_tasks(self, job: JobId, outcomes: Sequence[TaskOutcome]) -> None:
+        async def end(task: TaskOutcome) -> None:
+            with suppress(Conflict):  # the step is repeated
+                await self._proposer.propose(
+                    jd.SetTaskOutcome(
+                        job=job, task=task.number, epoch=1, outcome=_OUTCOMES[task.status],
+                        activity=task.activity,
+                    )
+                )  # fmt: skip
+
+        with self._log_notes.leaving_out(job), single_error():
+            async with asyncio.TaskGroup() as group:
+                for task in outcomes:
+                    if task.status in _OUTCOMES:
+                        group.create_task(end(task))
+
+    async def _set_status(self, job: JobId, moved: MovedJob) -> None:
+        if (desired := _DESIRED.get(moved.status)) is not None:
+            await self._proposer.propose(
+                jd.SetDesiredState(job=job, desired=desired, activity=moved.activity)
+            )
+        elif moved.status is JobStatus.FAILED:
+            await self._proposer.propose(jd.FailJob(job=job, epoch=1, activity=moved.activity))
+            if await self._reads.level() >= FAIR_FAILURES:  # people have seen it in Flamenco
+                await self._proposer.propose(jd.DismissFailure(job=job))
+
+
+def _spec(job: MovedJob) -> JobSpec:
+    tag = parse_id(job.worker_tag)
+    return JobSpec(
+        name=normalize_name(job.name) or normalize_name(job.type), type=job.type,
+        priority=job.priority, settings=msgspec.json.encode(job.settings), metadata=job.metadata,
+        submitter_platform="", submitter=normalize_name(job.metadata.get("user.name", "")),
+        shaman_checkout_id=job.shaman_checkout_id, worker_tag=None if tag is None else TagId(tag),
+    )  # fmt: skip
+
+
+def _packed(tasks: Sequence[MovedTask]) -> bytes:
+    """Return tasks as `AddTasks` has them. Raises `Refused`: nodes apply them without a check."""
+    count = 0
+    for task in tasks:
+        previous = 0
+        for first, last in task.waits_for:
+            if not previous < first <= last < task.number:
+                raise Refused(f"Task {task.number} must wait for earlier tasks, each named once.")
+            previous, count = last, count + last + 1 - first
+    if count > _MAX_DEPENDENCIES:
+        raise Refused("These tasks have too many dependencies.", remedy="Send fewer at a time.")
+    rows = [
+        (task.number, normalize_name(task.name), task.type, task.priority, task.steps,
+         msgspec.json.encode(task.commands))
+        for task in tasks
+    ]  # fmt: skip
+    waits = [(task.number, task.waits_for) for task in tasks if task.waits_for]
+    return msgspec.msgpack.encode((rows, waits))
+
+
+# --- Keeps the tags and sleep schedules of Flamenco's workers until their machines come.
+# Flamenco stores passwords in a form that this program does not read, and most machines will run a
+# node instead. So an imported worker is a placeholder that nobody can sign on as. The first worker
+# of the same name replaces it.
+
+NO_SECRET: Final = bytes(32)
+
+
+class ImportedWorkers(ManagerPart):
+    """Adds placeholders, and hands them over."""
+
+    async def add(
+        self, worker: d.RegisterWorker, tags: tuple[TagId, ...], schedule: SleepSchedule | None
+    ) -> None:
+        """Add a placeholder, unless the farm has or had a worker with this id."""
+        await self._proposer.propose(worker)
+        added = self._live_state.workers.get(worker.worker)
+        if added is None or added.secret_digest != NO_SECRET:
+            return
+        if added.status is WorkerStatus.NEW:
+            if tags:
+                await self._proposer.propose(d.SetWorkerTags(worker=added.id, tags=tags))
+            if schedule is not None:
+                await self._proposer.propose(d.SetSleepSchedule(worker=added.id, schedule=schedule))
+            await self._proposer.propose(
+                d.SetWorkerStatus(worker=added.id, status=WorkerStatus.OFFLINE)
+            )
+        for other in list(self._live_state.workers.values()):
+            if _replaces(other, added):
+                await self.hand_over(other.id)
+                return
+
+    async def hand_over(self, worker: WorkerId) -> None:
+        """Give a worker the tags and the schedule of the placeholders with its name."""
+        for old in list(self._live_state.workers.values()):
+            new = self._live_state.workers.get(worker)
+            if new is None or old.status is WorkerStatus.NEW or not _replaces(new, old):
+                continue
+            if old.tags - new.tags:
+                tags = tuple(sorted(old.tags | new.tags))
+                await self._proposer.propose(d.SetWorkerTags(worker=worker, tags=tags))
+            if old.sleep is not None and new.sleep is None:
+                await self._proposer.propose(d.SetSleepSchedule(worker=worker, schedule=old.sleep))
+            with suppress(Unknown):  # another worker of this name was as quick
+                await self._proposer.propose(d.RemoveWorker(worker=old.id))
+
+
+def _replaces(new: Worker, old: Worker) -> bool:
+    """Flamenco names a worker after its host with the domain, and a node without."""
+    name = old.name.casefold()
+    return (
+        old.secret_digest == NO_SECRET != new.secret_digest
+        and new.status is not WorkerStatus.NEW
+        and new.name.casefold() in (name, name.partition(".")[0])
+    )

@@ -1,0 +1,156 @@
+"""`flamenco-p2p provider`: shows and sets the command or address that is asked for machines."""
+
+from __future__ import annotations
+
+import shlex
+from datetime import datetime
+
+import click
+import msgspec
+
+from flamenco_p2p import clock
+from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options
+from flamenco_p2p.cli.output import age_text, print_json, print_line, print_note
+from flamenco_p2p.cli.tables import print_table
+from flamenco_p2p.cli.target import local_node_token, node_options, target_node
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.data_folder import read_node_id
+from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.features.hooks.commands import header_option, hook_for, timeout_option
+from flamenco_p2p.features.hooks.executables import HookCommand, load_command
+from flamenco_p2p.features.hooks.records import PROVIDER
+from flamenco_p2p.features.provider.rules import DEFAULT_HOURS, rough_duration
+from flamenco_p2p.rules.settings.farm_settings import PROVIDER_HOURS
+from flamenco_p2p.rules.settings.validation import MAX_COUNT
+
+
+@click.group(invoke_without_command=True)
+@farm_options
+@click.pass_context
+def provider(context: click.Context, /, *, as_json: bool) -> None:
+    """Show or set who starts more machines when tasks wait.
+
+    The machines run `flamenco-p2p --temporary`, and leave by themselves. The settings that begin
+    with “provider.” limit the requests.
+    """
+    if context.invoked_subcommand is None:
+        _show(as_json=as_json)
+
+
+def _show(*, as_json: bool) -> None:
+    status = call_farm(FarmClient.provider)
+    if as_json:
+        print_json(status)
+        return
+    if status["is_set"]:
+        print_line(f"Provider: {status['host'] or 'a command'}, from {status['machine'] or '?'}.")
+        if (command := _own_command(status)) is not None:
+            print_line(f"  command  {shlex.join(command.argv)}")
+            print_line(f"  folder   {command.folder}")
+    else:
+        print_line("No provider is set. Set one: flamenco-p2p provider set ADDRESS | -- COMMAND…")
+    print_line(f"Temporary machines: {status['running']} of at most {status['max_machines']}.")
+    if "hours_today" in status:  # a manager of version 0.2.0 does not count them
+        limit = f" of at most {most}" if (most := status["hours_per_day"]) else ", without a limit"
+        print_line(f"Machine hours today: {status['hours_today']:g}{limit}.")
+    elif status["is_set"]:
+        print_line(
+            "Machine hours have no limit, as the manager's version knows none. Update it, then: "
+            f"flamenco-p2p settings {PROVIDER_HOURS} {DEFAULT_HOURS}"
+        )
+    for line in (status["summary"], *status["trouble"].splitlines()):
+        print_line(line)
+    rows = [
+        (age_text((clock.local_now() - datetime.fromisoformat(one["time"])).total_seconds()),
+         str(one["machines"]), rough_duration(one["duration_s"]), one["reason"], one["outcome"])
+        for one in status["requests"]
+    ]  # fmt: skip
+    if rows:
+        print_table(("requested", "machines", "for", "why", "outcome"), rows, "")
+
+
+def _own_command(status: AnyJson) -> HookCommand | None:
+    """Return the provider's command, if this machine runs it; no other one knows it."""
+    target = target_node()
+    if status["host"] or not local_node_token(target):
+        return None
+    is_here = read_node_id(target.data_dir) == status["node"]
+    return load_command(target.data_dir, PROVIDER) if is_here else None
+
+
+@provider.command("set")
+@click.argument("receiver", nargs=-1, required=True, metavar="ADDRESS | -- COMMAND…")
+@click.option(
+    "--max",
+    "most",
+    type=click.IntRange(0, MAX_COUNT),
+    metavar="N",
+    help="Run at most N temporary machines at once. Default: as before, at first 10.",
+)
+@click.option(
+    "--hours-per-day",
+    "hours",
+    type=click.IntRange(0, MAX_COUNT),
+    metavar="N",
+    help="Let all of them together run for N hours a day; 0: no limit. "
+    f"Default: as before, at first {DEFAULT_HOURS}.",
+)
+@click.option(
+    "--on", "machine", metavar="MACHINE", help="Call ADDRESS from this machine. Default: this one."
+)
+@header_option
+@timeout_option
+@farm_options
+def set_(
+    *,
+    receiver: tuple[str, ...],
+    most: int | None,
+    hours: int | None,
+    machine: str | None,
+    headers: tuple[str, ...],
+    timeout: str | None,
+    as_json: bool,
+) -> None:
+    """Ask ADDRESS for machines, or run COMMAND here to start them.
+
+    ADDRESS gets a POST with JSON. COMMAND gets the JSON as its input, and the number of machines in
+    FLAMENCO_MACHINES. No request is sent twice.
+    """
+    if hours is not None and "hours_today" not in call_farm(FarmClient.provider):
+        raise Refused(
+            "The manager's version cannot limit the hours.",
+            remedy="`flamenco-p2p versions` shows which machines to update.",
+        )
+    hook = hook_for(PROVIDER, receiver, machine=machine, headers=headers, timeout=timeout)
+    node = hook.node or call_farm(FarmClient.needed_files, []).node
+    limits = {"provider.max_machines": most, PROVIDER_HOURS: hours}
+    if given := {key: value for key, value in limits.items() if value is not None}:
+        call_farm(FarmClient.change_settings, given)  # first, so that no request exceeds them
+    call_farm(FarmClient.set_provider, msgspec.to_builtins(hook) | {"node": node})
+    _show(as_json=as_json)
+    for option, value in (("--max", most), ("--hours-per-day", hours)):
+        if value is None and any(word.partition("=")[0] == option for word in receiver):
+            print_note(
+                f"Note: {option} goes to your command, and leaves the limit as it is. To set the "
+                f"limit, write it before the two dashes: flamenco-p2p provider set {option} N -- "
+                "COMMAND…"
+            )
+
+
+@provider.command()
+@node_options
+def off() -> None:
+    """Ask for no more machines; those that run leave when they are idle."""
+    call_farm(FarmClient.delete_provider)
+    print_line("No more machines are requested. Those that run leave when they are idle.")
+
+
+@provider.command()
+@farm_options
+def resume(*, as_json: bool) -> None:
+    """Go on after failed requests. Silent or missing machines no longer count.
+
+    First make sure that none of these machines runs.
+    """
+    call_farm(FarmClient.resume_provider)
+    _show(as_json=as_json)

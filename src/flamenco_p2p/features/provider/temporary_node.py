@@ -1,0 +1,213 @@
+"""The life of a temporary node: it joins, renders, hands over its results, and ends by itself.
+
+Somebody pays for the machine, so no state of the farm or the network keeps it waiting for ever.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from http import HTTPStatus
+from typing import Final
+
+import aiohttp
+from yarl import URL
+
+from flamenco_p2p import clock
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.client.trust import trust_for
+from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.config import Config
+from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.farm.events import TaskLeaseChanged
+from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.features.provider.rules import IdleWatch, is_warning, patience_s, why_alone
+from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.rules.units import parse_duration
+from flamenco_p2p.store.reads.files import FileReads
+
+log = logging.getLogger(__name__)
+
+ROUND_S: Final = 1.0
+_POLL_S: Final = 0.2
+_SIGN_OFF_S: Final = 5.0
+_START_S: Final = 600.0  # for the search for Blender, which is no idle time
+_NOT_STARTED: Final = (WorkerStatus.STARTING, WorkerStatus.OFFLINE)
+_STALLED_S: Final = 120.0  # without another result being copied
+
+
+class TemporaryNode:
+    """`reason`: why the node should end; an error if it could not work for the farm at all."""
+
+    def __init__(
+        self,
+        config: Config,
+        node: NodeId,
+        cluster: ClusterStatus,
+        live_state: LiveState,
+        files: FileReads,
+    ) -> None:
+        self._config = config
+        self._node = node
+        self._cluster = cluster
+        self._live_state = live_state
+        self._files = files
+        self._leave_after_s = parse_duration(config.leave_after) / 1000
+        self._had_task = self._is_ending = False
+        self.has_worker = False
+        self.reason: asyncio.Future[str | FarmError] = asyncio.get_running_loop().create_future()
+
+    def on_event(self, event: TaskLeaseChanged) -> None:
+        """Note tasks that begin and end between two rounds."""
+        worker = self._live_state.workers.get(event.worker)
+        self._had_task |= worker is not None and worker.node == self._node
+
+    async def run(self, port: int, run_worker: Callable[[], Awaitable[None]]) -> None:
+        """Run the worker once the farm can use it, and set `reason` in time."""
+        async with asyncio.TaskGroup() as group:
+            if self._config.warning_url:
+                group.create_task(self._watch_provider())
+            if (error := await self._join(port)) is not None:
+                self._leave(error)
+            elif not self._is_ending:
+                self.has_worker = True
+                group.create_task(self._watch_work())
+                await run_worker()
+
+    def _leave(self, reason: str | FarmError) -> None:
+        if not self.reason.done():
+            log.info("this temporary node leaves: %s", reason)
+            self.reason.set_result(reason)
+
+    async def _join(self, port: int) -> FarmError | None:
+        """Return why this node is of no use to a farm, if it is not."""
+        manager = await self._cluster.wait_for_manager(patience_s(self._leave_after_s))
+        if manager is None:
+            why = why_alone(self._cluster.view(), self._config.join)
+            return Refused("This temporary node could not join a farm.", remedy=why)
+        try:
+            async with FarmClient(manager.url) as farm:
+                reach = await farm.reach(port)
+                if reach["reached"] or (await farm.reach(port))["reached"]:
+                    return None
+        except FarmError as error:  # the manager may just change
+            log.info("it is unknown whether the farm can reach this node: %s", error)
+            return None
+        return Refused(
+            f"The farm cannot connect to this machine at {reach['address']}, port {port} "
+            f"({reach['why']}), so it could not fetch any frames.",
+            remedy="Open this port to the farm's machines. A container needs the host's network, "
+            "or the same port on the host.",
+        )
+
+    async def _watch_provider(self) -> None:
+        await wait_for_warning(self._config.warning_url)
+        self._leave("the provider has announced the end of this machine")
+
+    async def _watch_work(self) -> None:
+        watch, reason = IdleWatch(self._leave_after_s, clock.steady_s()), ""
+        starts_until_s = clock.steady_s() + _START_S
+        while not reason:
+            await clock.aligned_sleep(ROUND_S)
+            is_starting = clock.steady_s() < starts_until_s
+            if any(one.status not in _NOT_STARTED for one in self._own_workers()):
+                starts_until_s = clock.steady_s()
+            is_busy = self._had_task or any(map(self._is_at_work, self._own_workers()))
+            self._had_task = False
+            has_manager = self._cluster.manager() is not None
+            reason = watch.reason_to_leave(
+                clock.steady_s(), is_busy=is_busy or is_starting, has_manager=has_manager
+            )
+        self._leave(reason)
+
+    def _own_workers(self) -> list[Worker]:
+        return [one for one in self._live_state.workers.values() if one.node == self._node]
+
+    def _is_at_work(self, worker: Worker) -> bool:
+        present = self._live_state.availability.get(worker.id)
+        repeats_frame = present is not None and present.second_attempt is not None
+        return repeats_frame or bool(self._live_state.leases_of(worker.id))
+
+    async def leave(self, stop_worker: Callable[[], Awaitable[None]]) -> None:
+        """Stop rendering, and stay while permanent machines copy the results that they lack."""
+        self._is_ending = True
+        if not self.has_worker:
+            return
+        await stop_worker()
+        if await self._cluster.wait_for_manager(_SIGN_OFF_S) is None:
+            return
+        with suppress(TimeoutError):  # the worker's last results come before its sign-off
+            async with asyncio.timeout(_SIGN_OFF_S):
+                while any(one.status is not WorkerStatus.OFFLINE for one in self._own_workers()):  # noqa: ASYNC110
+                    await asyncio.sleep(_POLL_S)
+        left = await self._results_only_here()
+        if left:
+            log.warning("waiting until the farm has copied the results of %d tasks", left)
+        progress_s = clock.steady_s()
+        while left and clock.steady_s() - progress_s < _STALLED_S:
+            await asyncio.sleep(_POLL_S)
+            before, left = left, await self._results_only_here()
+            progress_s = clock.steady_s() if left < before else progress_s
+        if left:
+            log.warning(
+                "the results of %d tasks were not copied; the farm renders them again", left
+            )
+
+    async def _results_only_here(self) -> int:
+        """Return the number of tasks with undelivered results that no permanent machine has."""
+        permanent = {one.id for one in self._cluster.nodes() if not one.temporary}
+        count = 0
+        async for page in self._files.undelivered_pages():
+            count += sum(
+                self._node in one.holders and permanent.isdisjoint(one.holders) for one in page
+            )
+        return count
+
+
+# --- Waits until a provider announces the end of this machine at an address that a person named.
+
+INTERVAL_S: Final = 2.0  # Google's warning comes 30 seconds before the end
+_TIMEOUT_S: Final = 3.0
+_READ_BYTES: Final = 4096
+_EXPECTED: Final = (HTTPStatus.OK, HTTPStatus.NO_CONTENT, HTTPStatus.NOT_FOUND)
+
+
+async def wait_for_warning(url: str) -> None:
+    """Return once the address warns. One that fails is no warning, and is logged once."""
+    headers, logged = {"Metadata-Flavor": "Google"}, ""
+    timeout, trust = aiohttp.ClientTimeout(total=_TIMEOUT_S), await trust_for(url)
+    connector = aiohttp.TCPConnector(ssl=trust)
+    async with aiohttp.ClientSession(timeout=timeout, connector=connector) as session:
+        while True:
+            problem = ""
+            try:
+                async with session.get(url, headers=headers, allow_redirects=False) as response:
+                    if is_warning(response.status, await response.content.read(_READ_BYTES)):
+                        return
+                if response.status == HTTPStatus.UNAUTHORIZED and (
+                    token := await _amazon_token(session, URL(url))
+                ):
+                    headers["X-aws-ec2-metadata-token"] = token
+                elif response.status not in _EXPECTED:
+                    problem = f"status {response.status}"
+            except (aiohttp.ClientError, OSError, ValueError) as error:
+                problem = type(error).__name__
+            if problem and problem != logged:
+                logged = problem
+                log.warning("the provider's warnings cannot be read at %s: %s", url, problem)
+            await asyncio.sleep(INTERVAL_S)
+
+
+async def _amazon_token(session: aiohttp.ClientSession, url: URL) -> str:
+    """Return the token that Amazon's metadata service requires; "" for other addresses."""
+    if not url.path.startswith("/latest/meta-data/"):
+        return ""
+    lifetime = {"X-aws-ec2-metadata-token-ttl-seconds": "21600"}
+    async with session.put(
+        url.with_path("/latest/api/token"), headers=lifetime, allow_redirects=False
+    ) as response:
+        return (await response.text()).strip() if response.status == HTTPStatus.OK else ""

@@ -1,0 +1,337 @@
+"""Copy the Blender or FFmpeg that waiting jobs need, and this machine lacks, from a neighbour."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+from random import random
+from typing import TYPE_CHECKING, Final
+
+from msgspec import structs
+
+from flamenco_p2p import clock
+from flamenco_p2p.client.peer_software import ask_for_listing, ask_for_programs
+from flamenco_p2p.config import os_name
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.errors import Conflict, FarmError
+from flamenco_p2p.farm.events import JobChanged, SettingsChanged, WorkerChanged
+from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.workers import UseSetting, Worker
+from flamenco_p2p.features.software.context import SoftwareContext
+from flamenco_p2p.features.software.copy_folder import CopyFolder, LocalProgram, this_system
+from flamenco_p2p.features.software.offers import Offers
+from flamenco_p2p.features.software.records import MorePrograms, PortableProgram
+from flamenco_p2p.features.software.rules import (
+    NOEXEC_REMEDY,
+    best_offer,
+    fits,
+    jobs_for,
+    lacks_blender,
+)
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
+from flamenco_p2p.system.errors import forbids_programs
+from flamenco_p2p.wire.files.peers import is_inside
+
+if TYPE_CHECKING:
+    from flamenco_p2p.worker.service import WorkerService
+
+log = logging.getLogger(__name__)
+
+LOOK_EVERY_S: Final = 10.0
+PAUSE_S: Final = 0.5  # jobs change with each frame
+ASK_AGAIN_S: Final = 60.0
+RETRY_S: Final = 60.0
+RETRY_UNFIT_S: Final = 6 * 3600.0
+NOTE_USE_EVERY_S: Final = 86_400.0
+LOSS_EXCUSES_S: Final = 5.0  # for tasks that had begun with the copy
+MAX_ASKED: Final = 32
+MAX_FAILED_SOURCES: Final = 3  # then the cause is on this machine
+
+Offered = dict[PortableProgram, NodeView]
+
+
+class DoesNotRun(Conflict):
+    """A copy is complete, but this machine lacks something that it needs."""
+
+
+class Copies:
+    """Call `run`, and `on_event` with the farm's events."""
+
+    def __init__(self, context: SoftwareContext, folder: CopyFolder, offers: Offers) -> None:
+        self._context = context
+        self._folder = folder
+        self._offers = offers
+        self._copies: list[LocalProgram] = []
+        self._found_later: dict[str, str] = {}  # on this machine, since the worker has searched
+        self._wake = asyncio.Event()
+        self._question: object = None
+        self._first_asked_s = self._next_question_s = 0.0
+        self._failures: dict[tuple[str, NodeId], tuple[float, str]] = {}  # until when, and why
+        self._checked_s = self._lost_s = float("-inf")
+        self._lacks_blender = False
+        self._used_s: dict[str, float] = {}
+        self._activity = ""
+
+    async def load(self) -> MorePrograms:
+        """Return the copies of earlier runs, after deleting the unused ones."""
+        await asyncio.to_thread(self._folder.delete_unused)
+        self._copies = await asyncio.to_thread(self._folder.programs)
+        self._wake.set()  # to check them
+        return self._more_programs()
+
+    @property
+    def titles(self) -> tuple[str, ...]:
+        """The names of the programs that this machine has from others."""
+        return tuple(one.program.title for one in self._copies)
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """What is being copied, what could not be, and which Blenders do not start."""
+        problems = (why for until_s, why in self._failures.values() if until_s > clock.steady_s())
+        service, name = self._context.worker(), self._context.config.name
+        known = service.found_programs if service and self._lacks_blender else None
+        broken = dict.fromkeys((*self._offers.problems, *(known.missing if known else ())))
+        notes = (self._activity, *problems, *(f"On {name}: {one}" for one in broken))
+        return tuple(filter(None, notes))
+
+    async def excuse(self, why: str) -> str:
+        """Return why a task that has failed for this reason is not to blame; or ""."""
+        if await self._damaged() or clock.steady_s() - self._lost_s < LOSS_EXCUSES_S:
+            self._checked_s = float("-inf")
+            self._wake.set()
+            return "A program that this machine had copied was damaged or deleted."
+        path = named_blender(self._context)
+        if not (path and path in why and self._context.settings.now.copy_programs):
+            return ""
+        if await asyncio.to_thread(os.path.exists, path):
+            return ""
+        programs = [one.program for one in self._copies] + [*await self._ask_neighbours()]
+        if all(one.origin != path for one in programs):
+            return ""
+        self._question = None
+        self._wake.set()
+        return f"This machine copies {path} first."
+
+    def on_event(self, event: JobChanged | SettingsChanged | WorkerChanged) -> None:
+        """Look soon if another program may be needed or available."""
+        self._wake.set()
+
+    async def run(self) -> None:
+        """Copy what is needed, one program after the other, until cancelled."""
+        while True:
+            await clock.aligned_wait(self._wake, LOOK_EVERY_S)
+            self._wake.clear()
+            try:
+                await self._look()
+            except Exception:  # the node renders with the programs that it has
+                log.exception("looking for programs on other machines has failed")
+            await asyncio.sleep(PAUSE_S)
+
+    async def _look(self) -> None:
+        context = self._context
+        if (service := context.worker()) is None or service.config.use == UseSetting.NEVER:
+            return
+        awake = [one for one in context.own_workers() if one.status is WorkerStatus.AWAKE]
+        jobs = jobs_for(awake[0], context.live_state.jobs.values()) if awake else []
+        await self._discard_damaged(service, is_needed=bool(jobs))
+        await self._note_use(jobs)
+        if not context.settings.now.copy_programs:
+            return
+        task_types, known = service.config.task_types, service.found_programs
+        renders = BLENDER_TASK_TYPE in task_types
+        named = await self._missing_named_blender() if renders else ""  # before any job fails
+        lacking = self._lacking(awake[0], jobs) if jobs and renders else []
+        self._lacks_blender = bool(lacking)
+        lacks_ffmpeg = bool(jobs and known and known.ffmpeg is None and "ffmpeg" in task_types)
+        if await self._use_own_blender(service, lacking):
+            return
+        needs = (named, [(one.id, one.spec.blender) for one in lacking], lacks_ffmpeg)
+        if not any(needs) or not self._may_ask(needs):
+            return
+        offered = await self._ask_neighbours()
+        wanted = [
+            *(one for one in offered if one.origin == named and one.kind == "blender"),
+            *filter(None, (best_offer(job, self._new(offered)) for job in lacking)),
+            *(one for one in self._new(offered) if one.kind == "ffmpeg" and lacks_ffmpeg),
+        ]
+        if wanted:
+            await self._copy(service, wanted[0], offered[wanted[0]], named=named)
+            self._question = None
+            self._wake.set()
+
+    async def _damaged(self) -> list[LocalProgram]:
+        copies, is_whole = self._copies, self._folder.is_whole
+        return await asyncio.to_thread(lambda: [one for one in copies if not is_whole(one)])
+
+    async def _discard_damaged(self, service: WorkerService, *, is_needed: bool) -> None:
+        """Delete the copies that have changed or do not start, so that they are copied again."""
+        if not self._copies:
+            return
+        damaged = []
+        is_due = clock.steady_s() - self._checked_s > (LOOK_EVERY_S if is_needed else RETRY_UNFIT_S)
+        if is_due or self._copies != await asyncio.to_thread(self._folder.programs):
+            self._checked_s = clock.steady_s()
+            damaged = await self._damaged()
+        if (known := service.found_programs) is not None:
+            silent = known.more.copied_blenders.keys() - {one.path for one in known.blenders}
+            damaged += [one for one in self._copies if one.path in silent and one not in damaged]
+        if not damaged:
+            return
+        self._lost_s, self._question = clock.steady_s(), None
+        self._copies = [one for one in self._copies if one not in damaged]
+        for copy in damaged:
+            log.warning("the copy of %s is damaged; it is copied again", copy.program.title)
+            await asyncio.to_thread(self._folder.delete, copy)
+        await service.use_programs(self._more_programs())
+
+    def _has_failed(self, program: str, source: NodeId) -> bool:
+        """Return whether it is too early to try a program from this machine again."""
+        now_s, failures = clock.steady_s(), self._failures.items()
+        failed = [
+            node for (of, node), (until_s, _) in failures if of == program and until_s > now_s
+        ]
+        return source in failed or len(failed) >= MAX_FAILED_SOURCES
+
+    def _lacking(self, worker: Worker, jobs: Sequence[Job]) -> list[Job]:
+        """Return the jobs without a Blender here; the farm learns of a copy between two tasks."""
+        return [
+            job
+            for job in jobs
+            if lacks_blender(job, worker) and not any(fits(job, c.program) for c in self._copies)
+        ]
+
+    async def _missing_named_blender(self) -> str:
+        """Return the path in the variable `{blender}` if this machine has nothing there."""
+        path = named_blender(self._context)
+        if not path or any(one.program.origin == path for one in self._copies):
+            return ""
+        return "" if await asyncio.to_thread(os.path.exists, path) else path
+
+    def _may_ask(self, needs: object) -> bool:
+        """Return whether to ask the neighbours: after a change, else more and more rarely."""
+        context, now_s = self._context, clock.steady_s()
+        blenders = {one for each in context.live_state.workers.values() for one in _series(each)}
+        question = (needs, blenders, min(len(context.neighbours()), MAX_ASKED))
+        if question != self._question:
+            self._question, self._first_asked_s = question, now_s
+        elif now_s < self._next_question_s:
+            return False
+        self._next_question_s = now_s + min(now_s - self._first_asked_s, ASK_AGAIN_S)
+        return True
+
+    def _new(self, offered: Offered) -> list[PortableProgram]:
+        known = {*self._found_later, *(one.program.id for one in self._copies)}
+        return [one for one in offered if one.id not in known]
+
+    async def _use_own_blender(self, service: WorkerService, jobs: Sequence[Job]) -> bool:
+        """Give the worker a Blender that was put on this machine while it ran, if one helps."""
+        for one in await self._offers.own_programs() if jobs else ():
+            if one.program.id not in self._found_later and any(fits(j, one.program) for j in jobs):
+                self._found_later[one.program.id] = one.path
+                await service.use_programs(self._more_programs())
+                return True
+        return False
+
+    async def _ask_neighbours(self) -> Offered:
+        """Return the programs that may run here, each with a machine that has it."""
+        offered: Offered = {}
+
+        async def ask(node: NodeView) -> None:
+            with suppress(FarmError):  # also an older node, which does not know the question
+                for one in await ask_for_programs(self._context.peers, node.url):
+                    has_failed = self._has_failed(one.id, node.id)
+                    if one.system == this_system() and is_inside(one.start) and not has_failed:
+                        offered.setdefault(one, node)
+
+        own = {one for each in self._context.own_workers() for one in _series(each)}
+        workers = self._context.live_state.workers.values()
+        alike = {one.node for one in workers if _series(one) <= own}
+        neighbours = self._context.neighbours()
+        neighbours.sort(key=lambda one: (one.id in alike, random()))  # noqa: S311 -- no secret
+        await asyncio.gather(*map(ask, neighbours[:MAX_ASKED]))
+        return offered
+
+    async def _copy(
+        self, service: WorkerService, program: PortableProgram, source: NodeView, *, named: str
+    ) -> None:
+        copy, name = self._folder.place_of(program), self._context.config.name
+        if program.origin == named:  # frames would fail until it is here
+            await service.use_programs(structs.replace(self._more_programs(), awaits_blender=True))
+        try:
+            if all(one.program.id != program.id for one in self._copies):
+                await self._fetch(copy, source)
+            await asyncio.to_thread(self._folder.keep, copy)
+            self._failures = {k: v for k, v in self._failures.items() if k[0] != program.id}
+        except (FarmError, OSError) as error:
+            why = f"{name} could not copy {program.title} from {source.name}. {error}"
+            log.warning("%s", why)
+            pause_s = RETRY_UNFIT_S if isinstance(error, DoesNotRun) else RETRY_S
+            self._failures[program.id, source.id] = clock.steady_s() + pause_s, why
+            await asyncio.to_thread(self._folder.delete, copy)
+        finally:
+            self._activity = ""
+        self._copies = await asyncio.to_thread(self._folder.programs)
+        await service.use_programs(self._more_programs())
+
+    async def _fetch(self, copy: LocalProgram, source: NodeView) -> None:
+        """Copy a program, and start it once. Raises `FarmError`, `OSError`."""
+        from flamenco_p2p.worker.programs import why_not_working  # only nodes that render need it
+
+        context, title = self._context, copy.program.title
+
+        def show(share: float) -> None:
+            self._activity = (
+                f"{context.config.name} copies {title} from {source.name}: {share:.0%}."
+            )
+
+        if await asyncio.to_thread(forbids_programs, context.data_dir):
+            raise DoesNotRun(
+                f"No program can run in its data folder {context.data_dir}, as that disk is "
+                "mounted with noexec.",
+                remedy=NOEXEC_REMEDY,
+            )
+        log.info("copying %s from %s", title, source.name)
+        show(0)
+        listed = await ask_for_listing(context.peers, source.url, copy.program.id)
+        listing = await context.folders.fetch(listed, copy.folder, as_links=True, on_progress=show)
+        await asyncio.to_thread(self._folder.save_listing, copy, listing)
+        if why := await why_not_working(copy.program.kind, copy.path):
+            raise DoesNotRun(
+                f"It does not run there (its output: {why}).",
+                remedy=f"Install what is missing, or {title} itself, and restart the node.",
+            )
+        log.info("%s has arrived in %s", title, copy.folder)
+
+    async def _note_use(self, jobs: Sequence[Job]) -> None:
+        for copy in self._copies:
+            program, now_s = copy.program, clock.steady_s()
+            if now_s - self._used_s.get(program.id, float("-inf")) > NOTE_USE_EVERY_S and (
+                program.kind == "ffmpeg" or any(fits(job, program) for job in jobs)
+            ):
+                self._used_s[program.id] = now_s
+                with suppress(OSError):
+                    await asyncio.to_thread(self._folder.keep, copy)
+
+    def _more_programs(self) -> MorePrograms:
+        blenders = [one for one in self._copies if one.program.kind == "blender"]
+        return MorePrograms(
+            own_blenders=tuple(self._found_later.values()),
+            copied_blenders={one.path: one.program.origin for one in blenders},
+            copied_ffmpegs=tuple(one.path for one in self._copies if one not in blenders),
+            excuse=self.excuse,
+        )
+
+
+def _series(worker: Worker) -> set[tuple[int, int]]:
+    return {(one.major, one.minor) for one in worker.blenders}
+
+
+def named_blender(context: SoftwareContext) -> str:
+    """Return the program in the variable `{blender}` for this system, if that is a path; or ""."""
+    path = context.settings.variables.expand("{blender}", platform=os_name())
+    return path if os.path.isabs(path) else ""  # noqa: PTH117 -- as people have written it

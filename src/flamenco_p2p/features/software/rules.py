@@ -1,0 +1,348 @@
+"""Decide which machine is updated next and which Blender it copies, and report the progress.
+
+Machines go one by one: idle ones first, the manager last. The first one passes its whole trial
+before the second begins; each of the others only has to be back in the farm. If one goes back to
+its former version, the update stops.
+"""
+
+from __future__ import annotations
+
+import datetime
+import re
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import Final, NamedTuple
+
+from msgspec import structs
+
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.devices import NO_DEVICE_NEED, RenderDevices
+from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.farm.text import count_noun, join_names
+from flamenco_p2p.farm.workers import InstalledBlender, Worker
+from flamenco_p2p.features.software.records import (
+    Build,
+    FarmUpdate,
+    MachineSoftware,
+    MachineUpdate,
+    PortableProgram,
+    UpdateFailure,
+    UpdateState,
+    UpdateStep,
+)
+from flamenco_p2p.rules.jobs.blender_needs import blender_fits, platform_fits
+from flamenco_p2p.rules.jobs.scheduling import is_schedulable, job_sort_key, opens_file
+
+STOPPED: Final = "stopped"
+"""The setting `update_to` after an update that was cancelled or has failed."""
+
+_WISH: Final = lazy_pattern(r"(\S+) ([0-9a-f]{16}) ([0-9]{1,18}) ([0-9]{1,6})( chosen)?")
+
+
+class Wish(NamedTuple):
+    """The update that a person has asked for. `proven`: how many machines had the build then.
+
+    `is_chosen`: see `needs`.
+    """
+
+    version: str
+    build: str
+    attempt: int
+    proven: int
+    is_chosen: bool = False
+
+    def __str__(self) -> str:
+        return " ".join(map(str, self[:4])) + " chosen" * self.is_chosen
+
+
+def parse_wish(text: str) -> Wish | None:
+    """Return the update that the setting `update_to` names, if any."""
+    if (match := _WISH.fullmatch(text)) is None:
+        return None
+    return Wish(match[1], match[2], int(match[3]), int(match[4]), bool(match[5]))
+
+
+def numbers(version: str) -> tuple[int, ...]:
+    """Return a version for comparisons."""
+    return tuple(int(one) for one in re.findall(r"[0-9]{1,9}", version.partition("+")[0])[:3])
+
+
+def rank(build: Build) -> tuple[tuple[int, ...], int]:
+    """Return what is greater for newer builds."""
+    return numbers(build.version), build.committed_s
+
+
+def newest_build(machines: Iterable[MachineSoftware]) -> Build | None:
+    """Return the newest build that a machine can give to the others."""
+    builds = [one.build for one in machines if one.build and one.step is UpdateStep.NONE]
+    return max(builds, key=lambda one: (rank(one), builds.count(one), one.id), default=None)
+
+
+def holders(build: str, machines: Iterable[MachineSoftware]) -> list[MachineSoftware]:
+    """Return the machines that run a build, and have passed its trial if there was one."""
+    return [
+        one
+        for one in machines
+        if one.build is not None and one.build.id == build and one.step is UpdateStep.NONE
+    ]
+
+
+def needs(machine: MachineSoftware, build: Build, *, is_chosen: bool) -> bool:
+    """Return whether a machine should get a build.
+
+    One that is not newer, only different, replaces another only if a person has chosen it.
+    """
+    if machine.build is None:
+        return numbers(machine.version) <= numbers(build.version)
+    if machine.build.id == build.id:
+        return False
+    return rank(machine.build) < rank(build) or (is_chosen and rank(machine.build) == rank(build))
+
+
+def failure_of(machine: MachineSoftware, build: str) -> UpdateFailure | None:
+    """Return why a machine did not get a build when it last tried."""
+    return machine.failure if machine.failure and machine.failure.build == build else None
+
+
+def has_failed(machine: MachineSoftware, wish: Wish) -> bool:
+    """Return whether a machine has tried this update in vain."""
+    failure = failure_of(machine, wish.build)
+    return failure is not None and failure.attempt == wish.attempt
+
+
+def must_stop(wish: Wish, machines: Iterable[MachineSoftware]) -> bool:
+    """Return whether a machine has gone back in this update."""
+    return any(has_failed(one, wish) and one.failure and one.failure.went_back for one in machines)
+
+
+def waiting_machines(wish: Wish, machines: Sequence[MachineSoftware]) -> list[MachineSoftware]:
+    """Return the machines that have not begun the update yet, and can."""
+    sources = holders(wish.build, machines)
+    if not sources or (build := sources[0].build) is None:
+        return []
+    return [
+        one
+        for one in machines
+        if needs(one, build, is_chosen=wish.is_chosen)
+        and not one.by_hand
+        and one.step is UpdateStep.NONE
+        and not has_failed(one, wish)
+    ]
+
+
+def next_machine(
+    wish: Wish, machines: Sequence[MachineSoftware], manager: str, busy: Collection[str]
+) -> MachineSoftware | None:
+    """Return the machine that begins its update now. `busy`: the nodes that run a task.
+
+    A machine on which an earlier attempt has failed comes last, so that it keeps back no other.
+    """
+    steps = {one.step for one in machines} - {UpdateStep.NONE}
+    if len(holders(wish.build, machines)) > wish.proven:
+        steps.discard(UpdateStep.ON_TRIAL)
+    if steps:
+        return None
+
+    def order(one: MachineSoftware) -> tuple[bool, bool, bool, str]:
+        has_failed_before = failure_of(one, wish.build) is not None
+        return has_failed_before, one.node == manager, one.node in busy, one.name
+
+    return min(waiting_machines(wish, machines), key=order, default=None)
+
+
+# --- Find what a new version of this program needs and an installation lacks.
+
+_REQUIREMENT: Final = lazy_pattern(r"\s*([A-Za-z0-9._-]*)(?:\[.*\])?([^;]*)(?:;(.*))?")
+_PLATFORM: Final = lazy_pattern(r"\s*sys_platform == ['\"](\w+)['\"]\s*")
+
+
+def unmet(
+    requirements: Iterable[str], installed: Callable[[str], str | None], platform: str
+) -> list[str]:
+    """Return the requirements, such as "click>=8.1", whose library is missing, too old or too new.
+
+    `installed` returns the version of a library. Extras and other conditions are left to the trial.
+    """
+    lacking = []
+    for requirement in requirements:
+        if (match := _REQUIREMENT.fullmatch(requirement)) is None:
+            continue
+        name, limits, condition = match.groups()
+        if condition and ((only := _PLATFORM.fullmatch(condition)) is None or only[1] != platform):
+            continue
+        if (version := installed(name)) is None or not _is_within(numbers(version), limits):
+            lacking.append(f"{name}{limits.strip()}")
+    return lacking
+
+
+def package_name(requirement: str) -> str:
+    """Return the package of a requirement, spelled as installers compare it."""
+    return re.sub(r"[._-]+", "-", re.split(r"[^\w.-]", requirement)[0]).lower()
+
+
+def _is_within(version: tuple[int, ...], limits: str) -> bool:
+    version = (*version, 0, 0)
+    return all(
+        version >= numbers(limit) if sign == ">=" else version < numbers(limit)
+        for sign, limit in re.findall(r"(>=|<)\s*([0-9.]+)", limits)
+    )
+
+
+# --- Say which versions the machines have, and how far their update is.
+
+_STEPS: Final = {
+    UpdateStep.COPYING: "copies and checks the new version",
+    UpdateStep.FINISHING: "finishes its frames, then restarts",
+    UpdateStep.STARTING: "starts the new version",
+    UpdateStep.ON_TRIAL: "runs the new version on trial",
+}
+
+
+def farm_update(
+    machines: Sequence[MachineSoftware], off: Sequence[NodeView], wish: Wish | None
+) -> FarmUpdate:
+    """Return the state of the farm's update. `machines`: those that are on; at least one."""
+    waiting = [] if wish is None else waiting_machines(wish, machines)
+    is_running = bool(waiting) or any(one.step for one in machines)
+    build = newest = newest_build(machines)
+    if wish is not None and is_running:
+        build = next((m.build for m in machines if m.build and m.build.id == wish.build), build)
+    builds = {one.build for one in machines if one.build is not None}
+    version = machines[0].version if build is None else _title(build, builds)
+    rows = [_row(one, build, builds, waits=one in waiting) for one in machines]
+    rows += [
+        MachineUpdate(
+            node=format_id(one.id), name=one.name, version=one.version or "unknown",
+            state="off", text="does not answer",
+        )
+        for one in off
+    ]  # fmt: skip
+    possible = [one for one in rows if one.state in ("outdated", "failed")]
+    offer = f"Update {count_noun(len(possible), 'machine')} to {version}"
+    headline = _headline(rows, version, is_running=is_running)
+    if build and newest and rank(newest) > rank(build):
+        headline += f" For the newer {_title(newest, builds)}, update again when this has ended."
+    return FarmUpdate(
+        headline=headline,
+        version=version,
+        offer=offer if possible and not is_running else "",
+        is_running=is_running,
+        machines=tuple(sorted(rows, key=lambda one: one.name)),
+    )
+
+
+def _title(build: Build, builds: set[Build]) -> str:
+    """Return a build's version, with as much as tells it from the others."""
+    others = [one for one in builds if one.version == build.version and one.id != build.id]
+    if not others:
+        return build.version
+    if not build.committed_s or any(one.committed_s == build.committed_s for one in others):
+        return f"{build.version} (build {build.id[:6]})"
+    committed = datetime.datetime.fromtimestamp(min(build.committed_s, 2**34), datetime.UTC)
+    return f"{build.version} of {committed:%Y-%m-%d %H:%M} UTC"
+
+
+def _row(
+    machine: MachineSoftware, build: Build | None, builds: set[Build], *, waits: bool
+) -> MachineUpdate:
+    failure = None if build is None else failure_of(machine, build.id)
+    state: UpdateState
+    if machine.step:
+        state, text = "updating", _STEPS[machine.step]
+    elif waits:
+        state, text = "waiting", "waits for its turn"
+    elif build is not None and not failure and not needs(machine, build, is_chosen=False):
+        is_same = machine.build is not None and machine.build.id == build.id
+        state, text = "current", "is up to date" if is_same else "has a different build"
+    elif machine.by_hand:
+        state, text = "by-hand", f"is not updated by the farm. {machine.by_hand}"
+    elif failure is not None:
+        verb = "went back to its former version" if failure.went_back else "was not updated"
+        state, text = "failed", f"{verb}: {failure.why}"
+    else:
+        state, text = "outdated", "can be updated"
+    return MachineUpdate(
+        node=machine.node, name=machine.name, state=state, text=text, copies=machine.copies,
+        version=machine.version if machine.build is None else _title(machine.build, builds),
+        notes=machine.notes,
+    )  # fmt: skip
+
+
+def _headline(rows: Sequence[MachineUpdate], version: str, *, is_running: bool) -> str:
+    def names(*states: str) -> list[str]:
+        return sorted(one.name for one in rows if one.state in states)
+
+    if is_running:
+        left = count_noun(len(names("updating", "waiting")), "machine")
+        return f"Updating to {version}: {left} left."
+    if failed := names("failed"):
+        return f"The update to {version} has failed on {join_names(failed)}."
+    by_hand = sorted(one.name for one in rows if one.state == "by-hand" and one.version == version)
+    if older := [one for one in names("outdated", "by-hand") if one not in by_hand]:
+        verb = "has" if len(older) == 1 else "have"
+        return f"{join_names(older)} {verb} an older version than {version}."
+    if by_hand:  # such as one whose program was replaced while it runs
+        verb = "needs" if len(by_hand) == 1 else "need"
+        return f"{join_names(by_hand)} {verb} a restart or an update by hand."
+    if len({one.version for one in rows if one.state == "current"}) > 1:
+        return "The machines have different builds, of which none is newer."
+    return f"All machines{' that are on' if names('off') else ''} have version {version}."
+
+
+# --- Decide for which jobs a machine lacks a Blender, and which one of a neighbour it copies.
+
+NOEXEC_REMEDY = (
+    "Mount that disk with `exec`, or move the data folder to another disk (--data-dir), and "
+    "restart the node; or install Blender on that machine."
+)
+
+
+def jobs_for(worker: Worker, jobs: Iterable[Job]) -> list[Job]:
+    """Return the waiting jobs that a worker could render with the right Blender, in their order."""
+    suitable = (
+        job
+        for job in jobs
+        if job.tally.ready
+        and is_schedulable(job)
+        and opens_file(job)
+        and job.spec.worker_tag in (None, *worker.tags)
+        and platform_fits(job.spec.device, worker.platform)
+    )
+    return sorted(suitable, key=job_sort_key)
+
+
+def lacks_blender(job: Job, worker: Worker) -> bool:
+    """Return whether another Blender would let a worker render a job.
+
+    It would not if the machine lacks the memory or the graphics card.
+    """
+    if not worker.blenders:
+        return True
+    if blender_fits(job.spec, worker.blenders):
+        return False
+    any_version = structs.replace(job.spec, blender=None)
+    hardware = structs.replace(job.spec.device, features=(), unfit=())
+    return blender_fits(structs.replace(any_version, device=hardware), worker.blenders)
+
+
+def best_offer(job: Job, offers: Iterable[PortableProgram]) -> PortableProgram | None:
+    """Return the Blender to copy for a job: of the nearest series that fits, the newest one."""
+    fitting = [one for one in offers if fits(job, one)]
+    if job.spec.blender is None:  # only the newest one surely opens its file
+        return max(fitting, key=lambda one: (one.version, one.id), default=None)
+    return min(fitting, key=lambda one: (one.version[:2], -one.version[2], one.id), default=None)
+
+
+def fits(job: Job, program: PortableProgram) -> bool:
+    """Return whether a program is a Blender with the version and the features that a job needs."""
+    if program.kind != "blender" or len(program.version) != 3:
+        return False
+    major, minor, patch = program.version
+    devices = RenderDevices(missing_features=program.missing_features)
+    need = job.spec.device
+    software = structs.replace(
+        NO_DEVICE_NEED, features=need.features, secondary=need.secondary, unfit=need.unfit
+    )
+    blender = InstalledBlender(major=major, minor=minor, patch=patch, devices=devices)
+    return blender_fits(structs.replace(job.spec, device=software), [blender])

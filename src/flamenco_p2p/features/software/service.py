@@ -1,0 +1,131 @@
+"""Run all that copies programs between this node and others as one service."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from pathlib import PurePath
+from typing import Final
+
+from msgspec.structs import replace
+
+from flamenco_p2p import __version__
+from flamenco_p2p.farm.errors import NODE_LOG
+from flamenco_p2p.farm.ids import WorkerId, format_id
+from flamenco_p2p.farm.job_reports import Code, Reason, WorkerCode, WorkerEligibility
+from flamenco_p2p.features.software import offers as own_build
+from flamenco_p2p.features.software.context import SoftwareContext
+from flamenco_p2p.features.software.copies import Copies, named_blender
+from flamenco_p2p.features.software.copy_folder import CopyFolder
+from flamenco_p2p.features.software.offers import Offers
+from flamenco_p2p.features.software.records import MachineSoftware
+from flamenco_p2p.features.software.rules import numbers
+from flamenco_p2p.features.software.updater import Coordinator, Updater
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
+
+
+class SoftwareService:
+    """Call `load` of `updater` and `copies`, then `run`."""
+
+    def __init__(self, context: SoftwareContext) -> None:
+        self._context = context
+        self._artists_blenders: dict[str, None] = {}
+        folder = CopyFolder(context.data_dir)
+        self.offers = Offers(
+            context.folders, folder, self._named, lambda: context.settings.now.copy_programs
+        )
+        self.copies = Copies(context, folder, self.offers)
+        self.updater = Updater(context)
+        self.coordinator = Coordinator(context, self.updater, self.own_software)
+
+    async def run(self) -> None:
+        """Run all parts until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            for part in (self.offers, self.copies, self.updater, self.coordinator):
+                group.create_task(part.run())
+
+    def add_artists_blender(self, path: str) -> None:
+        """Offer the Blender from which this machine's user submits, wherever it lies."""
+        if path.isprintable() and PurePath(path).is_absolute():
+            self._artists_blenders[path] = None
+
+    async def own_software(self) -> MachineSoftware:
+        """Return this machine's version and programs."""
+        config, neighbours = self._context.config, self._context.neighbours()
+        newest = max(neighbours, key=lambda one: numbers(one.version), default=None)
+        url = "http://MACHINE:8080" if newest is None else newest.url.rstrip("/")
+        build = await asyncio.to_thread(own_build.running_build)
+        by_hand = await asyncio.to_thread(own_build.how_to_update, config, url)
+        return MachineSoftware(
+            node=format_id(self._context.node), name=config.name, version=__version__, build=build,
+            by_hand=own_build.RESTART if build is None else by_hand, step=self.updater.step,
+            failure=self.updater.failure, copies=self.copies.titles, notes=self.copies.notes,
+            why_no_worker=self._why_no_worker(), why_no_tasks=self._why_no_tasks(),
+        )  # fmt: skip
+
+    def _why_no_worker(self) -> str:
+        config, worker = self._context.config, self._context.worker()
+        if not config.worker:
+            return f"{config.name} was started with --no-worker, or the setting `worker = false`."
+        if worker is None or not worker.has_ended:
+            return ""
+        how = f"has failed (see {NODE_LOG})" if worker.has_failed else "was stopped"
+        return f"The worker of {config.name} {how}: restart flamenco-p2p there."
+
+    def _why_no_tasks(self) -> str:
+        config, worker = self._context.config, self._context.worker()
+        if worker is None or (found := worker.found_programs) is None:
+            return ""
+        offered = {kind for one in self._context.own_workers() for kind in one.task_types}
+        if offered != set(found.runnable_task_types(config.task_types)):
+            return ""  # the farm learns of a new program between two tasks
+        if found.blenders or BLENDER_TASK_TYPE not in config.task_types:
+            allowed = ", ".join(config.task_types) or "nothing"
+            return f"The setting `task_types` of {config.name} allows only: {allowed}."
+        copying = (
+            "it copies one once a machine with the same system has a portable one"
+            if self._context.settings.now.copy_programs
+            else "the setting `copy_programs` is off"
+        )
+        return " ".join((f"{config.name} has no working Blender; {copying}.", *found.missing))
+
+    def _named(self) -> list[str]:
+        named = named_blender(self._context)
+        return [*filter(None, [named]), *self._context.config.blenders, *self._artists_blenders]
+
+
+# --- Add to the reasons of a waiting job what only the machines know: why they lack a program.
+
+MAX_ASKED: Final = 16  # open pages ask every few seconds
+_LACKS_PROGRAM: Final = (WorkerCode.TYPE, WorkerCode.BLENDER, WorkerCode.DEVICE)
+_ALL_LACK_IT: Final = (Code.NO_TYPE, Code.NO_BLENDER, Code.NO_DEVICE)
+
+
+async def with_causes(
+    reasons: Sequence[Reason], ask: Callable[[WorkerId], Awaitable[MachineSoftware | None]]
+) -> tuple[Reason, ...]:
+    """Return the reasons with what each machine says about itself."""
+    codes = (*_LACKS_PROGRAM, WorkerCode.OFFLINE)
+    workers = {one.id: one for reason in reasons for one in reason.workers if one.code in codes}
+    asked = sorted(workers, key=lambda one: codes.index(workers[one].code))[:MAX_ASKED]
+    machines = dict(zip(asked, await asyncio.gather(*map(ask, asked)), strict=True))
+    return tuple(_explained(reason, machines) for reason in reasons)
+
+
+def _explained(reason: Reason, machines: Mapping[WorkerId, MachineSoftware | None]) -> Reason:
+    sentence, workers = reason.sentence, []
+    for one in reason.workers:
+        cause = _cause(one, machines.get(one.id))
+        workers.append(replace(one, sentence=f"{one.sentence} {cause}".rstrip()))
+        if cause and reason.code in _ALL_LACK_IT and sentence == reason.sentence:
+            sentence += f" {cause}"  # the add-on and scripts show only this
+    return replace(reason, sentence=sentence, workers=tuple(workers))
+
+
+def _cause(worker: WorkerEligibility, machine: MachineSoftware | None) -> str:
+    if machine is None:
+        return ""
+    if worker.code not in _LACKS_PROGRAM:
+        return machine.why_no_worker if worker.code is WorkerCode.OFFLINE else ""
+    own = machine.why_no_tasks if worker.code is WorkerCode.TYPE else ""
+    return machine.why_no_worker or " ".join(machine.notes) or own

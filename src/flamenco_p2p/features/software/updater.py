@@ -1,0 +1,386 @@
+"""Update this machine, and lead the update of the farm while this node is the manager.
+
+`features/software/supervisor` starts the new version, and goes back if it fails.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import sys
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from flamenco_p2p import __version__, clock
+from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p.client.peer_software import ask_for_listing, ask_for_software, order_update
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.errors import Conflict, FarmError, Unknown
+from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
+from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.features.software import offers as own_build
+from flamenco_p2p.features.software import rules as rollout
+from flamenco_p2p.features.software import updates
+from flamenco_p2p.features.software.context import SoftwareContext
+from flamenco_p2p.features.software.records import (
+    Build,
+    FarmUpdate,
+    MachineSoftware,
+    UpdateFailure,
+    UpdateOrder,
+    UpdateStep,
+)
+from flamenco_p2p.features.software.rules import farm_update, unmet
+from flamenco_p2p.rules.settings.farm_settings import UPDATE_TO
+
+log = logging.getLogger(__name__)
+
+LOOK_EVERY_S: Final = 0.5
+CHECK_WITHIN_S: Final = 120.0
+_SIGNED_ON: Final = (WorkerStatus.AWAKE, WorkerStatus.ASLEEP)
+
+
+class Updater:
+    """Call `load`, then `run`. `ready` gets the order when the node should end for its update."""
+
+    def __init__(self, context: SoftwareContext) -> None:
+        self._context = context
+        self._orders: asyncio.Queue[UpdateOrder] = asyncio.Queue()
+        self._trial: updates.Trial | None = None
+        self.step = UpdateStep.NONE
+        self.failure: UpdateFailure | None = None
+        self.ready: asyncio.Future[UpdateOrder] = asyncio.get_running_loop().create_future()
+
+    async def load(self) -> None:
+        """Find out whether this version is on trial, or why another one has failed."""
+        data_dir = self._context.data_dir
+        state = await asyncio.to_thread(updates.read_state, data_dir)
+        self.failure, trial = state.failure, state.trial
+        if trial and updates.is_running(trial.order.build):
+            self._trial = trial
+            self.step = UpdateStep.ON_TRIAL if trial.has_joined else UpdateStep.STARTING
+
+    def begin(self, order: UpdateOrder) -> None:
+        """Begin an update, unless one is under way."""
+        if self.step is UpdateStep.NONE:
+            self.step, self.failure = UpdateStep.COPYING, None
+            self._orders.put_nowait(order)
+
+    async def run(self) -> None:
+        """Pass this version's trial, then prepare the next update."""
+        if self._trial is not None:
+            await self._pass_trial(self._trial)
+        while not await self._prepare(order := await self._orders.get()):
+            self.step = UpdateStep.NONE
+        self.step = UpdateStep.FINISHING
+        if (worker := self._context.worker()) is not None:
+            await worker.finish()
+        while self._context.is_submitting():  # noqa: ASYNC110 -- rare, and in no hurry
+            await asyncio.sleep(LOOK_EVERY_S)
+        self.step = UpdateStep.STARTING
+        self.ready.set_result(order)
+
+    async def _prepare(self, order: UpdateOrder) -> bool:
+        """Copy and check a version; return whether it may be started."""
+        try:
+            await self._fetch(order)
+        except (FarmError, OSError) as error:
+            log.warning("not updating to %s: %s", order.build.version, error)
+            self.failure = UpdateFailure(
+                build=order.build.id, attempt=order.attempt, why=str(error)
+            )
+            return False
+        log.info("version %s has arrived; restarting after this task", order.build.version)
+        return True
+
+    async def _fetch(self, order: UpdateOrder) -> None:
+        context = self._context
+        source = next((n for n in context.neighbours() if format_id(n.id) == order.source), None)
+        if source is None:
+            raise Conflict("It is not connected to the machine with the new version.")
+        running = await asyncio.to_thread(own_build.running_build)
+        if why := await asyncio.to_thread(own_build.how_to_update, context.config, source.url):
+            raise Conflict(why)
+        if running is None or running.id == order.build.id:
+            raise Conflict(own_build.RESTART if running is None else "It has this version.")
+        by_hand = await asyncio.to_thread(own_build.install_by_hand, source.url)
+        if running.formats != order.build.formats:
+            raise Conflict("The new version converts the data, with no way back.", remedy=by_hand)
+        folder = updates.build_folder(context.data_dir, order.build)
+        if updates.is_running(order.build):
+            raise Conflict("Its program was changed by hand.", remedy=by_hand)
+        listing = await ask_for_listing(context.peers, source.url, order.build.id)
+        await context.folders.fetch(listing, folder, as_links=False)
+        if lacking := await asyncio.to_thread(_lacking_libraries, folder):
+            raise Conflict(f"The new version needs {', '.join(lacking)}.", remedy=by_hand)
+        if why := await _why_not_starting(folder):
+            raise Conflict(f"The new version does not start there (its output: {why}).")
+
+    async def _pass_trial(self, trial: updates.Trial) -> None:
+        while not trial.has_joined:
+            await asyncio.sleep(LOOK_EVERY_S)
+            if self._has_joined():
+                trial = replace(trial, has_joined=True)
+                await self._save(trial=trial)
+        self.step = UpdateStep.ON_TRIAL
+        worker, until_s = self._context.worker(), clock.steady_s() + trial.order.trial_s
+        while clock.steady_s() < until_s or (worker is not None and worker.has_failed):
+            if worker is not None:
+                worker.end_node_if_failed()  # a node that cannot render is as bad as none
+            await asyncio.sleep(LOOK_EVERY_S)
+        await self._save(current=trial.order.build, trial=None)
+        self.step = UpdateStep.NONE
+        log.info("version %s has passed its trial", __version__)
+
+    def _has_joined(self) -> bool:
+        """A node that reaches nobody soon manages a farm of its own, so a manager is not enough."""
+        context = self._context
+        worker = context.worker()
+        is_signed_on = worker is None or (
+            worker.has_signed_on and any(one.status in _SIGNED_ON for one in context.own_workers())
+        )
+        has_farm = context.cluster.manager() is not None and context.cluster.is_fresh()
+        return has_farm and is_signed_on and bool(context.neighbours())
+
+    async def _save(self, **changes: object) -> None:
+        """Change the state on disk. If the disk stays full, the supervisor goes back."""
+        data_dir = self._context.data_dir
+        while True:
+            with suppress(OSError):
+                state = replace(await asyncio.to_thread(updates.read_state, data_dir), **changes)
+                return await asyncio.to_thread(updates.write_state, data_dir, state)
+            await clock.aligned_sleep(5.0)
+
+
+def _lacking_libraries(folder: Path) -> list[str]:
+    from importlib import metadata
+
+    def installed(name: str) -> str | None:
+        with suppress(metadata.PackageNotFoundError):
+            return metadata.version(name)
+        return None
+
+    found = metadata.distributions(path=[str(folder)])
+    return unmet([each for one in found for each in one.requires or ()], installed, sys.platform)
+
+
+async def _why_not_starting(folder: Path) -> str:
+    """Return the last words of a version that cannot even say its number; or ""."""
+    argv, variables = updates.command_for(folder, ["--version"])
+    child = await asyncio.create_subprocess_exec(
+        *argv, env=variables, stdin=asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT,
+    )  # fmt: skip
+    try:
+        output, _ = await asyncio.wait_for(child.communicate(), CHECK_WITHIN_S)
+    except TimeoutError:
+        return "nothing, as it does not end"
+    finally:
+        if child.returncode is None:
+            child.kill()
+            await child.wait()
+    lines = output.decode(errors="replace").strip().splitlines() or ["nothing"]
+    return lines[-1][:200] if child.returncode else ""
+
+
+# --- Lead the update of the farm while this node manages it; `features/software/rules` decides.
+# Only a person's wish is stored, as the setting `update_to`. The machines themselves know how far
+# they are, so the next manager continues where this one stops.
+
+COORDINATE_EVERY_S: Final = 1.0
+LOOK_AGAIN_S: Final = 300.0  # while no machine waits, comes or goes
+IDLE_S: Final = 5.0
+ANSWER_WITHIN_S: Final = 4.0
+PERSON_WAITS_S: Final = 2.0
+AWAY_LIMIT_S: Final = 240.0  # for a restart, and the way back
+TOO_OLD: Final = "Its version cannot update itself: install the new one as you installed that one."
+
+
+class Coordinator:
+    """Call `run`. `own_software`: returns this machine's programs."""
+
+    def __init__(
+        self,
+        context: SoftwareContext,
+        updater: Updater,
+        own_software: Callable[[], Awaitable[MachineSoftware]],
+    ) -> None:
+        self._context = context
+        self._updater = updater
+        self._own_software = own_software
+        self._updating: dict[str, tuple[float, MachineSoftware]] = {}  # as they last answered
+        self._wake = asyncio.Event()
+
+    async def report(self) -> FarmUpdate:
+        """Return the versions of all machines, and how far their update is."""
+        machines = await self._survey()
+        known = {one.node for one in machines}
+        nodes = self._context.cluster.nodes()
+        off = [one for one in nodes if format_id(one.id) not in known and not one.temporary]
+        last = {  # a node that has restarted has not met them, but their workers are stored
+            one.node: one.software.split(" ")[1]
+            for one in self._context.live_state.workers.values()
+            if one.software.startswith("flamenco-p2p ")
+        }
+        off = [replace(one, version=one.version or last.get(one.id, "")) for one in off]
+        return farm_update(machines, off, self._wish())
+
+    async def software_of(self, worker_id: WorkerId) -> MachineSoftware | None:
+        """Return the programs of a worker's machine; None if its node does not answer soon."""
+        context = self._context
+        if (worker := context.live_state.workers.get(worker_id)) is None:
+            return None
+        if worker.node == context.node:
+            return await self._own_software()
+        node = next((one for one in context.neighbours() if one.id == worker.node), None)
+        return None if node is None else await self._ask(node, PERSON_WAITS_S)
+
+    async def start(self, source: str, request: RequestId) -> None:
+        """Update all machines to the version of `source`; "": to the newest. Raises `FarmError`."""
+        machines = await self._survey()
+        if (wish := self._wish()) is not None and farm_update(machines, (), wish).is_running:
+            if not source:
+                return
+            raise Conflict("An update is running.", remedy="Wait for its end, or cancel it.")
+        build = _build_of(source, machines)
+        needing = [one for one in machines if rollout.needs(one, build, is_chosen=bool(source))]
+        if all(one.by_hand for one in needing):
+            raise Conflict(
+                f"No machine can be updated to {build.version}.",
+                remedy="`flamenco-p2p versions` shows what each one has.",
+            )
+        attempt = max(clock.now_ms(), 0 if wish is None else wish.attempt + 1)
+        proven = len(rollout.holders(build.id, machines))
+        wish = rollout.Wish(build.version, build.id, attempt, proven, is_chosen=bool(source))
+        await self._context.settings.change({UPDATE_TO: str(wish)}, request)
+        self._wake.set()
+
+    async def cancel(self, request: RequestId) -> None:
+        """Let no further machine begin the update. Raises `FarmError`."""
+        if self._wish() is not None:
+            await self._context.settings.change({UPDATE_TO: rollout.STOPPED}, request)
+
+    async def may_raise_level(self) -> bool:
+        """Return whether no machine may still go back to a version with the present tables."""
+        if not self._context.settings.now.update_to:
+            return True
+        return not any(one.step for one in await self._survey())
+
+    async def run(self) -> None:
+        """Update one machine after the other whenever a person has asked for it."""
+        seen: object = None
+        looked_s, is_running = float("-inf"), False
+        while True:
+            await clock.aligned_wait(self._wake, COORDINATE_EVERY_S if is_running else IDLE_S)
+            self._wake.clear()
+            manager = self._context.cluster.manager()
+            if (wish := self._wish()) is None or manager is None or not manager.here:
+                seen, is_running = None, False
+                continue
+            now = (wish, [(one.id, one.version) for one in self._members()])
+            if is_running or now != seen or clock.steady_s() - looked_s > LOOK_AGAIN_S:
+                seen, looked_s, is_running = now, clock.steady_s(), True
+                try:
+                    is_running = await self._advance(wish)
+                except FarmError as error:
+                    log.info("the update waits: %s", error)
+
+    async def _advance(self, wish: rollout.Wish) -> bool:
+        """Take the next step, if it is due; return whether more follow."""
+        context, machines = self._context, await self._survey()
+        if wish != self._wish():
+            return True
+        if rollout.must_stop(wish, machines):
+            log.warning("the update to %s stops, as a machine went back", wish.version)
+            await self.cancel(clock.fresh_request_id())
+            return False
+        state, own = context.live_state, format_id(context.node)
+        busy = {
+            format_id(w.node) for w in state.workers.values() if w.node and state.leases_of(w.id)
+        }
+        if (machine := rollout.next_machine(wish, machines, own, busy)) is not None:
+            source = rollout.holders(wish.build, machines)[0]
+            assert source.build is not None  # noqa: S101 -- it has the build
+            trial_s = context.settings.now.update_trial_ms / 1000
+            order = UpdateOrder(
+                build=source.build, source=source.node, attempt=wish.attempt, trial_s=trial_s
+            )
+            log.info("updating %s to %s", machine.name, wish.version)
+            await self._order(machine, order)
+        answered = {one.node for one in machines}
+        is_complete = all(format_id(one.id) in answered for one in self._members())
+        if not is_complete or farm_update(machines, (), wish).is_running:
+            return True
+        if wish.is_chosen:  # else it would replace the next build that a person installs
+            lasting = str(wish._replace(is_chosen=False))
+            await context.settings.change({UPDATE_TO: lasting}, clock.fresh_request_id())
+        return False
+
+    async def _order(self, machine: MachineSoftware, order: UpdateOrder) -> None:
+        self._remember(replace(machine, step=UpdateStep.COPYING))  # the answer may get lost
+        if machine.node == format_id(self._context.node):
+            self._updater.begin(order)
+        for node in self._members():
+            if format_id(node.id) == machine.node:
+                await order_update(self._context.peers, node.url, order)
+
+    def _members(self) -> list[NodeView]:
+        """Return the connected machines; temporary ones keep the version of their image."""
+        return [one for one in self._context.neighbours() if not one.temporary]
+
+    def _wish(self) -> rollout.Wish | None:
+        return rollout.parse_wish(self._context.settings.now.update_to)
+
+    async def _survey(self) -> list[MachineSoftware]:
+        """Return the machines that answer, and those that are away for their update."""
+        answers = await asyncio.gather(self._own_software(), *map(self._ask, self._members()))
+        machines = {one.node: one for one in answers if one is not None}
+        for one in machines.values():
+            self._remember(one)
+        away = {
+            node: replace(one, step=UpdateStep.STARTING)
+            for node, (seen_s, one) in self._updating.items()
+            if clock.steady_s() - seen_s < AWAY_LIMIT_S
+        }
+        return [*(away | machines).values()]
+
+    def _remember(self, machine: MachineSoftware) -> None:
+        if machine.step:
+            self._updating[machine.node] = clock.steady_s(), machine
+        else:
+            self._updating.pop(machine.node, None)
+
+    async def _ask(
+        self, node: NodeView, within_s: float = ANSWER_WITHIN_S
+    ) -> MachineSoftware | None:
+        with suppress(FarmError, TimeoutError):
+            try:
+                async with asyncio.timeout(within_s):
+                    return await ask_for_software(self._context.peers, node.url)
+            except FarmSaid as error:
+                if error.answered == Unknown.status:
+                    return MachineSoftware(
+                        node=format_id(node.id), name=node.name, version=node.version,
+                        by_hand=TOO_OLD,
+                    )  # fmt: skip
+        return None
+
+
+def _build_of(source: str, machines: list[MachineSoftware]) -> Build:
+    """Return the build of a machine; for "" the newest one. Raises `Unknown`, `Conflict`."""
+    if source:
+        machines = [one for one in machines if source in (one.name, one.node)]
+    if not machines:
+        raise Unknown(
+            f"No machine “{source[:80]}” is on.", remedy="`flamenco-p2p versions` lists them."
+        )
+    if (build := rollout.newest_build(machines)) is None:
+        raise Conflict(
+            "The version cannot be copied from there now.",
+            remedy="`flamenco-p2p versions` says why.",
+        )
+    return build

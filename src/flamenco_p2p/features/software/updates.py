@@ -1,0 +1,163 @@
+"""The versions of this program that a node has got from other machines, and which one runs.
+
+They lie in the data folder, and the installed program is never changed: it hands over to the
+version that `state.json` names. Replacing this one file is the only step that changes what runs, so
+there is a working program whenever a machine is switched off. All functions block.
+
+Every later version reads and writes this file for the installed one: only add fields with defaults.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+
+from flamenco_p2p import __version__
+from flamenco_p2p.features.software.records import Build, UpdateFailure, UpdateOrder
+from flamenco_p2p.features.software.rules import numbers, rank
+from flamenco_p2p.system.disk import read_json, write_atomically
+
+FOLDER: Final = "updates"
+STATE_FILE: Final = "state.json"
+COMMITTED_FILE: Final = "committed.txt"
+INSTALLED_VARIABLE: Final = "_FLAMENCO_P2P_INSTALLED"
+"""The package of the installed program, once it has handed over."""
+
+PACKAGE: Final = Path(__file__).parents[2]
+
+
+class Trial(Struct, frozen=True, kw_only=True):
+    """A new version that has to prove itself.
+
+    `starts`: how often it was started since it last stopped in good order.
+    """
+
+    order: UpdateOrder
+    starts: int = 0
+    has_joined: bool = False
+
+
+class UpdateState(Struct, frozen=True, kw_only=True):
+    """`current`: the version that has passed its trial; None: the installed one.
+
+    `installed`: the `installation_mark` at the time of the update.
+    """
+
+    current: Build | None = None
+    trial: Trial | None = None
+    failure: UpdateFailure | None = None
+    installed: int = 0
+
+
+def read_state(data_dir: Path) -> UpdateState:
+    """Return which version runs with this data folder, without those that no longer count."""
+    if (state := read_json(data_dir / FOLDER / STATE_FILE, UpdateState)) is None:
+        return UpdateState()
+    mark = installation_mark()
+
+    def counts(build: Build) -> bool:
+        """A version that a person has installed since then wins, unless it is older."""
+        if not (build_folder(data_dir, build) / PACKAGE.name / "__init__.py").is_file():
+            return False
+        installed = _installed_rank(installed_package())
+        return rank(build) > installed or (rank(build) == installed and mark == state.installed)
+
+    return UpdateState(
+        current=state.current if state.current and counts(state.current) else None,
+        trial=state.trial if state.trial and counts(state.trial.order.build) else None,
+        failure=state.failure if mark == state.installed else None,
+        installed=state.installed,
+    )
+
+
+def write_state(data_dir: Path, state: UpdateState) -> None:
+    """Save which version runs. Raises `OSError`."""
+    marked = msgspec.structs.replace(state, installed=installation_mark())
+    write_atomically(data_dir / FOLDER / STATE_FILE, msgspec.json.encode(marked))
+
+
+def delete_unused_builds(data_dir: Path) -> None:
+    """Delete the versions that neither run nor will."""
+    state = read_state(data_dir)
+    used = filter(None, (state.current, state.trial.order.build if state.trial else None))
+    kept = {PACKAGE.parent.name, *(build_folder(data_dir, one).name for one in used)}
+    for folder in (data_dir / FOLDER).glob("[0-9]*-*"):
+        if folder.name not in kept:
+            shutil.rmtree(folder, ignore_errors=True)
+
+
+def build_folder(data_dir: Path, build: Build) -> Path:
+    """Return the folder with a version's package."""
+    return data_dir / FOLDER / f"{build.version}-{build.id}"
+
+
+def is_running(build: Build) -> bool:
+    """Return whether this process runs from the folder of a version."""
+    return PACKAGE.parent.name == build_folder(Path(), build).name
+
+
+def installed_package() -> Path:
+    """Return the package of the installed program, also while a newer version runs."""
+    return Path(os.environ.get(INSTALLED_VARIABLE) or PACKAGE)
+
+
+def installation_mark() -> int:
+    """Return a number that changes when a person installs the program again."""
+    try:
+        status = (installed_package() / "__init__.py").stat()
+    except OSError:
+        return 0
+    return (status.st_mtime_ns + status.st_ino) % 2**63  # all downloads have the same times
+
+
+@functools.cache
+def _installed_rank(package: Path) -> tuple[tuple[int, ...], int]:
+    version = __version__
+    if package != PACKAGE:
+        with suppress(OSError, IndexError):
+            version = (package / "_version.py").read_text("utf-8").rsplit("=", 1)[1]
+    return numbers(version), committed_s(package)
+
+
+def committed_s(package: Path = PACKAGE) -> int:
+    """Return the time of the commit from which a package was made; 0 if it is unknown."""
+    with suppress(OSError, ValueError):
+        if (package / COMMITTED_FILE).exists():
+            return int((package / COMMITTED_FILE).read_text("ascii"))
+        if (checkout := package.parents[1] / ".git").exists():
+            command = ("git", "--git-dir", str(checkout), "log", "-1", "--format=%ct")
+            return int(subprocess.run(command, capture_output=True, check=False).stdout)  # noqa: S603
+    return 0
+
+
+def python_for(folder: Path | None) -> tuple[list[str], dict[str, str]]:
+    """Return the command and the environment of a Python that imports the version in a folder.
+
+    None: the installed version. The programs that it starts import the same one.
+    """
+    variables = dict(os.environ)
+    if sys.flags.ignore_environment:  # a download: these are meant for another Python
+        variables = {key: value for key, value in variables.items() if not key.startswith("PYTHON")}
+    paths = variables.pop("PYTHONPATH", "").split(os.pathsep)
+    if installed_package() != PACKAGE:
+        paths = [one for one in paths if one and Path(one) != PACKAGE.parent]
+    if paths := [*filter(None, (str(folder or ""), *paths))]:
+        variables["PYTHONPATH"] = os.pathsep.join(paths)
+    variables[INSTALLED_VARIABLE] = str(installed_package())
+    return [sys.executable, "-P", *(["-s"] if sys.flags.no_user_site else [])], variables
+
+
+def command_for(folder: Path | None, arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
+    """Return the command and the environment that run the version in a folder; see `python_for`."""
+    python, variables = python_for(folder)
+    return [*python, "-m", f"{PACKAGE.name}.cli", *arguments], variables

@@ -1,1 +1,0 @@
-"""Machines on demand: `requests` asks a provider for them, and `temporary_node` runs on each."""

@@ -1,1 +1,0 @@
-"""What the manager does for a locked farm."""

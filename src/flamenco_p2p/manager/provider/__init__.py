@@ -1,1 +1,0 @@
-"""Machines on demand: `demand` looks at the queue, `requests` decides and keeps the ledger."""

@@ -1,0 +1,224 @@
+"""Names of a job's files: which are valid, and which form a sequence.
+
+Linux accepts all names. Windows and macOS do not distinguish `Wood.png` from `wood.png`, nor the
+two encodings of `ä`. Windows also forbids some characters, endings and names, and limits the length
+of paths. All machines of a platform choose the same names.
+
+A .blend does not find a file that was renamed here. So names are made portable before a job is
+submitted (`checkout_layout`), and this is only needed for other clients.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import posixpath
+import re
+import unicodedata
+from typing import Final, NamedTuple
+
+from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.farm.text import truncate
+from flamenco_p2p.rules.files.windows_names import DEVICE, escaped, with_stand_ins
+
+MAX_PATH_LENGTH: Final = 160  # characters below the checkout; version 0.2.0 submits such paths
+LONG_PATHS_FOLDER: Final = "~long"
+
+_CASE_SENSITIVE_PLATFORMS: Final = frozenset({"linux"})
+RESERVED_NAMES: Final = lazy_pattern(DEVICE)
+_KEPT_END: Final = 40  # characters of a name, with its frame number
+
+
+class _Folder(NamedTuple):
+    name: str  # in the job
+    local: str  # its path here, with a slash at the end
+    taken: set[str]  # collision keys of the names in it
+
+
+class PlatformFileNames:
+    """Names for the files of one job, which must be requested in the manifest's order."""
+
+    def __init__(self, platform: str, *, for_results: bool = False) -> None:
+        """`for_results`: choose the names by which the commands of a task know its results."""
+        self._for_results = for_results
+        self._as_they_are = platform in _CASE_SENSITIVE_PLATFORMS
+        self._is_windows = platform == "windows"
+        self._open_folders = [_Folder("", "", {collision_key(LONG_PATHS_FOLDER)})]
+
+    def __call__(self, path: str) -> str:
+        """Return the path of a file below the checkout on this machine."""
+        if self._as_they_are:
+            return path
+        *folders, name = path.split("/")
+        self._enter_folder(folders)
+        local = self._open_folders[-1].local + self._unique_name(name)
+        if self._is_windows and len(local) > MAX_PATH_LENGTH and not self._for_results:
+            return _shortened(path, name)
+        return local
+
+    def _enter_folder(self, folders: list[str]) -> None:
+        """Open a folder, and close all that do not contain it for good."""
+        known = [folder.name for folder in self._open_folders[1:]]
+        shared_depth = len(posixpath.commonprefix([known, folders]))
+        del self._open_folders[shared_depth + 1 :]
+        for name in folders[shared_depth:]:
+            self._open_folders.append(
+                _Folder(name, f"{self._open_folders[-1].local}{self._unique_name(name)}/", set())
+            )
+
+    def _unique_name(self, name: str) -> str:
+        """Return a valid name that differs from all others in the open folder."""
+        if self._is_windows:
+            name = with_stand_ins(name) if self._for_results else escaped(name)
+        taken, unique, number = self._open_folders[-1].taken, name, 1
+        while collision_key(unique) in taken:
+            number += 1
+            stem, dot, ending = name.rpartition(".")
+            unique = f"{stem}~{number}.{ending}" if dot and stem else f"{name}~{number}"
+        taken.add(collision_key(unique))
+        return unique
+
+
+def delivered_path(path: str, platform: str) -> str:
+    """Return the usual path of a result below an artist's output folder."""
+    return escaped(path) if platform == "windows" else path
+
+
+def short_result_path(path: str) -> str:
+    """Return a path for a result whose own is too long. Frames stay together, and in order."""
+    end = path.rpartition("/")[2][-_KEPT_END:]
+    digest = hashlib.sha256(path.removesuffix(end).encode()).hexdigest()[:8]
+    return f"{LONG_PATHS_FOLDER}/{digest}/{escaped(end)}"
+
+
+def collision_key(name: str) -> str:
+    """Return a key that is equal for names that some platform cannot distinguish."""
+    return unicodedata.normalize("NFC", unicodedata.normalize("NFC", name).casefold())
+
+
+def _shortened(path: str, name: str) -> str:
+    digest = hashlib.sha256(path.encode()).hexdigest()[:20]
+    _, dot, ending = name.rpartition(".")
+    is_ending = bool(dot) and len(ending) < 10 and ending.isascii() and ending.isalnum()
+    return (
+        f"{LONG_PATHS_FOLDER}/{digest}.{ending}" if is_ending else f"{LONG_PATHS_FOLDER}/{digest}"
+    )
+
+
+# --- Check the paths that clients send for checkouts and their files.
+# Only relative paths are valid that stay in their folder on every platform.
+
+MAX_CHECKOUT_PATH_LENGTH: Final = 1024  # characters
+MAX_NAME_BYTES: Final = 255
+MAX_FOLDER_NAME_BYTES: Final = 200  # of a checkout, with room for a unique ending
+
+_DRIVE: Final = lazy_pattern("[A-Za-z]:")
+_INVALID_CHARACTERS: Final = lazy_pattern(r'[?*:;{}\\"<>|\x00-\x1f\x7f]')
+_RESERVED: Final = lazy_pattern(DEVICE)
+
+
+class InvalidPath(Refused):
+    """A path that leads out of its folder, or that no file can have."""
+
+
+def validate_file_path(path: str) -> str:
+    """Return a file's path in its checkout, unchanged. Raises `InvalidPath`."""
+    if _DRIVE.match(path) or "\\" in path:
+        raise _invalid_path(path, "it is a Windows path")
+    _check(path)
+    if any(len(name.encode()) > MAX_NAME_BYTES for name in path.split("/")):
+        raise _invalid_path(path, f"a name in it is longer than {MAX_NAME_BYTES} bytes")
+    return path
+
+
+def safe_checkout_path(wanted: str) -> str:
+    """Return a valid path for a checkout's folder, given a wanted one, such as a job's name.
+
+    Invalid characters are replaced. Raises `InvalidPath` if the path leads out of its folder.
+    """
+    _check(wanted)
+    return "/".join(_safe_folder_name(name) for name in wanted.split("/"))
+
+
+def is_safe_checkout_path(path: str) -> bool:
+    """Return whether `safe_checkout_path` returns this path unchanged."""
+    try:
+        return safe_checkout_path(path) == path
+    except InvalidPath:
+        return False
+
+
+def _check(path: str) -> None:
+    if not path:
+        raise InvalidPath("A path is empty.", remedy="Give each file, and the checkout, a path.")
+    if len(path) > MAX_CHECKOUT_PATH_LENGTH:
+        raise _invalid_path(path, f"it is longer than {MAX_CHECKOUT_PATH_LENGTH} characters")
+    if "\0" in path:
+        raise _invalid_path(path, "it contains a zero byte")
+    if path.startswith("/"):
+        raise _invalid_path(path, "it is not relative")
+    for name in path.split("/"):
+        if name in ("", ".", ".."):
+            raise _invalid_path(
+                path, f"“{name}” is not allowed" if name else "a name in it is empty"
+            )
+
+
+def _safe_folder_name(name: str) -> str:
+    name = _INVALID_CHARACTERS.sub("_", name).strip()
+    name = name.encode("utf-8", "replace")[:MAX_FOLDER_NAME_BYTES].decode("utf-8", "ignore")
+    name = name.rstrip(". ")
+    stem, dot, ending = name.partition(".")
+    return f"{stem}_{dot}{ending}" if not name or _RESERVED.fullmatch(name) else name
+
+
+def _invalid_path(path: str, why: str) -> InvalidPath:
+    return InvalidPath(
+        f"The path “{truncate(path)}” is invalid: {why}.",
+        remedy="Paths in a checkout are relative, with slashes, and without “..”.",
+    )
+
+
+# --- Recognize the frames of a sequence and the tiles of a picture by the number in their names.
+# The rules are Blender's.
+
+TILE_MARKS: Final = {"<UDIM>": "[0-9]{4}", "<UVTILE>": "u[0-9]+_v[0-9]+"}
+
+_TILE: Final = lazy_pattern("|".join((*TILE_MARKS, TILE_MARKS["<UVTILE>"])))
+# Longer ones are no frame numbers, and such names must be shortened for some systems.
+_LAST_NUMBER: Final = lazy_pattern("(?<![0-9])[0-9]{1,20}(?=[^0-9]*$)")
+
+
+class NumberedName(NamedTuple):
+    """A name in three parts. `number`: the frame or tile, a mark that stands for it, or ""."""
+
+    head: str
+    number: str
+    tail: str
+
+
+def split_number(name: str) -> NumberedName:
+    """Split a name at its frame number (the last number before the last dot) or at its tile."""
+    stem = name.rpartition(".")[0] or name
+    match = _TILE.search(name) or _LAST_NUMBER.search(stem)
+    if match is None:
+        return NumberedName(name, "", "")
+    return NumberedName(name[: match.start()], match[0], name[match.end() :])
+
+
+def frame_name_pattern(name: str) -> re.Pattern[str]:
+    """Return a pattern for the names of all frames, given one of them.
+
+    A name without a number matches only itself.
+    """
+    head, number, tail = split_number(name)
+    return re.compile(
+        re.escape(head) + ("[0-9]+" if number.isdecimal() else number) + re.escape(tail)
+    )
+
+
+def tile_name_pattern(name: str) -> re.Pattern[str]:
+    """Return a pattern for the names of all tiles, given one of them or a name with a mark."""
+    head, number, tail = split_number(name)
+    numbers = TILE_MARKS.get(number) or (TILE_MARKS["<UVTILE>"] if "_" in number else "[0-9]*")
+    return re.compile(re.escape(head) + numbers + re.escape(tail))

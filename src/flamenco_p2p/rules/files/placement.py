@@ -1,0 +1,149 @@
+"""Decide which machines get copies of a job's files, and how much of a disk they may use.
+
+There is no coordinator: for each content, all nodes rank the online nodes in the same order, and
+the first one takes a replica. If nodes disagree about who is online, there may be one replica more.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+from msgspec import Struct
+
+from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.ids import NodeId, TagId
+from flamenco_p2p.farm.jobs import BlenderNeed
+from flamenco_p2p.farm.statuses import WorkerStatus
+from flamenco_p2p.farm.text import list_some
+from flamenco_p2p.farm.workers import Availability, Takes, Worker
+from flamenco_p2p.rules.jobs.blender_needs import any_fits, platform_fits
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
+
+REPLICAS: Final = 2
+
+OUTSIDE_TURNS: Final = 45
+"""A copy from outside takes longer, and each node that joins in slows it down further."""
+
+
+def replica_rank(
+    content_id: bytes,
+    own_node: NodeId,
+    online_nodes: Collection[NodeId],
+    replica_nodes: Collection[NodeId],
+    output_node: NodeId | None,
+    temporary: Collection[NodeId] = (),
+    outside: Collection[NodeId] = (),
+) -> int | None:
+    """Return how many turns of others come before this node stores a replica; None: it need not.
+
+    `online_nodes`: nodes that can be reached, this one included. `replica_nodes`: nodes that have
+    the content. `output_node`: the node with its output folder, which comes first if it is online.
+    `temporary`: nodes that are soon gone, so that their copies do not count. `outside`: nodes
+    behind a slow line, which come last.
+    """
+    sources = {node for node in replica_nodes if node in online_nodes}
+    if not sources or own_node in sources or len(sources.difference(temporary)) >= REPLICAS:
+        return None  # no source is online, or no replica is needed
+    ranking = sorted(
+        set(online_nodes).difference(sources, temporary),
+        key=lambda node: (node != output_node, node in outside, _rank(content_id, node)),
+    )
+    turns = 1 if sources.difference(outside) else OUTSIDE_TURNS
+    return turns * ranking.index(own_node) if own_node in ranking else None
+
+
+def _rank(content_id: bytes, node: NodeId) -> bytes:
+    return hashlib.blake2b(content_id, key=node, digest_size=8).digest()
+
+
+# --- Calculate how much of a machine's disk the files of jobs may use.
+
+RESERVED_FREE_BYTES: Final = 2 * 1024**3
+DISK_FULL_BYTES: Final = 1024**3
+
+
+class DiskQuota(NamedTuple):
+    """The use of a disk. `quota_bytes`: what jobs may use; `free_bytes`: free on the disk."""
+
+    used_bytes: int
+    quota_bytes: int
+    free_bytes: int
+
+    @property
+    def available_bytes(self) -> int:
+        """How much more can be stored; if negative, how much must be deleted."""
+        return min(self.quota_bytes - self.used_bytes, self.usable_free_bytes)
+
+    @property
+    def usable_free_bytes(self) -> int:
+        """How much of the free space can be used, regardless of the quota."""
+        return self.free_bytes - RESERVED_FREE_BYTES
+
+    @property
+    def is_disk_full(self) -> bool:
+        """Whether programs may fail because they cannot write."""
+        return self.free_bytes < DISK_FULL_BYTES
+
+
+def disk_quota(*, total_bytes: int, free_bytes: int, used_bytes: int, percent: int) -> DiskQuota:
+    """Return the quota for a share of a disk."""
+    return DiskQuota(used_bytes, total_bytes * percent // 100, free_bytes)
+
+
+# --- Decide which machines get a job's files while the job is still being submitted.
+# Only a machine that would begin the job at once gains by that. A busy one fetches the files of its
+# next job anyway.
+
+MIN_BYTES: Final = 16 * 1024 * 1024  # smaller projects are stored before a download could begin
+MOST_EARLY_BLENDERS: Final = 16  # the frames are not known yet; there may be only one
+
+
+class ExpectedJob(Struct, frozen=True, kw_only=True):
+    """What is known about a job before it exists. `tasks`: how many it has; None: unknown."""
+
+    size_bytes: int
+    tasks: int | None = None
+    tag: TagId | None = None
+    blender: BlenderNeed | None = None
+    device: DeviceNeed = NO_DEVICE_NEED
+
+
+def would_render(job: ExpectedJob, worker: Worker, availability: Availability) -> bool:
+    """Return whether a worker without a task would probably get one of this job."""
+    return (
+        worker.status is WorkerStatus.AWAKE
+        and worker.requested is None
+        and worker.deleted_ms is None
+        and availability.takes is Takes.EVERYTHING
+        and worker.can_fetch
+        and BLENDER_TASK_TYPE in worker.task_types
+        and (job.tag is None or job.tag in worker.tags)
+        and platform_fits(job.device, worker.platform)
+        and any_fits(job.blender, job.device, worker.blenders)
+    )
+
+
+# --- Words for results that have not reached their output folder.
+
+_REMEDY: Final = "They arrive when it is back. To get them here: `flamenco-p2p fetch JOB`."
+
+
+def delivery_trouble(job_files: Mapping[str, Any], *, is_done: bool = True) -> str:
+    """Return why results of a job are not where they belong; "" if they are, or on their way."""
+    if "home" not in job_files or "trouble" in job_files or not is_done:
+        return str(job_files.get("trouble", ""))
+    home, outputs = job_files["home"], job_files["outputs"]
+    if not (waiting := outputs["files"] - outputs["delivered"]):
+        return ""
+    text = f"{waiting} of its {outputs['files']} results are not delivered yet"
+    if home["online"]:
+        return f"{text}. If that lasts, `flamenco-p2p status` on {home['name']} says why."
+    return f"{text}, as {home['name'] or 'their machine'} cannot be reached. {_REMEDY}"
+
+
+def awaited_machine_note(machine: str, jobs: Sequence[str]) -> str:
+    """Return that the results of jobs with these names wait for a machine."""
+    names = list_some([f"“{name}”" for name in dict.fromkeys(jobs)])
+    return f"Results of {names} are not delivered yet, as {machine} cannot be reached. {_REMEDY}"

@@ -1,0 +1,251 @@
+"""Derive the statuses of jobs and tasks, and translate requested statuses into actions.
+
+The rule is the same for live changes and for rows that were merged from another branch of history.
+The column `status` only caches the result.
+
+    complete  tasks                            desired   given up  status
+    no        -                                -         -         under-construction
+    yes       all done (or none at all)        -         -         completed
+    yes       -                                canceled  -         canceled
+    yes       -                                -         yes       failed
+    yes       none active or ready, some failed  -       -         failed
+    yes       none active or ready             -         -         canceled
+    yes       some active                      paused    -         pause-requested
+    yes       none active                      paused    -         paused
+    yes       none assigned since (re)queued   active    -         queued
+    yes       -                                active    -         active
+
+A job is given up, in its present epoch, by people, or by the manager when its scene cannot be
+rendered; while older members take part, also when a failure raises its failed tasks to 10 %.
+Requeueing begins a new epoch, and so gives it another chance. `cancel-requested` and `requeueing`
+are requests, not states: one decision carries out each of them.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+from enum import Enum, auto
+
+from flamenco_p2p.farm.errors import Refused, Unfitting
+from flamenco_p2p.farm.jobs import Tally
+from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus
+from flamenco_p2p.farm.text import is_or_has
+
+FAILED_PERCENT = 10
+
+SCHEDULABLE = frozenset({JobStatus.QUEUED, JobStatus.ACTIVE})
+ENDED_STATUSES = frozenset({JobStatus.COMPLETED, JobStatus.FAILED, JobStatus.CANCELED})
+
+
+def too_many_failed(tally: Tally) -> bool:
+    """Return whether so many tasks have failed that another failure ends the job."""
+    return tally.total > 0 and tally.failed * 100 // tally.total >= FAILED_PERCENT
+
+
+def job_status(
+    *, complete: bool, desired: DesiredState, failed: bool, started: bool, tally: Tally
+) -> JobStatus:
+    """Return the first status in the table above whose conditions hold."""
+    if not complete:
+        return JobStatus.UNDER_CONSTRUCTION
+    if tally.done == tally.total:
+        return JobStatus.COMPLETED
+    if desired is DesiredState.CANCELED:
+        return JobStatus.CANCELED
+    if failed:
+        return JobStatus.FAILED
+    if tally.active == 0 and tally.ready == 0:
+        # Dependencies have no cycles, so all waiting tasks depend on tasks that ended.
+        return JobStatus.FAILED if tally.failed else JobStatus.CANCELED
+    if desired is DesiredState.PAUSED:
+        return JobStatus.PAUSE_REQUESTED if tally.active else JobStatus.PAUSED
+    return JobStatus.ACTIVE if started else JobStatus.QUEUED
+
+
+# --- Derive a task's status from its state, its lease and its job's status.
+# Only the task's state in its present epoch (waiting < canceled < failed < done), its lease and its
+# failures are stored. Pausing or canceling a job changes no task.
+#     state     leased  job                     failed at  status
+#     done      -       -                       -          completed
+#     failed    -       -                       -          failed
+#     canceled  -       -                       -          canceled
+#     waiting   -       canceled, failed        -          canceled
+#     waiting   yes     -                       -          active
+#     waiting   no      paused, pause-requested -          paused
+#     waiting   no      -                       1 or more  soft-failed
+#     waiting   no      -                       0          queued
+
+FINAL_STATUSES = {
+    TaskState.DONE: TaskStatus.COMPLETED,
+    TaskState.FAILED: TaskStatus.FAILED,
+    TaskState.CANCELED: TaskStatus.CANCELED,
+}
+
+
+def task_status(
+    *, state: TaskState, leased: bool, failed_workers: int, job: JobStatus
+) -> TaskStatus:
+    """Return the first status in the table above whose conditions hold."""
+    if (final := FINAL_STATUSES.get(state)) is not None:
+        return final
+    if job in (JobStatus.CANCELED, JobStatus.FAILED):
+        return TaskStatus.CANCELED
+    if leased:
+        return TaskStatus.ACTIVE
+    if job in (JobStatus.PAUSED, JobStatus.PAUSE_REQUESTED):
+        return TaskStatus.PAUSED
+    return TaskStatus.SOFT_FAILED if failed_workers else TaskStatus.QUEUED
+
+
+def count_by_status(tally: Tally, soft_failed: int, job: JobStatus) -> dict[TaskStatus, int]:
+    """Return how many tasks of a job have each status, without zeros.
+
+    `soft_failed`: how many of the tasks that wait or are ready have failed on a worker.
+    """
+    ended = tally.done + tally.failed + tally.canceled
+    waiting = tally.total - ended - tally.active
+    counts = Counter(
+        {
+            TaskStatus.COMPLETED: tally.done,
+            TaskStatus.FAILED: tally.failed,
+            TaskStatus.CANCELED: tally.canceled,
+        }
+    )
+    for number, leased, failed_workers in (
+        (tally.active, True, 0), (soft_failed, False, 1), (waiting - soft_failed, False, 0),
+    ):  # fmt: skip
+        status = task_status(
+            state=TaskState.WAITING, leased=leased, failed_workers=failed_workers, job=job
+        )
+        counts[status] += number
+    return {status: counts[status] for status in TaskStatus if counts[status]}
+
+
+def task_states_for(
+    wanted: Collection[TaskStatus], job: JobStatus
+) -> list[tuple[TaskState, bool, bool]]:
+    """Return the (state, leased, has failed on a worker) that have one of these statuses."""
+    return [
+        (state, leased, failed)
+        for state in TaskState
+        for leased in (False, True)
+        for failed in (False, True)
+        if task_status(state=state, leased=leased, failed_workers=int(failed), job=job) in wanted
+    ]
+
+
+# --- Translate a status that a person sets through the API into an action on a job or a task.
+# Statuses that follow from a job's tasks cannot be set.
+
+
+class JobAction(Enum):
+    """What people can do with a job."""
+
+    RUN = auto()
+    PAUSE = auto()
+    CANCEL = auto()
+    FAIL = auto()
+    REQUEUE = auto()
+
+
+class TaskAction(Enum):
+    """What people can do with a single task."""
+
+    REQUEUE = auto()
+    CANCEL = auto()
+    FAIL = auto()
+    COMPLETE = auto()
+
+
+JOB_ACTIONS = {
+    JobStatus.CANCEL_REQUESTED: JobAction.CANCEL,
+    JobStatus.CANCELED: JobAction.CANCEL,
+    JobStatus.PAUSE_REQUESTED: JobAction.PAUSE,
+    JobStatus.PAUSED: JobAction.PAUSE,
+    JobStatus.REQUEUEING: JobAction.REQUEUE,
+    JobStatus.QUEUED: JobAction.RUN,
+    JobStatus.ACTIVE: JobAction.RUN,
+    JobStatus.FAILED: JobAction.FAIL,
+}
+_DONE = {
+    JobAction.CANCEL: "Canceled",
+    JobAction.PAUSE: "Paused",
+    JobAction.REQUEUE: "Requeued",
+    JobAction.RUN: "Resumed",
+    JobAction.FAIL: "Marked as failed",
+}
+INEFFECTIVE_ACTIONS = {(JobStatus.FAILED, JobAction.PAUSE), (JobStatus.CANCELED, JobAction.FAIL)}
+TASK_ACTIONS = {
+    TaskStatus.QUEUED: TaskAction.REQUEUE,
+    TaskStatus.SOFT_FAILED: TaskAction.REQUEUE,
+    TaskStatus.ACTIVE: TaskAction.REQUEUE,  # only a worker can make it active
+    TaskStatus.CANCELED: TaskAction.CANCEL,
+    TaskStatus.FAILED: TaskAction.FAIL,
+    TaskStatus.COMPLETED: TaskAction.COMPLETE,
+}
+INITIAL_STATES = {
+    JobAction.RUN: DesiredState.ACTIVE,
+    JobAction.REQUEUE: DesiredState.ACTIVE,
+    JobAction.PAUSE: DesiredState.PAUSED,
+    JobAction.CANCEL: DesiredState.CANCELED,
+}
+
+
+def initial_state(requested: JobStatus) -> DesiredState:
+    """Return the state of a job that is submitted with a status. Raises `Refused`."""
+    action = JOB_ACTIONS.get(requested)
+    if action is None or action not in INITIAL_STATES:
+        raise Refused(
+            f"A new job's `initial_status` cannot be “{requested}”.",
+            remedy="Submit it as queued, paused or canceled.",
+        )
+    return INITIAL_STATES[action]
+
+
+def action_text(action: JobAction, reason: str) -> str:
+    """Return what people did with a job, such as "Paused: lunch" or "Paused on the page"."""
+    done = _DONE[action]
+    if reason.lower().startswith(done.lower()):
+        return done + reason[len(done) :]
+    return f"{done}: {reason}" if reason else done
+
+
+def job_action(requested: JobStatus, now: JobStatus) -> JobAction | None:
+    """Return the action for a request to set a job's status from `now` to `requested`, or None.
+
+    An action is returned even if the job has the status already: in another part of the farm, which
+    is cut off, somebody may have requested something else before.
+    """
+    if (action := JOB_ACTIONS.get(requested)) is None:
+        if requested is now:
+            return None
+        raise Unfitting(
+            f"A job's status cannot be set to “{requested}”: it follows from its tasks.",
+            remedy="Cancel, pause or requeue the job, or set the status of single tasks.",
+        )
+    if action is JobAction.RUN and now in (JobStatus.FAILED, JobStatus.CANCELED):
+        return JobAction.REQUEUE  # resuming does not restart tasks that have ended
+    if (now, action) in INEFFECTIVE_ACTIONS or (
+        now is JobStatus.COMPLETED and action is not JobAction.REQUEUE
+    ):
+        raise Unfitting(
+            f"The job {is_or_has(now)}; there is nothing left to {action.name.lower()}.",
+            remedy="Requeue it to render it again.",
+        )
+    return action
+
+
+def task_action(requested: TaskStatus, now: TaskStatus) -> TaskAction | None:
+    """Return the action for a request to set a task's status from `now` to `requested`, or None.
+
+    As for jobs, a status that people decide gets an action even if the task has it already.
+    """
+    if requested is now and now in (TaskStatus.ACTIVE, TaskStatus.SOFT_FAILED, TaskStatus.PAUSED):
+        return None
+    if (action := TASK_ACTIONS.get(requested)) is None:
+        raise Unfitting(
+            f"A single task's status cannot be set to “{requested}”.",
+            remedy="Cancel the task and requeue it later, or pause the whole job.",
+        )
+    return action

@@ -1,1 +1,0 @@
-"""Notifications about jobs, and the addresses to which they are sent."""

@@ -1,0 +1,384 @@
+"""Read what has happened to tasks: attempts, failures, and the time of machines.
+
+Each query is cheap even for a job of a hundred thousand tasks.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from operator import attrgetter
+from typing import Final, NamedTuple
+
+import msgspec
+from msgspec import structs
+
+from flamenco_p2p.farm.completion import TaskTimes
+from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.job_reports import (
+    Failure,
+    JobGroup,
+    MachineTime,
+    TimeUse,
+    WorkPeriod,
+    WorkTotal,
+)
+from flamenco_p2p.farm.jobs import Attempt, Job, Task
+from flamenco_p2p.farm.statuses import JobStatus, TaskState
+from flamenco_p2p.rules.errors.groups import normalize_message
+from flamenco_p2p.rules.jobs.estimates import PHASES, TaskDuration, split_phases
+from flamenco_p2p.rules.jobs.job_summary import task_groups
+from flamenco_p2p.rules.jobs.retry_policy import FailedTry
+from flamenco_p2p.rules.jobs.status import task_status
+from flamenco_p2p.rules.jobs.waiting_reasons import Dependency, TaskFacts
+from flamenco_p2p.rules.queue.shares import HISTORY_S, SLOT_S, Ledger, PastWork, account_of, recount
+from flamenco_p2p.rules.queue.waiting import FrameGate, Unfinished, task_frames
+from flamenco_p2p.rules.workers.timeline import (
+    TIMELINE_SLOTS,
+    AttemptGroup,
+    build_timeline,
+    relative_speeds,
+)
+from flamenco_p2p.rules.workers.worker_status import FailureInARow
+from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.reads.reader import Reads, query
+from flamenco_p2p.store.rows import JobRow
+from flamenco_p2p.wire.jobs.tasks import stored_completion
+
+HISTORY = queries("history")
+
+SAMPLED_SECTIONS: Final = 16
+TASKS_PER_SECTION: Final = 25
+TASKS_OF_TYPE_PER_SECTION: Final = 10
+MAX_NAMED_DEPENDENCIES: Final = 5
+
+
+class TaskHistory(Reads):
+    """The history of jobs and their tasks."""
+
+    @query
+    def attempts(self, db: sqlite3.Connection, task: TaskKey) -> list[Attempt]:
+        """Return all attempts at a task, oldest first."""
+        return [
+            Attempt(
+                id=AttemptId(id_), epoch=epoch, worker=WorkerId(worker), started_ms=started,
+                ended_ms=ended, outcome=outcome, message=message,
+                completion=stored_completion(completion, message),
+            )
+            for id_, epoch, worker, started, ended, outcome, message, completion in db.execute(
+                HISTORY["attempts"], task
+            )
+        ]  # fmt: skip
+
+    @query
+    def completion_remarks(self, db: sqlite3.Connection, job: JobId) -> list[str]:
+        """Return what finished tasks say is missing in their results."""
+        rows = db.execute(HISTORY["remarks"], (job,))
+        return [remarks for row in rows if (remarks := stored_completion(*row).remarks)]
+
+    @query
+    def failures(self, db: sqlite3.Connection, job: JobId) -> list[Failure]:
+        """Return all attempts of a job that failed or timed out."""
+        return [
+            Failure(
+                task=TaskKey(job, no), attempt=AttemptId(attempt), worker=WorkerId(worker),
+                ended_ms=ended, message=message,
+            )
+            for no, attempt, worker, ended, message in db.execute(
+                HISTORY["failed_attempts"], (job,)
+            )
+        ]  # fmt: skip
+
+    @query
+    def failed_in_a_row(self, db: sqlite3.Connection, job: JobId) -> int:
+        """Return how many attempts at a job's tasks have failed since one was completed."""
+        return int(db.execute(HISTORY["failed_in_a_row"], (job,)).fetchone()[0])
+
+    @query
+    def task_types(self, db: sqlite3.Connection, tasks: Sequence[TaskKey]) -> dict[TaskKey, str]:
+        """Return the types of tasks, except of those that no longer exist."""
+        found = ((task, db.execute(HISTORY["type"], task).fetchone()) for task in tasks)
+        return {task: row[0] for task, row in found if row is not None}
+
+    @query
+    def task_durations(
+        self, db: sqlite3.Connection, job: Job, task_type: str | None = None
+    ) -> list[TaskDuration]:
+        """Return how long some finished tasks took, from all sections of a job.
+
+        `task_type`: only tasks of this type.
+        """
+        section = -(-job.tally.total // SAMPLED_SECTIONS) or 1
+        most = TASKS_PER_SECTION if task_type is None else TASKS_OF_TYPE_PER_SECTION
+        return [
+            TaskDuration(milliseconds / 1000, steps)
+            for first in range(1, job.tally.total + 1, section)
+            for milliseconds, steps in db.execute(
+                HISTORY["took"], (job.id, first, first + section, most, task_type)
+            )
+        ]
+
+    @query
+    def machine_time(
+        self, db: sqlite3.Connection, job: Job, now_ms: int
+    ) -> tuple[MachineTime, MachineTime | None]:
+        """Return the machine time of a job, and of the previous job from the same file."""
+        before = db.execute(HISTORY["job_before"], (job.id,)).fetchone()
+        this = _with_uses(_machine_time(db, job.id, job.spec.name, now_ms), db, job)
+        if before is None:
+            return this, None
+        id_, name, _ = before
+        return this, _machine_time(db, id_, name, now_ms)
+
+    @query
+    def previous_job_duration(
+        self, db: sqlite3.Connection, job: Job, now_ms: int
+    ) -> list[TaskDuration]:
+        """Return how long the previous job from the same file took, if there is one."""
+        if (before := db.execute(HISTORY["job_before"], (job.id,)).fetchone()) is None:
+            return []
+        id_, name, steps = before
+        return [TaskDuration(sum(_machine_time(db, id_, name, now_ms).workers.values()), steps)]
+
+    @query
+    def groups(self, db: sqlite3.Connection, job: JobId) -> list[JobGroup]:
+        """Return a job's tasks in groups."""
+        tasks = db.execute(HISTORY["all_tasks"], (job,)).fetchall()
+        return task_groups(tasks, db.execute(HISTORY["all_dependencies"], (job,)))
+
+    @query
+    def ready_types(self, db: sqlite3.Connection, job: JobId) -> tuple[str, ...]:
+        """Return the types of a job's ready tasks."""
+        types: list[str] = []
+        last = ""
+        while (row := db.execute(HISTORY["next_ready_type"], (job, last)).fetchone()) is not None:
+            last = row[0]
+            types.append(last)
+        return tuple(types)
+
+    @query
+    def waiting_facts(
+        self, db: sqlite3.Connection, task: Task, job: Job, failed_by: Iterable[WorkerId] = ()
+    ) -> TaskFacts:
+        """Return what a task waits for, and how many tasks of its job come first."""
+        row = db.execute(HISTORY["unmet"], task.key).fetchone()
+        unmet = row[0] if row is not None else 0
+        rows = []
+        if unmet:
+            parameters = (*task.key, MAX_NAMED_DEPENDENCIES)
+            rows = db.execute(HISTORY["troubled_before"], parameters).fetchall()
+            rows = rows or db.execute(HISTORY["unmet_before"], parameters).fetchall()
+        position = (task.key.job, task.type, task.priority, task.key.no)
+        (ahead,) = db.execute(HISTORY["ready_before"], position).fetchone()
+        return TaskFacts(
+            task=task,
+            failed_by=frozenset(failed_by),
+            unmet_dependencies=unmet,
+            dependencies=tuple(_dependency(row, job) for row in rows),
+            ahead_in_job=ahead,
+        )
+
+
+def _machine_time(db: sqlite3.Connection, job: JobId, name: str, now_ms: int) -> MachineTime:
+    took = db.execute(HISTORY["machine_time"], (job, now_ms))
+    workers = {WorkerId(worker): milliseconds / 1000 for worker, milliseconds in took}
+    return MachineTime(job=job, name=name, workers=workers)
+
+
+def _with_uses(time: MachineTime, db: sqlite3.Connection, job: Job) -> MachineTime:
+    """Return a job's machine time with how it was used."""
+    uses: defaultdict[TimeUse, float] = defaultdict(float)
+    failures: dict[WorkerId, int] = {}
+    measured: list[TaskTimes] = []
+    lost_attempts = 0
+    for worker, lost, text in db.execute(HISTORY["machine_time_uses"], (job.id, job.epoch)):
+        attempts = msgspec.json.decode(text, type=list[tuple[int, str, str]])
+        lost_attempts += len(attempts) if lost else 0
+        if lost == TimeUse.FAILED:
+            failures[worker] = len(attempts)
+        for milliseconds, completion, message in attempts:
+            if lost:
+                use = TimeUse(lost)
+            elif (times := stored_completion(completion, message).times) is None:
+                use = TimeUse.UNKNOWN
+            else:
+                use = TimeUse.REST if times.rendering else TimeUse.OTHER_TASKS
+                measured.append(times)
+            uses[use] += milliseconds / 1000
+    phases = {phase: sum(map(attrgetter(phase), measured)) for phase in PHASES}
+    starts = sum(1 for one in measured if one.starting)
+    return structs.replace(
+        time, uses=split_phases(uses, phases), starts=starts, failures=failures,
+        rendered=sum(1 for one in measured if one.rendering), lost=lost_attempts,
+    )  # fmt: skip
+
+
+def _dependency(row: tuple[int, str, int, int, int], job: Job) -> Dependency:
+    no, name, state, leased, failed_at = row
+    status = task_status(
+        state=TaskState(state), leased=bool(leased), failed_workers=failed_at, job=job.status
+    )
+    return Dependency(no=no, name=name, status=status)
+
+
+# --- What the manager must know to judge a failure: who else failed, and who completes such tasks.
+
+FAILURES = queries("failures")
+
+_MOST: Final = 200  # more tell nothing new
+
+
+class FailureReads(Reads):
+    """The failed attempts of tasks and workers."""
+
+    @query
+    def needing_attention(self, db: sqlite3.Connection) -> dict[JobId, int]:
+        """Return the failed jobs that nobody has dismissed, with the time of their end."""
+        rows = (JobRow.load(db, job) for (job,) in db.execute(FAILURES["needing_attention"]))
+        return {row.id: row.ended_ms(db) or row.updated_ms for row in rows if row is not None}
+
+    @query
+    def tries(self, db: sqlite3.Connection, task: Task) -> tuple[FailedTry, ...]:
+        """Return the failed tries of a task since it was last queued, oldest first."""
+        key = (*task.key, task.epoch)
+        return _tries(db.execute(FAILURES["tries"], key))
+
+    @query
+    def tries_if_none_succeeded(
+        self, db: sqlite3.Connection, job: Job, task_type: str
+    ) -> tuple[FailedTry, ...] | None:
+        """Return the failed tries of all tasks of a type; None if one is completed."""
+        if (
+            job.tally.done
+            and db.execute(FAILURES["any_done"], (job.id, task_type, None)).fetchone()
+        ):
+            return None
+        return _tries(db.execute(FAILURES["tries_of_type"], (job.id, task_type, _MOST)))
+
+    @query
+    def done_by_others(
+        self, db: sqlite3.Connection, job: JobId, worker: WorkerId, task_type: str
+    ) -> int:
+        """Return how many tasks others have completed that a worker had failed.
+
+        0 if it has completed such a task of this job itself.
+        """
+        (count,) = db.execute(FAILURES["done_by_others"], (job, worker, task_type)).fetchone()
+        own = count and db.execute(FAILURES["any_done"], (job, task_type, worker)).fetchone()
+        return 0 if own else int(count)
+
+    @query
+    def in_a_row(
+        self, db: sqlite3.Connection, worker: WorkerId, since_ms: int
+    ) -> tuple[FailureInARow, ...]:
+        """Return what a worker has failed since its last success, the latest first.
+
+        `since_ms`: earlier failures do not count.
+        """
+        success = db.execute(FAILURES["last_success_ms"], (worker, since_ms)).fetchone()
+        after_ms = since_ms if success is None else success[0]
+        return tuple(
+            FailureInARow(
+                task=TaskKey(JobId(job), no), ended_ms=ended, message=message,
+                done_by_others=bool(done), is_shared=bool(shared),
+            )
+            for job, no, ended, message, done, shared in db.execute(
+                FAILURES["in_a_row"], (worker, after_ms, _MOST)
+            )
+        )  # fmt: skip
+
+
+def _tries(rows: Iterable[tuple[int, bytes, str]]) -> tuple[FailedTry, ...]:
+    return tuple(
+        FailedTry(task=no, worker=WorkerId(worker), cause=normalize_message(message))
+        for no, worker, message in rows
+    )
+
+
+# --- What workers did in the last hours, from the attempts of the jobs that changed in that time.
+
+TIMELINE = queries("timeline")
+RECENT_JOBS: Final = 20
+RECENT_ATTEMPTS: Final = 1000  # of each job
+
+
+class TimelineData(NamedTuple):
+    """Work periods, totals and speeds of workers; see rules/workers/timeline."""
+
+    spans: list[WorkPeriod]
+    efforts: list[WorkTotal]
+    speeds: dict[WorkerId, float]
+
+
+class Timeline(Reads):
+    """The work of all workers."""
+
+    @query
+    def since(self, db: sqlite3.Connection, since_ms: int, now_ms: int) -> TimelineData:
+        """Return what workers have done since then."""
+        part_ms = max(1, (now_ms - since_ms) // TIMELINE_SLOTS)
+        rows = db.execute(TIMELINE["attempts"], (since_ms, now_ms, part_ms))
+        groups = [AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]
+        return TimelineData(*build_timeline(groups, part_ms), relative_speeds(groups))
+
+    @query
+    def recent_speeds(self, db: sqlite3.Connection) -> dict[WorkerId, float]:
+        """Return how fast workers rendered the last jobs; see `relative_speeds`."""
+        return relative_speeds(
+            AttemptGroup(worker, job, 0, 0, False, 0, done, 0, done, usual_ms)
+            for (job,) in db.execute(TIMELINE["recent_jobs"], (RECENT_JOBS,)).fetchall()
+            for worker, done, usual_ms in db.execute(
+                TIMELINE["frame_times"], (job, RECENT_ATTEMPTS)
+            )
+        )
+
+    @query
+    def job_names(
+        self, db: sqlite3.Connection, jobs: Iterable[JobId]
+    ) -> list[tuple[JobId, str, str, str]]:
+        """Return the name, submitter and project of each job."""
+        rows = ((job, db.execute(TIMELINE["names"], (job,)).fetchone()) for job in jobs)
+        return [(job, row[0], row[1], row[2]) for job, row in rows if row is not None]
+
+
+# --- What decides the order of jobs: machine time of the last days, and what jobs wait for.
+
+QUEUE = queries("queue")
+
+
+class QueueReads(Reads):
+    """The past of the queue, and the links between its jobs."""
+
+    @query
+    def ledger(self, db: sqlite3.Connection, agreed: Mapping[str, int], now_ms: int) -> Ledger:
+        """Return the standings that follow from the attempts of the last days."""
+        since_ms = now_ms - HISTORY_S * 1000
+        past = []
+        for job, person, project, priority in db.execute(QUEUE["jobs_at_work"], (since_ms,)):
+            account = account_of(person, project, agreed)
+            rows = db.execute(QUEUE["past_work"], (since_ms, now_ms, SLOT_S * 1000, job))
+            past += [
+                PastWork(worker, account, priority, began / 1000, ended / 1000, took / 1000)
+                for worker, began, ended, took in rows
+            ]
+        return recount(past, agreed, now_ms / 1000)
+
+    @query
+    def ended_unfinished(self, db: sqlite3.Connection) -> dict[JobId, Unfinished]:
+        """Return the failed and the canceled jobs."""
+        return {
+            JobId(job): Unfinished.of(name, JobStatus(status), is_deleted=is_deleted)
+            for job, name, status, is_deleted in db.execute(QUEUE["ended_unfinished"])
+        }
+
+    @query
+    def frame_gate(self, db: sqlite3.Connection, job: JobId, awaited: JobId) -> FrameGate:
+        """Return which tasks of a job wait for which of another one."""
+        rows = db.execute(QUEUE["task_frames"], (job,))
+        own = {no: task_frames(name, commands) for no, name, _, commands in rows}
+        other, done = {}, []
+        for no, name, is_done, commands in db.execute(QUEUE["task_frames"], (awaited,)):
+            other[no] = task_frames(name, commands)
+            done += [no] * is_done
+        return FrameGate(own, other, done)

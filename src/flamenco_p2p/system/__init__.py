@@ -1,0 +1,1 @@
+"""Access to the operating system: disks, sockets, networks, hardware and other programs."""

@@ -1,0 +1,208 @@
+"""Formats in which nodes exchange blobs, and describe shared folders and programs.
+
+A large file travels in parts, so that a node can pass on the parts that it has already. Only the
+whole file has a digest, so a node checks the parts once it has all of them.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Sequence
+from typing import Annotated, Final
+
+import msgspec
+from msgspec import Meta, Struct
+
+from flamenco_p2p.farm.devices import DeviceNeed
+from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.files import Blob, FolderView, parse_blob
+from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
+from flamenco_p2p.features.software.records import PortableProgram
+
+BLOBS_PATH: Final = "/api/p2p/v1/peer/blobs"
+AVAILABILITY_PATH: Final = f"{BLOBS_PATH}/which"
+BUNDLE_PATH: Final = f"{BLOBS_PATH}/some"
+OFFER_PATH: Final = f"{BLOBS_PATH}/offer"
+EXPECTED_SCENES_PATH: Final = "/api/p2p/v1/peer/expected-scenes"
+MAX_ASKED: Final = 500
+SMALL_BYTES: Final = 256 * 1024
+"""Files up to this size are sent together in one answer, in the order of the request."""
+
+MAX_BUNDLED_BYTES: Final = 4 * 1024 * 1024
+PART_BYTES: Final = 4 * 1024 * 1024  # or a multiple: see `part_bytes`
+LARGEST_PART_BYTES: Final = 16 * 1024 * 1024
+TARGET_PARTS: Final = 64
+
+AvailableParts = bool | bytes
+"""Whether a node has a blob, or one bit for each part that it has."""
+
+
+class ExpectedScene(Struct, frozen=True):
+    """A scene that is being submitted. `saved_by`: the series of Blender."""
+
+    saved_by: tuple[int, int]
+    device: DeviceNeed
+
+
+class BlobAvailability(Struct, frozen=True, array_like=True):
+    """Which of the requested blobs a node has, and how many blobs it is sending to others."""
+
+    busy: Annotated[int, Meta(ge=0)]
+    available: list[AvailableParts]
+
+
+def blob_path(blob: Blob) -> str:
+    """Return the path at which a node serves a blob."""
+    return f"{BLOBS_PATH}/{blob.sha}/{blob.size}"
+
+
+def encode_blob_query(blobs: Sequence[Blob]) -> bytes:
+    """Return a request for blobs."""
+    return msgspec.msgpack.encode(blobs)
+
+
+def decode_blob_query(body: bytes) -> list[Blob] | None:
+    """Return the blobs in a request; None if it is not valid."""
+    try:
+        requested = msgspec.msgpack.decode(body, type=list[tuple[str, int]])
+    except (msgspec.DecodeError, UnicodeError):
+        return None
+    blobs = [blob for sha, size in requested if (blob := parse_blob(sha, size)) is not None]
+    return blobs if len(blobs) == len(requested) <= MAX_ASKED else None
+
+
+def part_bytes(size: int) -> int:
+    """Return the size of a file's parts; larger for large files, as each part costs a request."""
+    each = PART_BYTES
+    while each < LARGEST_PART_BYTES and size > TARGET_PARTS * each:
+        each *= 2
+    return each
+
+
+def count_parts(size: int) -> int:
+    """Return how many parts a file of this size has."""
+    return -(-size // part_bytes(size))
+
+
+def part_range(size: int, part: int) -> tuple[int, int]:
+    """Return the bytes at which a part begins and ends."""
+    each = part_bytes(size)
+    return part * each, min(size, (part + 1) * each)
+
+
+def has_part(available: AvailableParts, part: int) -> bool:
+    """Return whether a part is available."""
+    if isinstance(available, bool):
+        return available
+    return part // 8 < len(available) and bool(available[part // 8] >> part % 8 & 1)
+
+
+def pack_parts(parts: Sequence[bool]) -> bytes:
+    """Return one bit for each part: whether it is available."""
+    bits = sum(1 << number for number, here in enumerate(parts) if here)
+    return bits.to_bytes(-(-len(parts) // 8), "little")
+
+
+# --- The format in which nodes tell each other what they see in a shared folder.
+
+SHARED_FOLDER_PATH: Final = "/api/p2p/v1/peer/shared-folder"
+
+
+class SharedFolder(Struct, frozen=True, kw_only=True):
+    """What a node sees in a shared folder: the `marks` of nodes, by their ids.
+
+    `is_empty`: there is nothing else in it.
+    """
+
+    marks: dict[str, str]
+    is_empty: bool
+
+
+def render_view(view: FolderView) -> SharedFolder:
+    """Return a view as sent."""
+    marks = {format_id(node): mark for node, mark in view.marks.items()}
+    return SharedFolder(marks=marks, is_empty=view.is_empty)
+
+
+def decode_view(body: bytes) -> FolderView:
+    """Return a view as received. Raises `msgspec.DecodeError`."""
+    sent = msgspec.json.decode(body, type=SharedFolder)
+    marks = {NodeId(id_): mark for text, mark in sent.marks.items() if (id_ := parse_id(text))}
+    return FolderView(marks, sent.is_empty)
+
+
+# --- The list of a program's files, from which another machine makes the same folder.
+
+SOFTWARE_PATH: Final = "/api/p2p/v1/peer/software"
+MAX_LISTING_BYTES: Final = 64 * 1024 * 1024
+
+
+class ListedFile(Struct, frozen=True, array_like=True):
+    """A file by its path in the folder, with slashes."""
+
+    path: str
+    blob: Blob
+    is_executable: bool = False
+
+
+class FolderListing(Struct, frozen=True):
+    """A folder. `links`: the relative target of each symbolic link. `folders`: empty ones."""
+
+    files: list[ListedFile]
+    links: dict[str, str] = {}
+    folders: list[str] = []
+
+
+class Storing(Struct, frozen=True):
+    """The blob that lists a program's files, or the `problem`. Neither: ask again."""
+
+    sha: str = ""
+    size: int = 0
+    problem: str = ""
+
+
+class PortablePrograms(Struct, frozen=True):
+    """The programs that can be copied from a machine."""
+
+    programs: list[PortableProgram]
+
+
+def encode_listing(listing: FolderListing) -> bytes:
+    """Return the content of a listing's blob."""
+    return msgspec.msgpack.encode(listing)
+
+
+def decode_listing(content: bytes) -> FolderListing:
+    """Return a listing of which nothing lies outside its folder. Raises `Refused`."""
+    try:
+        listing = msgspec.msgpack.decode(content, type=FolderListing)
+    except (msgspec.DecodeError, UnicodeError) as error:
+        raise Refused(f"The list of its files is damaged: {error}.") from None
+    for path in (*(one.path for one in listing.files), *listing.links, *listing.folders):
+        if not is_inside(path) or _passes_link(path, listing):
+            raise Refused(f"The list of its files has a path outside its folder: {path[:80]}")
+    for path, target in listing.links.items():
+        if not _leads_inside(path, target):
+            raise Refused(f"The list of its files has a link out of its folder: {path[:80]}")
+    if any(parse_blob(*one.blob) != one.blob for one in listing.files):
+        raise Refused("The list of its files has an invalid digest.")
+    return listing
+
+
+def is_inside(path: str) -> bool:
+    """Return whether a relative path stays in its folder on every system."""
+    names = path.split("/")
+    return not any(name in ("", ".", "..") or set(name) & set("\\:\0") for name in names)
+
+
+def _passes_link(path: str, listing: FolderListing) -> bool:
+    while path := posixpath.dirname(path):
+        if path in listing.links:
+            return True
+    return False
+
+
+def _leads_inside(path: str, target: str) -> bool:
+    """Only leading steps may go up: after a link, ".." could lead anywhere."""
+    is_plain = posixpath.normpath(target) == target
+    return is_plain and is_inside(posixpath.normpath(posixpath.join(path, "..", target)))

@@ -1,0 +1,38 @@
+"""Rules for imports that `lint-imports` cannot express."""
+
+from graphlib import TopologicalSorter
+
+import grimp
+import pytest
+
+LAYERS = (
+    "farm rules wire raft records",
+    "bundled_files clock system config data_folder distribution event_bus presence autostart "
+    "store compiler files client _version executables updates",
+    "manager cluster worker submit transfers state applicant",
+    "api integrations library",
+    "node cli commands plan supervisor",
+)
+"""Folders, and the modules of features by their names. Their other modules are beside `api`."""
+
+
+@pytest.fixture(scope="module")
+def imports():
+    graph = grimp.build_graph("flamenco_p2p", cache_dir=None)
+    modules = graph.modules - {"flamenco_p2p", "flamenco_p2p.features"}
+    return {one: graph.find_modules_directly_imported_by(one) & modules for one in modules}
+
+
+def layer_of(module):
+    parts = module.split(".")
+    name = parts[-1] if parts[1] == "features" else parts[1]
+    return next((n for n, names in enumerate(LAYERS) if name in names.split()), 3)
+
+
+def test_no_imports_form_a_circle(imports):
+    assert len([*TopologicalSorter(imports).static_order()]) == len(imports) > 100
+
+
+def test_features_keep_to_the_layers_of_the_core(imports):
+    pairs = [(module, other) for module, others in imports.items() for other in others]
+    assert [pair for pair in pairs if layer_of(pair[0]) < layer_of(pair[1])] == []
