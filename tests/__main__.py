@@ -2,7 +2,8 @@
 
 Without options, this runs the format check, linter, type check, import rules and quick tests.
 `--all` adds the tests that need sockets, processes, Blender or FFmpeg, and installs missing
-programs (on Debian and Ubuntu, as root or through sudo). Other arguments are passed to pytest.
+programs (on Debian and Ubuntu, as root or through sudo). `--coverage` reports the lines that no
+test runs. Other arguments are passed to pytest.
 """
 
 from __future__ import annotations
@@ -34,7 +35,10 @@ CHECKS = (
     ("mypy", "--no-error-summary"),
     ("lint-imports", "--no-logo"),
 )
-THOROUGH_CHECKS = (("python", "-m", "tests.linters"),)
+THOROUGH_CHECKS = (
+    ("python", "-m", "tests.linters"),
+    ("pre-commit", "validate-config", ".pre-commit-config.yaml"),
+)
 QUICK = ("tests/simulation", "tests/explorer", "tests/unit", "tests/jobtypes", "tests/addon/core")
 if sys.platform == "win32":
     QUICK += ("tests/windows/native",)
@@ -70,6 +74,9 @@ def main() -> int:
     """Run the checks and the tests; return 0 if all succeed."""
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # several hundred nodes start
     arguments = sys.argv[1:]
+    if "--coverage" in arguments:
+        arguments.remove("--coverage")
+        return run_with_coverage(arguments)
     everything = "--all" in arguments
     if everything:
         arguments.remove("--all")
@@ -86,6 +93,17 @@ def main() -> int:
         if everything:
             return run_everything(arguments, variables)
         return run_pytest([*TOGETHER, *arguments, *QUICK], variables)
+
+
+def run_with_coverage(arguments: Sequence[str]) -> int:
+    """Run this command under coverage.py; print its report, and write it to `htmlcov`."""
+
+    def coverage(*argv: str) -> int:
+        return subprocess.call([sys.executable, "-m", "coverage", *argv], cwd=ROOT)
+
+    coverage("erase")
+    failed = coverage("run", "-m", "tests", *arguments)
+    return coverage("combine", "--quiet") or coverage("report") or coverage("html") or failed
 
 
 def run_everything(arguments: Sequence[str], variables: dict[str, str]) -> int:

@@ -29,7 +29,7 @@ jobs:
         with:
           python-version: "3.11"
       - id: install
-        run: python -m pip install -e '.[embedded,test]'
+        run: python -m pip install -c tests/constraints.txt -e '.[embedded,test]'
       - name: Install Blender's libraries
         if: runner.os == 'Linux'
         run: python -c 'from tests.__main__ import install, packages_missing; install(packages_missing({}))'
