@@ -9,12 +9,12 @@ import time
 from flamenco_p2p.cluster.network.connection import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.farm.ids import FarmId, NodeId
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import NEVER_VOTES
-from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.wire.cluster.peer_protocol import Greeting, StateHash
 
 TICK_S = 0.25

@@ -194,7 +194,7 @@ class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
     `previous`: the SHA-256 of the text that it replaces, or the decision is refused; empty: any.
     `note`: a line for the journal about `job`.
 
-    Only farms at the level `store.database.FAIR_FAILURES` know this decision.
+    Only farms at the level `FAIR_FAILURES` know this decision.
     """
 
     hook: str
@@ -209,7 +209,7 @@ class ChangeAccess(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
     `deed`, `name`, `detail`: the entry for the journal, if there is one. `deleted`: names of rows.
 
-    Only farms at the level `store.database.LOCKING` know this decision.
+    Only farms at the level `LOCKING` know this decision.
     """
 
     rows: dict[str, str]

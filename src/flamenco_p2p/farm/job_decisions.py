@@ -103,7 +103,7 @@ class SetJobTag(Decision, frozen=True, kw_only=True):
 class SetOverrides(Decision, frozen=True, kw_only=True):
     """Render what is left of a job with these overrides instead of the earlier ones.
 
-    Only farms at the level `store.database.OVERRIDES` know this decision.
+    Only farms at the level `OVERRIDES` know this decision.
     """
 
     job: JobId
@@ -113,7 +113,7 @@ class SetOverrides(Decision, frozen=True, kw_only=True):
 class AddDeviceNeed(Decision, frozen=True, kw_only=True):
     """Add to what a job needs of devices, or allow processors.
 
-    Only farms at the level `store.database.DEVICE_NEEDS` know this decision.
+    Only farms at the level `DEVICE_NEEDS` know this decision.
     """
 
     job: JobId
@@ -125,7 +125,7 @@ class ChooseBlender(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
     `why_again`: why all of its tasks begin anew, in the choice's epoch; "": they go on.
 
-    Only farms at the level `store.database.FAIR_FAILURES` know this decision.
+    Only farms at the level `FAIR_FAILURES` know this decision.
     """
 
     job: JobId
@@ -136,7 +136,7 @@ class ChooseBlender(Decision, frozen=True, kw_only=True, omit_defaults=True):
 class DismissFailure(Decision, frozen=True, kw_only=True):
     """Let a job's failure no longer need attention, until the job fails again.
 
-    Only farms at the level `store.database.FAIR_FAILURES` know this decision.
+    Only farms at the level `FAIR_FAILURES` know this decision.
     """
 
     job: JobId
@@ -145,7 +145,7 @@ class DismissFailure(Decision, frozen=True, kw_only=True):
 class SetConditions(Decision, frozen=True, kw_only=True):
     """Change what a job waits for, or its limits.
 
-    Only farms at the level `store.database.CONDITIONS` know this decision.
+    Only farms at the level `CONDITIONS` know this decision.
     """
 
     job: JobId
@@ -218,7 +218,7 @@ class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
     """Assign a task to a worker. `at_once`: how many tasks the worker may have then.
 
     `again`: it may have failed the task before. Only farms at the level
-    `store.database.FAIR_FAILURES` know this field.
+    `FAIR_FAILURES` know this field.
     """
 
     job: JobId
@@ -232,7 +232,7 @@ class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
 class CompleteTask(Decision, frozen=True, kw_only=True):
     """Complete a worker's task. `attempt`: None means the worker's last attempt at this task.
 
-    `completion` is only stored from the level `store.database.FAIR_FAILURES` on.
+    `completion` is only stored from the level `FAIR_FAILURES` on.
     """
 
     job: JobId
@@ -250,7 +250,7 @@ class CompleteWithResults(Decision, frozen=True, kw_only=True):
     These were not assigned, and each one is there once. They are left out if they have ended or
     were requeued meanwhile. With `reserved_epoch`, the same goes for the first task.
 
-    Only farms at the level `store.database.BATCHES` know this decision.
+    Only farms at the level `BATCHES` know this decision.
     """
 
     job: JobId
@@ -293,7 +293,7 @@ class UseSecondAttempt(Decision, frozen=True, kw_only=True):
     `epoch`, and tasks that used its result run again. `why`: what was wrong with the first attempt.
     `blocked`: a worker that gets no more tasks of this type in the job.
 
-    Only farms at the level `store.database.SECOND_ATTEMPTS` know this decision.
+    Only farms at the level `SECOND_ATTEMPTS` know this decision.
     """
 
     job: JobId

@@ -16,6 +16,7 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.farm.errors import ProgramTooOld
+from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS
 from flamenco_p2p.system import errors as system_errors
 from flamenco_p2p.system.disk import create_private
 
@@ -28,22 +29,6 @@ BASELINE: Final = {"farm": 7}
 
 The farm's tables go on when all members do, at one entry of the log: see `RaiseLevel`.
 """
-LAST_WRITE_WINS: Final = 8
-"""From this level on, people's latest request wins, whichever part of a split farm received it."""
-DEVICE_NEEDS = OVERRIDES = SECOND_ATTEMPTS = SEVERAL_TASKS = TASK_TIMES = LAST_WRITE_WINS
-"""What else members know from that level on. The manager names the feature that it asks for."""
-FAIR_FAILURES: Final = 9
-"""From this level on, no number of failed tasks ends a job: the manager judges their causes.
-
-The rows also say which features jobs need and Blenders lack, and what attempts have measured.
-"""
-BATCHES = FAIR_FAILURES
-"""From this level on, one decision completes several tasks with their results."""
-CONDITIONS = FAIR_FAILURES
-"""From this level on, jobs can wait for others or for a time, and have limits."""
-LOCKING = FAIR_FAILURES
-"""From this level on, all members can encrypt their lines."""
-
 ROW_VERSION_LEVELS: Final = (8, 9)
 """The levels from which members know the second and the third version of rows that are merged."""
 

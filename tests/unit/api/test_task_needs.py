@@ -9,7 +9,7 @@ import pytest
 
 from flamenco_p2p.api.workers import protocol
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.store.database import FAIR_FAILURES, LAST_WRITE_WINS
+from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS
 
 
 @pytest.mark.parametrize(

@@ -26,6 +26,7 @@ from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, Job, JobSpec
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
 from flamenco_p2p.files.artifacts.store import ArtifactFolder
@@ -36,7 +37,6 @@ from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
-from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.store.reads.farm import FarmReads
 from tests.unit.cluster.replicas import alone
 

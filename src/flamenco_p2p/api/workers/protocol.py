@@ -34,6 +34,7 @@ from flamenco_p2p.farm.errors import NotManager, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import OutputFile, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId, parse_id, parse_task_id
 from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.workers import StatusRequest
 from flamenco_p2p.features.lock.handlers import wait_until_admitted
 from flamenco_p2p.features.lock.records import Role
@@ -42,7 +43,6 @@ from flamenco_p2p.manager.tasks.updates import TaskUpdate
 from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.image_slices import frame_of_slice
-from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.wire.files.transferred_files import ResultFile
 from flamenco_p2p.wire.jobs import tasks as wire
 from flamenco_p2p.wire.workers import workers as wire_workers

@@ -26,6 +26,7 @@ from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.decisions import is_removed
 from flamenco_p2p.farm.events import FarmIdAdded, LevelRaised, NodeChanged, TrustedNetworkAdded
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.features.lock.records import Access
 from flamenco_p2p.features.lock.rules import (
     ended_by_others,
@@ -43,7 +44,7 @@ from flamenco_p2p.rules.cluster.members import (
     is_trusted_network,
     relation_between,
 )
-from flamenco_p2p.store.database import FAIR_FAILURES, newest_level
+from flamenco_p2p.store.database import newest_level
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.system import networks
 from flamenco_p2p.system.networks import NearbyNetworks

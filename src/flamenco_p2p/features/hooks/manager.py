@@ -14,12 +14,12 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.decisions import ChangeSettings, SaveHookProgress
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.ids import RequestId, format_id, parse_id
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.features.hooks import rules
 from flamenco_p2p.features.hooks.records import HOOK_PREFIX, Hook, HookProgress
 from flamenco_p2p.features.hooks.wire import HookReport, ShownHook
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.jobs.control import OlderMembers
-from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.hooks import log_state, next_events, stored_progress
 

@@ -38,13 +38,13 @@ from flamenco_p2p.farm.errors import (
     Unknown,
 )
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
+from flamenco_p2p.farm.levels import LOCKING
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import list_some
 from flamenco_p2p.features.lock import wire
 from flamenco_p2p.features.lock.manager import Applicant, printable_name
 from flamenco_p2p.features.lock.records import LINK_PREFIX, AdmittedMachine, LinkRole, Role
 from flamenco_p2p.features.lock.rules import CODE_VALID_S, code_proofs, fingerprint
-from flamenco_p2p.store.database import LOCKING
 from flamenco_p2p.system.networks import Networks, url_for_others
 from flamenco_p2p.wire.cluster.peer_protocol import Address
 from flamenco_p2p.wire.json import rfc3339

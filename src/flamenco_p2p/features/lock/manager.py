@@ -15,13 +15,13 @@ from flamenco_p2p.client.node_key import is_signed_by_link, verifier_of_link
 from flamenco_p2p.farm.decisions import ChangeAccess, is_removed
 from flamenco_p2p.farm.errors import Conflict, NotAllowed, Refused, Unknown
 from flamenco_p2p.farm.ids import format_id, parse_id
+from flamenco_p2p.farm.levels import LOCKING
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.features.lock import rules as rows
 from flamenco_p2p.features.lock.records import Access, AdmittedMachine, Link, LinkRole
 from flamenco_p2p.features.lock.rules import CODE_BYTES, CODE_VALID_S, CodeProofs, format_code
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs.control import OlderMembers
-from flamenco_p2p.store.database import LOCKING
 
 MAX_LINKS: Final = 1000
 _LINK_KEY_BYTES: Final = 16

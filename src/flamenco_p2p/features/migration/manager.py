@@ -19,6 +19,7 @@ from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, parse_id
 from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
     DesiredState,
@@ -31,7 +32,6 @@ from flamenco_p2p.farm.workers import SleepSchedule, Worker
 from flamenco_p2p.features.migration.wire import JobImportStep, MovedJob, MovedTask, TaskOutcome
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.files.task_log_notes import TaskLogNotes
-from flamenco_p2p.store.database import FAIR_FAILURES
 
 _MAX_DEPENDENCIES: Final = 1_000_000  # of one step
 _DESIRED: Final = {

@@ -15,6 +15,7 @@ from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.jobs import Assignment, Tally
+from flamenco_p2p.farm.levels import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
@@ -30,7 +31,6 @@ from flamenco_p2p.manager.workers.availability import Trials
 from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_video
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, is_outdated, reserved_attempt
 from flamenco_p2p.rules.jobs.worker_commands import commands_for_worker, has_braces_in_path
-from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.store.reads.farm import RejectionReason
 
 

@@ -9,6 +9,7 @@ from msgspec import structs
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, BatchTask
+from flamenco_p2p.farm.levels import BATCHES
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges
 from flamenco_p2p.manager.dispatch.job_queue import Candidate
@@ -16,7 +17,6 @@ from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.dispatch.reservations import Reservations
 from flamenco_p2p.rules.frames.batches import MOST_FRAMES, following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices
-from flamenco_p2p.store.database import BATCHES
 
 _Following = Callable[[bytes, Iterable[bytes]], list[int]]
 

@@ -14,6 +14,7 @@ from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed
 from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.farm.levels import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
@@ -24,7 +25,6 @@ from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
 from flamenco_p2p.rules.jobs.one_blender import can_go_on, is_settled, next_choice
 from flamenco_p2p.rules.jobs.scheduling import can_render, is_schedulable
 from flamenco_p2p.rules.settings.flamenco_configuration import PLATFORMS
-from flamenco_p2p.store.database import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.store.reads.farm import FarmReads
 
 

@@ -21,6 +21,7 @@ from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import UseSecondAttempt
 from flamenco_p2p.farm.jobs import Assignment, Job, Task
+from flamenco_p2p.farm.levels import SECOND_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails, read_look
@@ -42,7 +43,6 @@ from flamenco_p2p.rules.frames.frame_faults import (
 )
 from flamenco_p2p.rules.jobs.estimates import MIN_SUSPICIOUS_MS, suspicious_reason, usual_step_ms
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, can_render, is_schedulable
-from flamenco_p2p.store.database import SECOND_ATTEMPTS
 
 log = logging.getLogger(__name__)
 

@@ -39,6 +39,7 @@ from flamenco_p2p.farm.job_decisions import (
 )
 from flamenco_p2p.farm.jobs import Job, Overrides, Task
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER
+from flamenco_p2p.farm.levels import DEVICE_NEEDS, OVERRIDES
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job, find_task
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
@@ -52,7 +53,6 @@ from flamenco_p2p.rules.jobs.status import (
     job_action,
     task_action,
 )
-from flamenco_p2p.store.database import DEVICE_NEEDS, OVERRIDES
 from flamenco_p2p.store.reads.farm import FarmReads
 
 MAX_ATTEMPTS = 3

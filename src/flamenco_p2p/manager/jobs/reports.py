@@ -21,6 +21,7 @@ from flamenco_p2p.farm.job_reports import (
     RepairKind,
 )
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider.manager import ProviderRequests
@@ -44,7 +45,6 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.waiting_reasons import job_waiting_reasons, task_waiting_reasons
 from flamenco_p2p.rules.jobs.worker_eligibility import FarmContext
 from flamenco_p2p.rules.workers.presence import use_text
-from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.store.reads.history import Timeline
 from flamenco_p2p.wire.jobs.job_reports import JobDetails, render_details
 from flamenco_p2p.wire.jobs.jobs import render_blocklist

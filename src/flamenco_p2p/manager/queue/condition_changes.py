@@ -9,11 +9,11 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id
 from flamenco_p2p.farm.job_decisions import SetConditions
 from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Link
+from flamenco_p2p.farm.levels import CONDITIONS
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job
 from flamenco_p2p.manager.jobs.control import OlderMembers
 from flamenco_p2p.rules.queue.shares import parse_amounts
 from flamenco_p2p.rules.settings.validation import shorten
-from flamenco_p2p.store.database import CONDITIONS
 
 
 class ConditionChanges(ManagerPart):

@@ -14,6 +14,7 @@ from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTasks
 from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.farm.levels import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
@@ -33,7 +34,6 @@ from flamenco_p2p.rules.jobs.retry_policy import (
     judge_failure,
 )
 from flamenco_p2p.rules.jobs.scheduling import can_render
-from flamenco_p2p.store.database import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.store.reads.history import FailureReads
 
 

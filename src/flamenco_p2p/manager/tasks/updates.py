@@ -22,6 +22,7 @@ from flamenco_p2p.farm.job_decisions import (
 )
 from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.farm.jobs import FrameProgress, Task
+from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, TASK_TIMES
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.files.availability import FileAvailability
@@ -31,7 +32,6 @@ from flamenco_p2p.manager.tasks.failures import Failures
 from flamenco_p2p.manager.workers.availability import CapableWorkers, Trials
 from flamenco_p2p.rules.frames.video_inputs import is_automatic_preview
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
-from flamenco_p2p.store.database import BATCHES, DEVICE_NEEDS, TASK_TIMES
 from flamenco_p2p.wire.jobs.tasks import (
     BatchLog,
     add_times,

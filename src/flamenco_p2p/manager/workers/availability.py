@@ -10,6 +10,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.events import AvailabilityChanged, JobChanged, WorkerChanged
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
@@ -18,7 +19,6 @@ from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
 from flamenco_p2p.rules.workers.machine_use import is_own_job, submitter_name
 from flamenco_p2p.rules.workers.worker_status import NO_STREAK, LosingStreak, losing_streak
-from flamenco_p2p.store.database import FAIR_FAILURES
 from flamenco_p2p.store.reads.history import FailureReads
 
 

@@ -18,13 +18,14 @@ from flamenco_p2p.farm.events import (
     TrustedNetworkAdded,
 )
 from flamenco_p2p.farm.ids import TagId
+from flamenco_p2p.farm.levels import DEVICE_NEEDS
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import TEMPORARY_MARK, InstalledBlender, StatusRequest, Tag
 from flamenco_p2p.features.hooks.records import PROGRESS_PREFIX
 from flamenco_p2p.rules.workers import worker_status as rules
 from flamenco_p2p.store.apply.tasks import return_tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
-from flamenco_p2p.store.database import DEVICE_NEEDS, level_of, newest_level, queries, raise_level
+from flamenco_p2p.store.database import level_of, newest_level, queries, raise_level
 from flamenco_p2p.store.journal import forget_oldest
 from flamenco_p2p.store.rows import WorkerRow
 

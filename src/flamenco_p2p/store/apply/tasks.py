@@ -14,12 +14,13 @@ from flamenco_p2p.farm.events import TaskLeaseChanged
 from flamenco_p2p.farm.files import TaskResult
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, Tally
+from flamenco_p2p.farm.levels import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE, too_many_failed
 from flamenco_p2p.store.apply.files import insert_results, record_new_results
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
-from flamenco_p2p.store.database import DEVICE_NEEDS, SEVERAL_TASKS, queries
+from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.rows import JobRow, TaskRow
 
 JOBS = queries("jobs")

@@ -20,6 +20,7 @@ from flamenco_p2p.farm.events import (
     WorkerChanged,
 )
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
+from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
     JobStatus,
@@ -29,7 +30,7 @@ from flamenco_p2p.farm.statuses import (
 )
 from flamenco_p2p.rules.jobs.status import task_status
 from flamenco_p2p.store import stamps
-from flamenco_p2p.store.database import FAIR_FAILURES, LAST_WRITE_WINS, level_of, queries
+from flamenco_p2p.store.database import level_of, queries
 from flamenco_p2p.store.journal import write_job_end
 from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
 

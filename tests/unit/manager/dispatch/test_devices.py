@@ -11,10 +11,10 @@ from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, RepairKind
 from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
-from flamenco_p2p.store.database import LAST_WRITE_WINS
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 GPU = DeviceNeed(gpu=True)

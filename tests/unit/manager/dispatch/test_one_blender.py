@@ -16,11 +16,11 @@ from flamenco_p2p.farm.ids import JobId, NodeId, WorkerId
 from flamenco_p2p.farm.job_decisions import AnyJobDecision, ChooseBlender
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment, BlenderNeed
+from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, InstalledBlender, Takes
 from flamenco_p2p.manager import live_state
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
-from flamenco_p2p.store.database import FAIR_FAILURES
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
 FILE = BlenderNeed(major=3, minor=4)

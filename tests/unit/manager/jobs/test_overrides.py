@@ -10,7 +10,7 @@ from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Assignment, Overrides
-from flamenco_p2p.store.database import LAST_WRITE_WINS
+from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOME = NodeId(b"h" * 16)

@@ -12,9 +12,9 @@ from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.events import TaskChanged
 from flamenco_p2p.farm.files import ReturnCause
 from flamenco_p2p.farm.ids import TaskKey
+from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.tasks.updates import TaskUpdate
-from flamenco_p2p.store.database import LAST_WRITE_WINS
 from flamenco_p2p.store.reads.farm import FarmReads
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 

@@ -13,8 +13,8 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged, TasksReady
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId, uuid7
+from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import AttemptOutcome, JobStatus, WorkerStatus
-from flamenco_p2p.store.database import FAIR_FAILURES, LAST_WRITE_WINS
 from tests.unit.store.in_memory_farm import BEGINNING_MS, FarmOnPaper
 
 FRAMES_AND_VIDEO = ((), (), (1, 2))

@@ -1,0 +1,25 @@
+"""Levels: the versions of a farm's tables and log, named after what they allow.
+
+All members raise the level at the same log entry (`RaiseLevel`), once every member knows it. Each
+new column, decision, field with a meaning or kind of entry needs a new level.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+FIRST_LEVEL: Final = 7
+"""That of version 0.1.0, and of a new farm."""
+
+LAST_WRITE_WINS: Final = 8
+"""People's latest request wins, whichever part of a split farm received it."""
+DEVICE_NEEDS = OVERRIDES = SECOND_ATTEMPTS = SEVERAL_TASKS = TASK_TIMES = LAST_WRITE_WINS
+
+FAIR_FAILURES: Final = 9
+"""No number of failed tasks ends a job: the manager judges their causes.
+
+The rows also say which features jobs need and Blenders lack, and what attempts have measured.
+"""
+BATCHES = FAIR_FAILURES  # one decision completes several tasks with their results
+CONDITIONS = FAIR_FAILURES  # jobs can wait for others or for a time, and have limits
+LOCKING = FAIR_FAILURES  # all members can encrypt their connections
