@@ -29,6 +29,14 @@ wait = "__import__('time').sleep(1) or 1"  # frames take their time without usin
 bpy.data.objects["Cube"].driver_add("scale", 0).driver.expression = f"frame * 0 + ({wait})"
 bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
+# Prints the log index and the hash of a database. The functions have moved between versions.
+HASH = """
+import pathlib, sys, flamenco_p2p.node
+store = [vars(one) for name, one in sys.modules.items() if name.startswith("flamenco_p2p.store.")]
+module = next(one for one in store if {"open_pinned", "state_hash"} <= one.keys())
+index, db = module["open_pinned"](pathlib.Path(sys.argv[1]))
+print(index, module["state_hash"](db).hex())
+"""
 # Added to `node.py`. The machine that gives the version has to run it, so it is spared.
 FAULTS = {
     "did not start": "raise RuntimeError('broken on purpose')",
@@ -54,6 +62,11 @@ class InstalledMachine(Machine):
     def environment(self) -> Path:
         return self.folder.with_name(f"{self.name}-python")
 
+    def state_hash(self) -> tuple[str, ...]:
+        """Return the log index and the hash of its rows, by its own version."""
+        command = [self.environment / "bin" / "python", "-c", HASH, self.folder / "farm.db"]
+        return tuple(subprocess.check_output(command, text=True).split())
+
     def _program(self, *words: str, output: IO[bytes]) -> subprocess.Popen[bytes]:
         program = [str(self.environment / "bin" / "flamenco-p2p"), "--data-dir", str(self.folder)]
         variables = {key: value for key, value in os.environ.items() if "FLAMENCO" not in key}
@@ -64,7 +77,7 @@ class InstalledMachine(Machine):
         )  # fmt: skip
 
 
-class Trial:
+class Scenarios:
     """A farm of three with the version of the commit `before`."""
 
     def __init__(self, studio: Studio, before: str) -> None:
@@ -95,6 +108,36 @@ class Trial:
         copies = [self._node_log(one).count("copying Blender") for one in self.machines]
         assert copies == [0, 1, 1], copies
         say(self.anna.run("versions"))
+
+    def mixed(self) -> None:
+        """Both versions keep equal rows while they render, whichever is the manager."""
+        self._give_anna("pass", later_min=0)
+        scene = self._scene("blender")
+        for is_new in (True, False):
+            while ((manager := self.studio.manager()) is self.anna) != is_new:
+                self.studio.wait_voters(3, LONG_S)
+                manager.stop()
+                manager.start(worker=True)
+            job = self._submit(scene, 150)
+            self._wait(lambda job=job: len(self._renderers(job)) == 3, "all render")
+            for command in ("priority {} 70", "override {} samples=2", "cancel {}", "requeue {}"):
+                random.choice(self.machines).run(*command.format(job).split())
+            self.anna.run("pause", job)
+            self._compare_hashes()
+            self.anna.run("resume", job)
+            path = f"/api/v3/jobs/{job}"
+            self._wait(lambda path=path: self.anna.get(path)["status"] == "completed", "it ends")
+            self._compare_hashes()
+        assert not [one for one in self.machines if "rows differ" in self._node_log(one)]
+
+    def _compare_hashes(self) -> None:
+        def at_one_index() -> set[tuple[str, ...]] | None:
+            states = {one.state_hash() for one in self.machines}
+            return states if len({index for index, _ in states}) == 1 else None
+
+        states = self.studio.wait(at_one_index, "all are at one index", LONG_S)
+        assert len(states) == 1, states
+        say(f"Equal with {self.studio.manager().name} as the manager: {states}")
 
     def update(self) -> None:
         """The farm updates itself while it renders."""
@@ -187,9 +230,10 @@ def say(text: str) -> None:
 
 
 def main() -> int:
-    """Run the trials; return 0 if all have passed."""
+    """Run the scenarios; return 0 if all have passed."""
     parser = argparse.ArgumentParser(prog="python -m tests.software", description=__doc__)
-    parser.add_argument("trials", nargs="*", default=["blender", "update", "broken", "killed"])
+    everything = ["blender", "mixed", "update", "broken", "killed"]
+    parser.add_argument("scenarios", nargs="*", default=everything)
     parser.add_argument("--before", default="HEAD~1", help="the commit with which the farm begins")
     parser.add_argument("--folder", type=Path, help="a new folder that keeps data and logs")
     given = parser.parse_args()
@@ -202,9 +246,9 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="flamenco-p2p-software-") as temporary:
         (folder := given.folder or Path(temporary)).mkdir(exist_ok=True)
         with Studio(folder, 3) as studio:
-            trial = Trial(studio, given.before)
-            for name in given.trials:
-                getattr(trial, name)()
+            scenarios = Scenarios(studio, given.before)
+            for name in given.scenarios:
+                getattr(scenarios, name)()
                 say(f"Passed: {name}")
     return 0
 
