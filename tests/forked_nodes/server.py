@@ -14,9 +14,9 @@ from PIL import Image
 
 from flamenco_p2p import api, cli
 from flamenco_p2p.api.app import route_of
-from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.cluster.persistence import disk_reserve
 from flamenco_p2p.farm.patterns import _LazyPattern
+from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.worker import memory_use, programs
 from flamenco_p2p.worker.blender import output_parser
 from tests.forked_children import fork_children
@@ -54,7 +54,7 @@ def compile_patterns() -> None:
         if type(one) is _LazyPattern:
             assert one.pattern
     output_parser._compiled_patterns()
-    for operation in OPERATIONS:
+    for operation in ROUTES:
         web.UrlDispatcher().add_resource(
             route_of(operation.path)
         )  # `re` keeps the compiled pattern

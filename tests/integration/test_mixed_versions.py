@@ -284,10 +284,10 @@ async def test_a_request_that_a_node_does_not_know_names_the_machine_to_update(
         assert raised.value.answered == 404
         return str(raised.value)
 
-    known = [one for one in app.OPERATIONS if one.path != "/api/p2p/v1/imports/known"]
+    known = [one for one in app.ROUTES if one.path != "/api/p2p/v1/imports/known"]
     async with AsyncExitStack() as stack:
         with monkeypatch.context() as older:
-            older.setattr(app, "OPERATIONS", known)
+            older.setattr(app, "ROUTES", known)
             anna = await stack.enter_async_context(node(tmp_path, "anna", solo=True))
             carl = await stack.enter_async_context(node(tmp_path, "carl", join=anna))
         bert = await stack.enter_async_context(node(tmp_path, "bert", join=anna))

@@ -24,8 +24,7 @@ from flamenco_p2p.api.middleware.network_access import (
     pretty_json_middleware,
 )
 from flamenco_p2p.api.middleware.requester import requester_middleware
-from flamenco_p2p.api.operations.definition import EVENT_STREAM
-from flamenco_p2p.api.operations.table import ARTIFACT_ROUTE, OPERATIONS, PAGES
+from flamenco_p2p.api.operations.table import ARTIFACT_ROUTE, PAGES
 from flamenco_p2p.api.pages import farm_page, icons_and_redirects
 from flamenco_p2p.api.request_context import CONVERTING, FARM, STORAGE_CHECKS, Farm, responding
 from flamenco_p2p.api.streaming import RESPONSE_CACHE, ResponseCache
@@ -33,11 +32,13 @@ from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.features.lock.middleware import Gate
 from flamenco_p2p.files.shared_folder import StorageChecks
+from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.system.networks import Networks
 from flamenco_p2p.wire.files.artifacts import URL_PREFIX
+from flamenco_p2p.wire.route import EventStream
 
 EMPTY_RESPONSES = {
-    (op.operation_id, code) for op in OPERATIONS for code, body in op.responses.items() if not body
+    (op.operation_id, code) for op in ROUTES for code, body in op.answers.items() if not body
 }
 
 
@@ -73,11 +74,11 @@ def make_app(farm: Farm) -> web.Application:
     )
     app[FARM], app[READ_ONLY_VISITORS], app[RESPONSE_CACHE] = farm, visitors, ResponseCache()
     app[STORAGE_CHECKS], app[CONVERTING] = StorageChecks(), asyncio.Lock()
-    for operation in OPERATIONS:
+    for operation in ROUTES:
         name, path = operation.operation_id, route_of(operation.path)
         handle = handler(operation.handler)
         app.router.add_route(operation.method, path, handle, name=name)
-        is_stream = 101 in operation.responses or EVENT_STREAM in operation.responses.values()
+        is_stream = 101 in operation.answers or EventStream in operation.answers.values()
         if operation.method == hdrs.METH_GET and not is_stream:
             app.router.add_route(hdrs.METH_HEAD, path, handle, name=name)
     for path, function in PAGES.items():

@@ -14,8 +14,6 @@ from aiohttp.typedefs import Handler
 from msgspec import Struct
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.operations.definition import PICTURE
-from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.snapshots import SnapshotServer
 from flamenco_p2p.cluster.status import ClusterStatus
@@ -36,11 +34,13 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.shared_folder import StorageChecks
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.manager.manager import Manager
+from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.transfers.transfer_service import TransferService
 from flamenco_p2p.wire.json import decode, encode
+from flamenco_p2p.wire.route import Picture
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
@@ -145,7 +145,7 @@ class RequestContext(Struct):
 CALLER: Final = web.RequestKey("caller", Caller)
 _REQUEST_CONTEXT = web.RequestKey("context", RequestContext)
 _MAX_BODY_BYTES: Final = {
-    op.operation_id: MAX_BYTES if op.body is PICTURE else MAX_JSON_BYTES for op in OPERATIONS
+    op.operation_id: MAX_BYTES if op.body is Picture else MAX_JSON_BYTES for op in ROUTES
 }
 
 

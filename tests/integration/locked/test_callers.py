@@ -20,7 +20,7 @@ from yarl import URL
 import flamenco_p2p.node
 from blender_addon.core import farm_client, find_node
 from flamenco_p2p.api.app import make_app
-from flamenco_p2p.api.operations.table import OPERATIONS, WORKER_ROUTES, role_of
+from flamenco_p2p.api.operations.table import WORKER_ROUTES, role_of
 from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
@@ -31,6 +31,7 @@ from flamenco_p2p.cluster.service import ClusterService
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.features.lock.wire import PROOF_HEADER
 from flamenco_p2p.library.async_farm import AsyncFarm
+from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire.cluster.announcements import Announcement, to_datagram, to_txt_record
 from flamenco_p2p.wire.files.transferred_files import Holdings
 from tests.integration.locked.farms import (
@@ -48,7 +49,7 @@ pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 TRUST = (Path(bundled_folder("docs")) / "trust.md").read_text("utf-8")
 OPEN = re.findall(r"`(/[^`]*)`", TRUST.partition("## What stays open")[2])
-ROUTES: list[web.AbstractRoute] = []
+SERVED: list[web.AbstractRoute] = []
 ANNOUNCED: list[Announcement] = []
 REGISTRATION = {"name": "old", "secret": "s", "platform": "linux", "supported_task_types": []}
 
@@ -59,7 +60,7 @@ async def studio(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Stud
 
     def recording(farm: Farm) -> web.Application:
         app = make_app(farm)
-        ROUTES[:] = app.router.routes()
+        SERVED[:] = app.router.routes()
         return app
 
     def announcing(service: ClusterService) -> object:
@@ -83,7 +84,7 @@ def requests() -> list[tuple[web.AbstractRoute, str, str]]:
     """Return each route with a method and a path that lead to it."""
     return [
         (route, route.method.replace("*", "GET"), re.sub(r"\{\w+\}", "x", route.resource.canonical))
-        for route in ROUTES
+        for route in SERVED
         if route.resource is not None
     ]
 
@@ -99,7 +100,7 @@ async def test_every_route_has_a_role() -> None:
         if role_of(route) is Role.UNDECLARED and route.name not in WORKER_ROUTES
     }
     assert without == set()
-    assert len(ROUTES) > len(OPERATIONS)
+    assert len(SERVED) > len(ROUTES)
 
 
 @pytest.mark.parametrize(

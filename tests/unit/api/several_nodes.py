@@ -17,7 +17,7 @@ from aiohttp import web
 
 from flamenco_p2p.api.middleware.error_responses import error_middleware
 from flamenco_p2p.api.middleware.forwarding import Forwarding, add_age_header
-from flamenco_p2p.api.operations.table import ARTIFACT_ROUTE, OPERATIONS
+from flamenco_p2p.api.operations.table import ARTIFACT_ROUTE
 from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
@@ -28,6 +28,7 @@ from flamenco_p2p.api.request_context import (
 )
 from flamenco_p2p.farm.cluster import ClusterView, Manager
 from flamenco_p2p.farm.ids import NodeId, RequestId
+from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.rules.settings.farm_settings import FarmSettings
 from tests.unit.loopback import served
 
@@ -177,7 +178,7 @@ async def _serving(node: Node) -> AsyncIterator[Node]:
     app[FARM] = farm
     app.cleanup_ctx.append(forwarding.client.session_context)
     app.on_response_prepare.append(add_age_header)
-    for operation in OPERATIONS:
+    for operation in ROUTES:
         name = operation.operation_id
         app.router.add_route(operation.method, operation.path, node.handle, name=name)
         if operation.method == "GET":

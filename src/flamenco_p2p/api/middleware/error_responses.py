@@ -2,7 +2,7 @@
 
 A person whose browser may not open a page gets the reason as plain text.
 
-While the farm has no manager, workers get a response that they can handle (`RoutingPolicy`).
+While the farm has no manager, workers get a response that they can handle (`Routing`).
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import logging
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api.operations.definition import RoutingPolicy
 from flamenco_p2p.api.operations.table import routing_of
 from flamenco_p2p.api.request_context import (
     client_disconnected,
@@ -28,6 +27,7 @@ from flamenco_p2p.farm.errors import (
 )
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING
+from flamenco_p2p.wire.route import Routing
 
 log = logging.getLogger(__name__)
 
@@ -72,11 +72,11 @@ def _unavailable_response(request: web.Request, error: TemporarilyUnavailable) -
     # A node that forwarded the request gets the error, and chooses the response for its client.
     if error.status == 503 and not context_of(request).forwarded:
         match routing_of(request.match_info.route.name):
-            case RoutingPolicy.WORKER_POLL:
+            case Routing.WORKER_POLL:
                 return empty_response()
-            case RoutingPolicy.WORKER_KEEP_ALIVE:
+            case Routing.WORKER_KEEP_ALIVE:
                 return json_response(KEEP_RUNNING)
-            case RoutingPolicy.WORKER_REPORT:
+            case Routing.WORKER_REPORT:
                 if request.transport is not None:
                     request.transport.close()
                 return empty_response()

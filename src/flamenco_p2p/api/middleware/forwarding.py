@@ -23,7 +23,6 @@ from yarl import URL
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.api.events import EVENT_STREAM_TYPE, LOG_POSITION_HEADER, parse_log_position
-from flamenco_p2p.api.operations.definition import RoutingPolicy
 from flamenco_p2p.api.operations.table import routing_of
 from flamenco_p2p.api.request_context import (
     CHUNK_BYTES,
@@ -53,6 +52,7 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.older_nodes import lacks_route, may_need_update, update_advice, with_advice
+from flamenco_p2p.wire.route import Routing
 
 MANAGER_WAIT_S = 10.0
 RETRY_DELAY_S = 0.05
@@ -77,37 +77,37 @@ class Forwarding:
     async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Answer a request here, or forward it to the manager."""
         policy = routing_of(request.match_info.route.name)
-        if policy is RoutingPolicy.THIS_NODE:
+        if policy is Routing.THIS_NODE:
             return await handler(request)
         if context_of(request).forwarded:
             return await self._answer_member(request, handler, policy)
-        if policy in (RoutingPolicy.FRESH_REPLICA, RoutingPolicy.MANAGER_READ):
+        if policy in (Routing.FRESH_REPLICA, Routing.MANAGER_READ):
             return await self._handle_read(request, handler, policy)
         return await self._handle_on_manager(request, handler, policy)
 
     # --- forwarded requests
 
     async def _answer_member(
-        self, request: web.Request, handler: Handler, policy: RoutingPolicy
+        self, request: web.Request, handler: Handler, policy: Routing
     ) -> web.StreamResponse:
         manager = self._cluster.manager()
         if manager is None or not manager.here:
             return _not_manager_response()
-        is_read = policy in (RoutingPolicy.FRESH_REPLICA, RoutingPolicy.MANAGER_READ)
+        is_read = policy in (Routing.FRESH_REPLICA, Routing.MANAGER_READ)
         if is_read and _wants_latest(request) and not await self._has_latest_state():
             return _not_manager_response()
         try:
             response = await handler(request)
         except NotManager:
             return _not_manager_response()
-        if policy is RoutingPolicy.MANAGER_WRITE:
+        if policy is Routing.MANAGER_WRITE:
             response.headers[APPLIED_INDEX] = str(self._cluster.replica.applied_index)
         return response
 
     # --- reads
 
     async def _handle_read(
-        self, request: web.Request, handler: Handler, policy: RoutingPolicy
+        self, request: web.Request, handler: Handler, policy: Routing
     ) -> web.StreamResponse:
         await self._cluster.wait_started()
         manager = self._cluster.manager()
@@ -124,17 +124,13 @@ class Forwarding:
         return await handler(request)
 
     async def _can_answer_locally(
-        self, request: web.Request, manager: Manager, policy: RoutingPolicy
+        self, request: web.Request, manager: Manager, policy: Routing
     ) -> bool:
         if _wants_latest(request):
             return await self._has_latest_state() and (
-                manager.here or policy is RoutingPolicy.FRESH_REPLICA
+                manager.here or policy is Routing.FRESH_REPLICA
             )
-        if (
-            manager.here
-            or policy is not RoutingPolicy.FRESH_REPLICA
-            or not self._cluster.is_fresh()
-        ):
+        if manager.here or policy is not Routing.FRESH_REPLICA or not self._cluster.is_fresh():
             return manager.here
         index = parse_log_position(self._cluster, request.headers.get(LOG_POSITION_HEADER, ""))
         return index is None or await self._cluster.replica.wait_applied(index, CATCH_UP_TIMEOUT_S)
@@ -149,7 +145,7 @@ class Forwarding:
     # --- changes
 
     async def _handle_on_manager(
-        self, request: web.Request, handler: Handler, policy: RoutingPolicy
+        self, request: web.Request, handler: Handler, policy: Routing
     ) -> web.StreamResponse:
         """Return the manager's response.
 
@@ -157,9 +153,9 @@ class Forwarding:
         """
         context = context_of(request)
         patience_s = MANAGER_WAIT_S
-        if policy is RoutingPolicy.WORKER_SIGN_ON:
+        if policy is Routing.WORKER_SIGN_ON:
             patience_s = math.inf
-        elif policy is RoutingPolicy.WORKER_KEEP_ALIVE:
+        elif policy is Routing.WORKER_KEEP_ALIVE:
             patience_s = min(MANAGER_WAIT_S, requested_wait_s(request))
         manager, failed = self._cluster.manager(), None
         while True:
@@ -199,11 +195,11 @@ class Forwarding:
             return None
 
     async def _forward(
-        self, request: web.Request, manager: Manager, policy: RoutingPolicy
+        self, request: web.Request, manager: Manager, policy: Routing
     ) -> web.StreamResponse | None:
         response = await self.client.send(manager, request)
         if response is not None and response.status == 503 and policy in (
-            RoutingPolicy.WORKER_REPORT, RoutingPolicy.WORKER_POLL, RoutingPolicy.WORKER_KEEP_ALIVE,
+            Routing.WORKER_REPORT, Routing.WORKER_POLL, Routing.WORKER_KEEP_ALIVE,
         ):  # fmt: skip
             raise TemporarilyUnavailable(_error_message(response))
         return response
@@ -413,7 +409,7 @@ async def relayed_body(
 def _has_streamed_body(request: web.Request) -> bool:
     """Return whether a request has a long body, which is streamed instead of kept."""
     if (
-        routing_of(request.match_info.route.name) is not RoutingPolicy.MANAGER_UPLOAD
+        routing_of(request.match_info.route.name) is not Routing.MANAGER_UPLOAD
         or not request.body_exists
     ):
         return False

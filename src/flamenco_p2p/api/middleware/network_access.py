@@ -21,12 +21,12 @@ from aiohttp.typedefs import Handler, Middleware
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.local_user import has_valid_token
-from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.api.request_context import Farm, caller_of, context_of
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.farm.errors import NotAllowed
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.rules.secrets import without_quotes
 from flamenco_p2p.system.networks import Networks
@@ -323,7 +323,7 @@ async def pretty_json_middleware(request: web.Request, handler: Handler) -> web.
 
 WRITE_OPERATIONS: Final = frozenset(
     op.operation_id
-    for op in OPERATIONS
+    for op in ROUTES
     if op.method not in SAFE_METHODS and not op.worker_auth and not op.read_only
 )
 

@@ -12,11 +12,11 @@ from urllib.parse import unquote, urlsplit
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api.operations.definition import RoutingPolicy
 from flamenco_p2p.api.operations.table import routing_of
 from flamenco_p2p.api.request_context import FARM, caller_of, context_of, entry_node_of
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
+from flamenco_p2p.wire.route import Routing
 
 MAX_NAME_LENGTH: Final = 80
 
@@ -24,7 +24,7 @@ MAX_NAME_LENGTH: Final = 80
 @web.middleware
 async def requester_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Make the requester known to the decisions of this request."""
-    if routing_of(request.match_info.route.name) is not RoutingPolicy.MANAGER_WRITE:
+    if routing_of(request.match_info.route.name) is not Routing.MANAGER_WRITE:
         return await handler(request)
     token = CURRENT_REQUESTER.set(Requester(_requester_name(request), _requester_machine(request)))
     try:

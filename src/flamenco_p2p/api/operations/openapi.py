@@ -11,14 +11,14 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.api.operations.definition import Body, MediaBody, NamedSchema, Operation
-from flamenco_p2p.api.operations.table import OPERATIONS
+from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire import events
 from flamenco_p2p.wire.events import News
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.jobs.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs.tasks import Command
 from flamenco_p2p.wire.json import encode
+from flamenco_p2p.wire.route import Media, Route, SchemaName, annotation_of
 
 _DESCRIPTION: Final = (
     "The API of a flamenco-p2p farm. Paths below /api/v3 work as in Flamenco 3; "
@@ -63,7 +63,7 @@ _SCHEMA_REF: Final = "#/components/schemas/{name}"
 def openapi_document(version: str) -> bytes:
     """Return the document as JSON; `version` is the program's."""
     paths: dict[str, dict[str, Any]] = {}
-    for operation in OPERATIONS:
+    for operation in ROUTES:
         paths.setdefault(operation.path, {})[operation.method.lower()] = _describe_operation(
             operation
         )
@@ -81,7 +81,7 @@ def openapi_document(version: str) -> bytes:
     )
 
 
-def _describe_operation(operation: Operation) -> dict[str, Any]:
+def _describe_operation(operation: Route[Any, Any]) -> dict[str, Any]:
     described: dict[str, Any] = {
         "operationId": operation.operation_id,
         "tags": [_tag(operation)],
@@ -89,7 +89,7 @@ def _describe_operation(operation: Operation) -> dict[str, Any]:
         "responses": {
             **{
                 str(status): {"description": HTTPStatus(status).phrase, **_content(body)}
-                for status, body in operation.responses.items()
+                for status, body in sorted(_responses(operation).items())
             },
             "default": {"description": "The request failed.", **_content(Error)},
         },
@@ -103,12 +103,20 @@ def _describe_operation(operation: Operation) -> dict[str, Any]:
     else:
         described["x-role"] = operation.role.name.lower()  # in a locked farm
     if operation.operation_id in _LINKED_IDS:
-        first = str(min(operation.responses))
+        first = str(min(operation.answers))
         described["responses"][first]["links"] = _links(*_LINKED_IDS[operation.operation_id])
     return described
 
 
-def _tag(operation: Operation) -> str:
+def _responses(operation: Route[Any, Any]) -> dict[int, Any]:
+    return {
+        **operation.answers,
+        **operation.other_answers,
+        **dict.fromkeys(operation.errors, Error),
+    }
+
+
+def _tag(operation: Route[Any, Any]) -> str:
     """Return the tag, which follows from the path: /api/v3/jobs/… has the tag "jobs"."""
     _, _, api, subject, *_ = operation.path.split("/")
     if api == "p2p":
@@ -122,43 +130,43 @@ def _links(parameter: str, field: str) -> dict[str, Any]:
             "operationId": other.operation_id,
             "parameters": {parameter: f"$response.body#/{field}"},
         }
-        for other in OPERATIONS
+        for other in ROUTES
         if f"{{{parameter}}}" in other.path
     }
 
 
-def _path_parameters(operation: Operation) -> list[dict[str, Any]]:
+def _path_parameters(operation: Route[Any, Any]) -> list[dict[str, Any]]:
     return [
         {"name": name, "in": "path", "required": True, "schema": {"type": "string"}}
         for name in re.findall(r"\{(\w+)\}", operation.path)
     ]
 
 
-def _query_parameters(operation: Operation) -> list[dict[str, Any]]:
+def _query_parameters(operation: Route[Any, Any]) -> list[dict[str, Any]]:
     return [
         {"name": name, "in": "query", "description": description, "schema": {"type": "string"}}
         for name, description in operation.query.items()
     ]
 
 
-def _content(body: Body | None) -> dict[str, Any]:
+def _content(body: Any) -> dict[str, Any]:
     if body is None:
         return {}
-    if isinstance(body, MediaBody):
-        return {"content": {kind: {} for kind in body.types}}
-    name = body.name if isinstance(body, NamedSchema) else body.__name__
+    if isinstance(note := annotation_of(body), Media):
+        return {"content": {kind: {} for kind in note.types}}
+    name = note.name if note else body.__name__
     schema = {"$ref": _SCHEMA_REF.format(name=name)}
     return {"content": {"application/json": {"schema": schema}}}
 
 
 def _schemas() -> dict[str, Any]:
     """Return the schemas of all wire records in use, by name."""
-    bodies = [body for op in OPERATIONS for body in (*op.responses.values(), op.body)]
-    named = list({body.name: body for body in bodies if isinstance(body, NamedSchema)}.values())
-    records = {b for b in bodies if b is not None and not isinstance(b, MediaBody | NamedSchema)}
+    bodies = [body for op in ROUTES for body in (*_responses(op).values(), op.body)]
+    named = {note: body for body in bodies if isinstance(note := annotation_of(body), SchemaName)}
+    records = {body for body in bodies if isinstance(body, type)}
     types = sorted({*records, *_EXTRA_SCHEMAS}, key=lambda record: record.__name__)
     references, schemas = msgspec.json.schema_components(
-        [*(body.schema_type for body in named), *types], ref_template=_SCHEMA_REF
+        [*named.values(), *types], ref_template=_SCHEMA_REF
     )
     for body, schema in zip(named, references, strict=False):
         schemas[body.name] = {**schema, "description": body.description}

@@ -15,49 +15,13 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, parse_id, parse_task_id
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
+from flamenco_p2p.routes import JOB_PARAMETERS, TASK_PARAMETERS, WORKER_PARAMETERS
 from flamenco_p2p.rules.journal import Topic
 from flamenco_p2p.store.journal import JournalQuery
 from flamenco_p2p.store.reads.lists import JobOrder, JobQuery, TaskQuery
+from flamenco_p2p.wire.route import MAX_LIMIT
 
-MAX_LIMIT: Final = 10_000
 _MAX_DIGITS: Final = 18  # such numbers fit into SQLite's integers
-JOB_PARAMETERS: Final = {
-    "status": "Only jobs with one of these statuses, separated by commas.",
-    "type": "Only jobs of this type.",
-    "tag": "Only jobs for workers with the tag with this id.",
-    "search": "Only jobs with this text in name, submitter or metadata; case does not matter.",
-    "order": "oldest (first; the default), newest, or priority: the order in which jobs are run.",
-    "bin": "true: only deleted jobs, which can be restored.",
-    "limit": f"Return at most this many, 1 to {MAX_LIMIT}.",
-    "after": "Only jobs after the one with this id.",
-}
-TASK_PARAMETERS: Final = {
-    "status": "Only tasks with one of these statuses, separated by commas.",
-    "type": "Only tasks of this type.",
-    "worker": "Only tasks whose current or last worker has this id.",
-    "search": "Only tasks with this text in their name; case does not matter.",
-    "limit": f"Return at most this many, 1 to {MAX_LIMIT}.",
-    "after": "Only tasks after the one with this id.",
-    "newest": f"Only so many tasks, 1 to {MAX_LIMIT}: those that changed last, the newest first.",
-}
-WORKER_PARAMETERS: Final = {
-    "status": "Only workers with one of these statuses, separated by commas.",
-    "tag": "Only workers that have the tag with this id.",
-    "search": "Only workers with this text in name or address; case does not matter.",
-    "submitter": "USER@HOST: also return `own`, the workers that render for them while in use.",
-    "limit": f"Return at most this many, 1 to {MAX_LIMIT}.",
-    "after": "Only workers after the one with this id.",
-}
-JOURNAL_PARAMETERS: Final = {
-    "topic": "Only entries about jobs, machines or settings.",
-    "who": "Only entries by people with this text in the name of the person or machine.",
-    "about": "Only entries about the job, worker or tag with this id.",
-    "search": "Only entries with this text; case does not matter.",
-    "since": "Only entries from this time on, such as 2026-02-03T16:40:00Z.",
-    "until": "Only entries up to this time.",
-    "limit": f"Return at most this many, 1 to {MAX_LIMIT}; default 100.",
-    "after": "Only entries older than the one with this id.",
-}
 
 EnumT = TypeVar("EnumT", bound=StrEnum)
 

@@ -1,31 +1,32 @@
-"""Operations on hooks."""
+"""Routes for hooks."""
 
 from __future__ import annotations
 
-from typing import Final
-
-from flamenco_p2p.api.operations.definition import Operation, RoutingPolicy
-from flamenco_p2p.features.hooks.records import Hook
-from flamenco_p2p.features.hooks.wire import HookList, HookReport
+from flamenco_p2p.features.hooks import records, wire
 from flamenco_p2p.features.lock.records import Role
+from flamenco_p2p.wire.route import (
+    Route,
+    Routing,
+)
 
 # fmt: off
-HOOKS: Final[tuple[Operation, ...]] = (
-    Operation("features.hooks.handlers.fetch_hooks", "GET", "/api/p2p/v1/hooks",
-              "List the hooks, with the number of their waiting events.",
-              {200: HookList}, routing=RoutingPolicy.MANAGER_READ, role=Role.EVERYTHING),
-    Operation("features.hooks.handlers.save_hook", "PUT", "/api/p2p/v1/hooks/{name}",
-              "Add a hook, or replace one, which keeps its waiting events.",
-              {204: None}, body=Hook, routing=RoutingPolicy.MANAGER_WRITE, role=Role.EVERYTHING),
-    Operation("features.hooks.handlers.delete_hook", "DELETE", "/api/p2p/v1/hooks/{name}",
-              "Delete a hook with its waiting events.",
-              {204: None}, routing=RoutingPolicy.MANAGER_WRITE, role=Role.EVERYTHING),
-    Operation("features.hooks.handlers.skip_hook_events", "POST", "/api/p2p/v1/hooks/{name}/skip",
-              "Leave out the events at which a hook fails.",
-              {204: None}, routing=RoutingPolicy.MANAGER_WRITE, role=Role.EVERYTHING),
-    Operation("features.hooks.handlers.report_hook_progress", "PUT",
-              "/api/p2p/v1/hooks/{name}/progress",
-              "Store how far a hook has come; for the node that runs it.",
-              {204: None}, body=HookReport, routing=RoutingPolicy.MANAGER_WRITE, role=Role.MACHINE),
-)
-# fmt: on
+FETCH_HOOKS = Route[None, wire.HookList](
+    "GET", "/api/p2p/v1/hooks", "features.hooks.handlers.fetch_hooks",
+    "List the hooks, with the number of their waiting events.",
+    Role.EVERYTHING, Routing.MANAGER_READ)
+SAVE_HOOK = Route[records.Hook, None](
+    "PUT", "/api/p2p/v1/hooks/{name}", "features.hooks.handlers.save_hook",
+    "Add a hook, or replace one, which keeps its waiting events.",
+    Role.EVERYTHING, Routing.MANAGER_WRITE)
+DELETE_HOOK = Route[None, None](
+    "DELETE", "/api/p2p/v1/hooks/{name}", "features.hooks.handlers.delete_hook",
+    "Delete a hook with its waiting events.",
+    Role.EVERYTHING, Routing.MANAGER_WRITE)
+SKIP_HOOK_EVENTS = Route[None, None](
+    "POST", "/api/p2p/v1/hooks/{name}/skip", "features.hooks.handlers.skip_hook_events",
+    "Leave out the events at which a hook fails.",
+    Role.EVERYTHING, Routing.MANAGER_WRITE)
+REPORT_HOOK_PROGRESS = Route[wire.HookReport, None](
+    "PUT", "/api/p2p/v1/hooks/{name}/progress", "features.hooks.handlers.report_hook_progress",
+    "Store how far a hook has come; for the node that runs it.",
+    Role.MACHINE, Routing.MANAGER_WRITE)

@@ -13,32 +13,32 @@ import pytest_asyncio
 from aiohttp import web
 
 from flamenco_p2p.api.middleware import forwarding
-from flamenco_p2p.api.operations.definition import Operation, RoutingPolicy
-from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.api.request_context import FORWARDED, FORWARDED_FOR, requested_wait_s
 from flamenco_p2p.farm.errors import Conflict, NotManager, TemporarilyUnavailable
+from flamenco_p2p.routes import ROUTES
+from flamenco_p2p.wire.route import Route, Routing
 from tests.conftest import leaving_nothing_behind
 from tests.unit.api.several_nodes import Election, Node, client, nodes
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 UUID = "01900000-0000-7000-8000-000000000000"
-BY_ID = {operation.operation_id: operation for operation in OPERATIONS}
+BY_ID = {operation.operation_id: operation for operation in ROUTES}
 KEY = "Idempotency-Key"
 
 
-def with_policies(*policies: RoutingPolicy) -> pytest.MarkDecorator:
+def with_policies(*policies: Routing) -> pytest.MarkDecorator:
     """Run a test for each operation with one of these policies."""
-    operations = [operation for operation in OPERATIONS if operation.routing in policies]
+    operations = [operation for operation in ROUTES if operation.routing in policies]
     return pytest.mark.parametrize("operation", operations, ids=lambda op: op.operation_id)
 
 
 MANAGERS = (
-    RoutingPolicy.MANAGER_WRITE,
-    RoutingPolicy.WORKER_SIGN_ON,
-    RoutingPolicy.WORKER_POLL,
-    RoutingPolicy.WORKER_KEEP_ALIVE,
-    RoutingPolicy.WORKER_REPORT,
+    Routing.MANAGER_WRITE,
+    Routing.WORKER_SIGN_ON,
+    Routing.WORKER_POLL,
+    Routing.WORKER_KEEP_ALIVE,
+    Routing.WORKER_REPORT,
 )
 
 
@@ -88,7 +88,7 @@ def short_wait(monkeypatch: pytest.MonkeyPatch) -> None:
 class Call:
     """A request for one operation on one node."""
 
-    def __init__(self, session: aiohttp.ClientSession, node: Node, operation: Operation) -> None:
+    def __init__(self, session: aiohttp.ClientSession, node: Node, operation: Route) -> None:
         self._session = session
         self._url = node.url + re.sub(r"\{\w+\}", UUID, operation.path)
         self._method = operation.method
@@ -114,9 +114,9 @@ async def request_for(session: aiohttp.ClientSession, node: Node, name: str) -> 
 # --- routing
 
 
-@with_policies(RoutingPolicy.THIS_NODE, RoutingPolicy.FRESH_REPLICA)
+@with_policies(Routing.THIS_NODE, Routing.FRESH_REPLICA)
 async def test_every_node_answers_reads_from_its_own_copy(
-    three: list[Node], web_client: aiohttp.ClientSession, operation: Operation
+    three: list[Node], web_client: aiohttp.ClientSession, operation: Route
 ) -> None:
     _, bert, _ = three
     status, headers, body = await Call(web_client, bert, operation)()
@@ -124,9 +124,9 @@ async def test_every_node_answers_reads_from_its_own_copy(
     assert "Age" not in headers
 
 
-@with_policies(RoutingPolicy.MANAGER_READ, *MANAGERS)
+@with_policies(Routing.MANAGER_READ, *MANAGERS)
 async def test_requests_for_the_manager_are_forwarded_by_every_node(
-    three: list[Node], web_client: aiohttp.ClientSession, operation: Operation
+    three: list[Node], web_client: aiohttp.ClientSession, operation: Route
 ) -> None:
     for node in three:
         status, _, body = await Call(web_client, node, operation)()
@@ -267,11 +267,11 @@ async def _depose(_: web.Request) -> web.StreamResponse:
     raise NotManager
 
 
-def failovers(*policies: RoutingPolicy) -> Iterator[object]:
+def failovers(*policies: Routing) -> Iterator[object]:
     """Yield each operation with one way to lose the manager, and each policy with all ways."""
     ends = [(0, _depose), (1, _depose), (1, _vanish), (1, _never)]
     for policy in policies:
-        operations = [operation for operation in OPERATIONS if operation.routing is policy]
+        operations = [operation for operation in ROUTES if operation.routing is policy]
         for number in range(max(len(operations), len(ends))):
             operation, (door, end) = operations[number % len(operations)], ends[number % len(ends)]
             yield pytest.param(
@@ -283,10 +283,10 @@ def failovers(*policies: RoutingPolicy) -> Iterator[object]:
     ("operation", "door", "end"),
     [
         *failovers(
-            RoutingPolicy.MANAGER_WRITE,
-            RoutingPolicy.WORKER_SIGN_ON,
-            RoutingPolicy.WORKER_REPORT,
-            RoutingPolicy.WORKER_POLL,
+            Routing.MANAGER_WRITE,
+            Routing.WORKER_SIGN_ON,
+            Routing.WORKER_REPORT,
+            Routing.WORKER_POLL,
         )
     ],
 )
@@ -294,7 +294,7 @@ async def test_a_request_is_resent_when_its_manager_fails_or_is_replaced(
     three: list[Node],
     web_client: aiohttp.ClientSession,
     election: Election,
-    operation: Operation,
+    operation: Route,
     door: int,
     end: Any,
 ) -> None:
@@ -388,7 +388,7 @@ async def test_a_forwarded_request_is_cancelled_when_its_client_disconnects(
 
 @with_policies(*MANAGERS)
 async def test_requests_wait_for_a_new_manager(
-    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Operation
+    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Route
 ) -> None:
     _, bert, carl = three
     election.elect(None)
@@ -400,9 +400,9 @@ async def test_requests_wait_for_a_new_manager(
 
 
 @pytest.mark.usefixtures("short_wait")
-@with_policies(RoutingPolicy.MANAGER_WRITE)
+@with_policies(Routing.MANAGER_WRITE)
 async def test_people_are_told_to_try_again(
-    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Operation
+    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Route
 ) -> None:
     election.elect(None)
     status, headers, body = await Call(web_client, three[1], operation)()
@@ -411,9 +411,9 @@ async def test_people_are_told_to_try_again(
 
 
 @pytest.mark.usefixtures("short_wait")
-@with_policies(RoutingPolicy.WORKER_REPORT)
+@with_policies(Routing.WORKER_REPORT)
 async def test_worker_reports_without_a_manager_get_a_closed_connection(
-    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Operation
+    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Route
 ) -> None:
     election.elect(None)
     with pytest.raises(aiohttp.ServerDisconnectedError):
@@ -421,9 +421,9 @@ async def test_worker_reports_without_a_manager_get_a_closed_connection(
 
 
 @pytest.mark.usefixtures("short_wait")
-@with_policies(RoutingPolicy.WORKER_POLL)
+@with_policies(Routing.WORKER_POLL)
 async def test_workers_without_a_manager_get_no_task(
-    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Operation
+    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Route
 ) -> None:
     election.elect(None)
     status, headers, _ = await Call(web_client, three[1], operation)()
@@ -473,17 +473,17 @@ async def test_an_unavailable_manager_is_reported_as_the_operation_requires(
 # --- reads
 
 
-@with_policies(RoutingPolicy.FRESH_REPLICA)
+@with_policies(Routing.FRESH_REPLICA)
 async def test_an_outdated_node_forwards_reads_to_the_manager(
-    three: list[Node], web_client: aiohttp.ClientSession, operation: Operation
+    three: list[Node], web_client: aiohttp.ClientSession, operation: Route
 ) -> None:
     three[1].fresh = False
     assert (await Call(web_client, three[1], operation)())[2] == {"by": "anna"}
 
 
-@with_policies(RoutingPolicy.FRESH_REPLICA, RoutingPolicy.MANAGER_READ)
+@with_policies(Routing.FRESH_REPLICA, Routing.MANAGER_READ)
 async def test_reads_without_a_manager_have_an_age(
-    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Operation
+    three: list[Node], web_client: aiohttp.ClientSession, election: Election, operation: Route
 ) -> None:
     election.elect(None)
     _, headers, body = await Call(web_client, three[1], operation)()

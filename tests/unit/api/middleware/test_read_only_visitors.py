@@ -14,8 +14,8 @@ from flamenco_p2p.api.middleware.network_access import (
     WRITE_OPERATIONS,
     ReadOnlyVisitors,
 )
-from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.api.request_context import FARM
+from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.rules.settings.farm_settings import FarmSettings
 from flamenco_p2p.system.networks import Networks
 
@@ -55,8 +55,8 @@ async def test_all_machines_outside_the_farm_are_read_only_visitors(
 
 
 def test_read_only_visitors_may_only_use_operations_without_changes() -> None:
-    could = {op.operation_id for op in OPERATIONS if op.method not in SAFE_METHODS}
-    workers = {op.operation_id for op in OPERATIONS if op.worker_auth}
+    could = {op.operation_id for op in ROUTES if op.method not in SAFE_METHODS}
+    workers = {op.operation_id for op in ROUTES if op.worker_auth}
     assert could - workers - WRITE_OPERATIONS == {
         "checkSharedStoragePath", "checkBlenderExePath", "submitJobCheck", "previewPath",
         "previewSleepSchedule", "tryJobType", "shamanCheckoutRequirements", "whichFilesAreNeeded",

@@ -10,11 +10,10 @@ from msgspec import Raw, Struct, json
 from openapi_schema_validator import OAS30Validator, OAS31Validator
 from openapi_spec_validator import validate
 
-from flamenco_p2p.api.operations.definition import Operation, RoutingPolicy
 from flamenco_p2p.api.operations.openapi import flamenco_document, openapi_document
-from flamenco_p2p.api.operations.table import OPERATIONS
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire.farm_info import AvailableJobTypes, Error
 from flamenco_p2p.wire.files.artifacts import render_last_rendered, render_task_log_info
 from flamenco_p2p.wire.jobs.job_reports import (
@@ -27,6 +26,7 @@ from flamenco_p2p.wire.jobs.job_reports import (
 from flamenco_p2p.wire.jobs.jobs import JobDeletionInfo, JobsQueryResult, render_job
 from flamenco_p2p.wire.jobs.tasks import JobTasksSummary, render_assigned_task, render_task
 from flamenco_p2p.wire.json import encode
+from flamenco_p2p.wire.route import Route, Routing
 from flamenco_p2p.wire.workers.workers import render_registered, render_worker, render_workers
 from tests.unit.wire import examples as the
 
@@ -67,13 +67,13 @@ def test_the_document_is_made_once() -> None:
 
 
 def test_no_two_operations_share_an_id_or_a_route() -> None:
-    assert len({op.operation_id for op in OPERATIONS}) == len(OPERATIONS)
-    assert len({(op.method, op.path) for op in OPERATIONS}) == len(OPERATIONS)
+    assert len({op.operation_id for op in ROUTES}) == len(ROUTES)
+    assert len({(op.method, op.path) for op in ROUTES}) == len(ROUTES)
 
 
-@pytest.mark.parametrize("operation", OPERATIONS, ids=lambda op: op.operation_id)
-def test_no_earlier_placeholder_takes_an_operations_path(operation: Operation) -> None:
-    earlier = OPERATIONS[: OPERATIONS.index(operation)]
+@pytest.mark.parametrize("operation", ROUTES, ids=lambda op: op.operation_id)
+def test_no_earlier_placeholder_takes_an_operations_path(operation: Route) -> None:
+    earlier = ROUTES[: ROUTES.index(operation)]
     assert not any(
         re.fullmatch(re.sub(r"\{\w+\}", "[^/]+", other.path), operation.path)
         for other in earlier
@@ -85,17 +85,17 @@ def test_all_changes_of_the_farm_go_to_the_manager() -> None:
     only_ask = {"checkSharedStoragePath", "checkBlenderExePath"}  # they concern only this machine
     writes = [
         op
-        for op in OPERATIONS
+        for op in ROUTES
         if op.method != "GET" and op.path.startswith("/api/v3") and op.operation_id not in only_ask
     ]
     of_workers = {
-        RoutingPolicy.WORKER_SIGN_ON, RoutingPolicy.WORKER_POLL, RoutingPolicy.WORKER_REPORT,
+        Routing.WORKER_SIGN_ON, Routing.WORKER_POLL, Routing.WORKER_REPORT,
     }  # fmt: skip
     assert {op.routing for op in writes} == of_workers | {
-        RoutingPolicy.MANAGER_WRITE, RoutingPolicy.MANAGER_UPLOAD,
+        Routing.MANAGER_WRITE, Routing.MANAGER_UPLOAD,
     }  # fmt: skip
-    assert {op.routing for op in OPERATIONS if op.worker_auth} <= of_workers | {
-        RoutingPolicy.MANAGER_WRITE, RoutingPolicy.WORKER_KEEP_ALIVE,
+    assert {op.routing for op in ROUTES if op.worker_auth} <= of_workers | {
+        Routing.MANAGER_WRITE, Routing.WORKER_KEEP_ALIVE,
     }  # fmt: skip
 
 
@@ -116,18 +116,19 @@ def test_generated_clients_keep_their_names(path: str, name: str, tag: str) -> N
     assert (described["operationId"], described["tags"]) == (name, [tag])
 
 
-@pytest.mark.parametrize("operation", OPERATIONS, ids=lambda op: op.operation_id)
-def test_every_operation_is_described(operation: Operation) -> None:
+@pytest.mark.parametrize("operation", ROUTES, ids=lambda op: op.operation_id)
+def test_every_operation_is_described(operation: Route) -> None:
     described = DOCUMENT["paths"][operation.path][operation.method.lower()]
     assert described["operationId"] == operation.operation_id
     assert described.get("security") == ([{"worker_auth": []}] if operation.worker_auth else None)
     assert ("requestBody" in described) == (operation.body is not None)
-    assert {*described["responses"]} == {*map(str, operation.responses), "default"}
+    statuses = (*operation.answers, *operation.other_answers, *operation.errors)
+    assert {*described["responses"]} == {*map(str, statuses), "default"}
     assert operation.summary.endswith(".")
 
 
 def test_only_workers_need_a_password() -> None:
-    assert {op.operation_id for op in OPERATIONS if op.worker_auth} == {
+    assert {op.operation_id for op in ROUTES if op.worker_auth} == {
         "signOn",
         "signOff",
         "workerState",

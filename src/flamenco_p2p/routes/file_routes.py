@@ -1,0 +1,201 @@
+"""Routes for the files of jobs, and those that nodes use among themselves."""
+
+from __future__ import annotations
+
+import math
+
+from flamenco_p2p.features.lock.records import Role
+from flamenco_p2p.wire.files import artifacts, peers, transferred_files, uploads
+from flamenco_p2p.wire.jobs import submissions
+from flamenco_p2p.wire.route import (
+    MAX_LIMIT,
+    Binary,
+    JsonObject,
+    Route,
+    Routing,
+    Text,
+)
+
+# fmt: off
+
+# Inputs and results
+
+FETCH_JOB_FILES = Route[None, transferred_files.JobFiles](
+    "GET", "/api/p2p/v1/jobs/{job_id}/files", "files.transfer_status.fetch_job_files",
+    "Get the status of a job's files: which machines have them, how many are delivered.",
+    Role.LOOK, Routing.FRESH_REPLICA, errors=(404,))
+FETCH_FRAMES_FOLDER = Route[None, transferred_files.FramesFolder](
+    "GET", "/api/p2p/v1/jobs/{job_id}/folder", "files.transfer_status.fetch_frames_folder",
+    "Get the folder on this machine that gets the job's frames; only for a browser on this "
+    "machine.",
+    Role.LOOK)
+OPEN_FRAMES_FOLDER = Route[None, None](
+    "POST", "/api/p2p/v1/jobs/{job_id}/folder", "files.transfer_status.open_frames_folder",
+    "Open that folder in the file manager; only for a browser on this machine.",
+    Role.MACHINE, errors=(403, 404))
+FETCH_JOB_OUTPUTS = Route[None, transferred_files.MadeFiles](
+    "GET", "/api/p2p/v1/jobs/{job_id}/outputs", "files.outputs.fetch_job_outputs",
+    "List the output files of a job whose files are copied, with the machines that have them.",
+    Role.LOOK, Routing.FRESH_REPLICA, errors=(404,),
+    query={"limit": f"Return at most this many, 1 to {MAX_LIMIT}; default 500.",
+           "after": "The `next` of the previous page.",
+           "ranges": "`true`: also list the ranges of which images are made."})
+FETCH_OUTPUT_ARCHIVE = Route[None, Binary](
+    "GET", "/api/p2p/v1/jobs/{job_id}/outputs.zip", "files.outputs.fetch_output_archive",
+    "Download all output files of a job as a zip archive, whose files are copied.",
+    Role.LOOK, Routing.FRESH_REPLICA, errors=(404,))
+FETCH_OUTPUT = Route[None, Binary](
+    "GET", "/api/p2p/v1/tasks/{task_id}/outputs/{path}", "files.outputs.fetch_output",
+    "Download an output file of a task, or a range of it; write slashes in `path` as %2F.",
+    Role.LOOK, Routing.FRESH_REPLICA, statuses=(200, 206), errors=(404, 416, 503))
+FETCH_PICTURES = Route[None, artifacts.Pictures](
+    "GET", "/api/p2p/v1/tasks/{task_id}/pictures", "files.pictures.fetch_pictures",
+    "List the images of one frame of a task, copied or in a shared folder.",
+    Role.LOOK, errors=(404,),
+    query={"frame": "The frame; without it, the task's videos are listed."})
+FETCH_PICTURE = Route[None, Binary](
+    "GET", "/api/p2p/v1/tasks/{task_id}/pictures/{path}", "files.pictures.fetch_picture",
+    "Get an image or a video for a browser. Formats such as EXR are converted to PNG; then the "
+    "header `X-Picture` has `passes`, `pass` and `view` as JSON.",
+    Role.LOOK, statuses=(200, 206), errors=(404, 503),
+    query={"frame": "The frame, as for the list.",
+           "version": "The `version` in the list; with it, the answer may be cached.",
+           "pass": "The pass to convert; the combined one if there is no such pass.",
+           "exposure": "Stops to add when converting, -20 to 20."})
+FORGET_LOST_FOLDER = Route[None, None](
+    "DELETE", "/api/p2p/v1/jobs/{job_id}/lost-folder", "files.transfer_status.forget_lost_folder",
+    "Stop warning that a folder with some of the job's results has disappeared; only for this "
+    "machine's user.",
+    Role.MACHINE, errors=(403,))
+FETCH_NODE_FILES = Route[None, transferred_files.NodeFiles](
+    "GET", "/api/p2p/v1/node/files", "files.transfer_status.fetch_node_files",
+    "Get the disk space that job files use on this node, in total and by job.",
+    Role.LOOK)
+REPORT_FILE_LOCATIONS = Route[transferred_files.Holdings, None](
+    "POST", "/api/p2p/v1/holdings", "files.transfer_status.report_file_locations",
+    "Report which job files a node has, and which ones it no longer has.",
+    Role.SUBMIT, Routing.MANAGER_WRITE, released_as="sayHeld")
+
+# Uploads and submissions
+
+CHECKOUT_REQUIREMENTS = Route[
+    uploads.ShamanRequirementsRequest, uploads.ShamanRequirementsResponse
+](
+    "POST", "/api/v3/shaman/checkout/requirements", "files.uploads.checkout_requirements",
+    "List which of these files are missing on the farm.",
+    Role.SUBMIT, Routing.MANAGER_UPLOAD, read_only=True, released_as="shamanCheckoutRequirements")
+CHECKOUT = Route[uploads.ShamanCheckout, uploads.ShamanCheckoutResult](
+    "POST", "/api/v3/shaman/checkout/create", "files.uploads.checkout",
+    "Create a checkout: a folder of uploaded files. 424: some files are missing.",
+    Role.SUBMIT, Routing.MANAGER_UPLOAD, errors=(424,), released_as="shamanCheckout")
+FILE_STORE_CHECK = Route[None, uploads.ShamanSingleFileStatus](
+    "GET", "/api/v3/shaman/files/{checksum}/{filesize}", "files.uploads.file_store_check",
+    "Check whether the farm has a file.",
+    Role.SUBMIT, Routing.MANAGER_UPLOAD, released_as="shamanFileStoreCheck")
+FILE_STORE = Route[Binary, None](
+    "POST", "/api/v3/shaman/files/{checksum}/{filesize}", "files.uploads.file_store",
+    "Upload a file. 208: the farm has it already. 417: the content does not match.",
+    Role.SUBMIT, Routing.MANAGER_UPLOAD, statuses=(200,), errors=(417, 507),
+    other_answers={208: Text}, released_as="shamanFileStore")
+PREFLIGHT = Route[submissions.PreflightWanted, submissions.Preflight](
+    "POST", "/api/p2p/v1/preflight", "jobs.submissions.preflight",
+    "Check a .blend and its dependencies; only for this machine's user, with the node's token.",
+    Role.MACHINE, errors=(403,),
+    limit_s=math.inf)  # a .blend of many GB may lie on a slow disk
+EXPECT_SUBMISSION = Route[submissions.ExpectedSubmission, None](
+    "POST", "/api/p2p/v1/expected-submissions", "jobs.submissions.expect_submission",
+    "Announce that a .blend will be submitted soon, so that this machine starts Blender meanwhile; "
+    "202 if it is the named one. Only for this machine's user, with the node's token.",
+    Role.MACHINE, statuses=(202, 204), errors=(403,))
+ASK_ABOUT_SCENE = Route[submissions.SceneQuestion, submissions.SceneReply](
+    "POST", "/api/p2p/v1/scene-questions", "jobs.submissions.ask_about_scene",
+    "Let that Blender read the settings of a scene; only for this machine's user, with the node's "
+    "token.",
+    Role.MACHINE, errors=(403,))
+SUBMIT = Route[submissions.SubmissionWanted, submissions.Submission](
+    "POST", "/api/p2p/v1/submissions", "jobs.submissions.submit",
+    "Submit a .blend with its dependencies; only for this machine's user, with the node's token.",
+    Role.MACHINE, statuses=(202,), errors=(403,))
+FETCH_SUBMISSION = Route[None, submissions.Submission](
+    "GET", "/api/p2p/v1/submissions/{submission_id}", "jobs.submissions.fetch_submission",
+    "Get the progress of a submission; only for this machine's user, with the node's token.",
+    Role.MACHINE, errors=(403, 404))
+ABORT_SUBMISSION = Route[None, None](
+    "DELETE", "/api/p2p/v1/submissions/{submission_id}", "jobs.submissions.abort_submission",
+    "Abort a submission. 409: its job exists already.",
+    Role.MACHINE, errors=(403, 404, 409))
+FIND_EXISTING_OUTPUT = Route[
+    transferred_files.ExistingOutputWanted, transferred_files.ExistingOutput
+](
+    "POST", "/api/p2p/v1/existing-output", "jobs.submissions.find_existing_output",
+    "Find the files that a new job would replace, and let it replace those that the farm "
+    "delivered, or all; only for this machine's user, with the node's token.",
+    Role.MACHINE, errors=(403,),
+    limit_s=math.inf)  # all the files may have to be read
+LIST_MISSING_FILES = Route[uploads.GivenFiles, uploads.NeededFiles](
+    "POST", "/api/p2p/v1/files/needed", "files.uploads.list_missing_files",
+    "List which of these job files are missing on this node.",
+    Role.SUBMIT, read_only=True, released_as="whichFilesAreNeeded",
+    limit_s=600)  # the node may have to delete other files first
+UPLOAD_FILE = Route[Binary, None](
+    "POST", "/api/p2p/v1/files/{sha}/{size}", "files.uploads.upload_file",
+    "Upload a job file to this node. 417: the content does not match.",
+    Role.SUBMIT, errors=(417, 507), released_as="takeFile", limit_s=None)
+
+# For other nodes
+
+CONNECT_PEER = Route[None, None](
+    "GET", "/api/p2p/v1/peer", "peers.connect_peer",
+    "Connect as a node, over a WebSocket.",
+    Role.NODE, statuses=(101,), released_as="peer")
+RELAY_LINE = Route[None, None](
+    "GET", "/api/p2p/v1/peer/relay/{node_id}", "peers.relay_line",
+    "Connect with another node through this one; only for the nodes of a locked farm.",
+    Role.NODE, statuses=(101,))
+TAKE_CALL = Route[None, None](
+    "GET", "/api/p2p/v1/peer/call-back/{call}", "peers.take_call",
+    "Call this node back; only for the nodes of a locked farm.",
+    Role.NODE, statuses=(101,))
+SERVE_SNAPSHOT = Route[None, Binary](
+    "GET", "/api/p2p/v1/peer/snapshot", "peers.serve_snapshot",
+    "Download a snapshot of the farm's database; only for connected nodes.",
+    Role.NODE, statuses=(200, 206), errors=(403, 404), released_as="peerSnapshot")
+LIST_PARTS = Route[None, Text](
+    "GET", "/api/p2p/v1/peer/files", "peers.list_parts",
+    "List the logs and pictures on this node; only for connected nodes.",
+    Role.NODE, errors=(403,), released_as="peerFiles")
+RECEIVE_PIECES = Route[Binary, JsonObject](
+    "POST", "/api/p2p/v1/peer/files", "peers.receive_pieces",
+    "Store copies of parts of logs and pictures; only for connected nodes.",
+    Role.NODE, errors=(403,), released_as="takePieces")
+SERVE_PART = Route[None, Binary](
+    "GET", "/api/p2p/v1/peer/file", "peers.serve_part",
+    "Download a log or picture, as far as this node has it; only for connected nodes.",
+    Role.NODE, statuses=(200, 206), errors=(403, 404, 416), released_as="peerFile")
+VIEW_SHARED_FOLDER = Route[None, peers.SharedFolder](
+    "GET", "/api/p2p/v1/peer/shared-folder", "peers.view_shared_folder",
+    "Get what this node sees in a shared folder; only for connected nodes.",
+    Role.NODE, errors=(403, 404),
+    query={"name": "The name of its two-way variable; empty: the shared storage."})
+EXPECT_SCENE = Route[peers.ExpectedScene, None](
+    "POST", "/api/p2p/v1/peer/expected-scenes", "peers.expect_scene",
+    "Start Blender for a scene that is being submitted; only for connected nodes.",
+    Role.NODE, errors=(403,))
+LIST_AVAILABLE_BLOBS = Route[Binary, Binary](
+    "POST", "/api/p2p/v1/peer/blobs/which", "peers.list_available_blobs",
+    "List which of these job files are on this node; only for connected nodes.",
+    Role.NODE, errors=(403,), released_as="whichBlobs")
+SERVE_SMALL_BLOBS = Route[Binary, Binary](
+    "POST", "/api/p2p/v1/peer/blobs/some", "peers.serve_small_blobs",
+    "Download several small job files; only for connected nodes.",
+    Role.NODE, errors=(403, 503), released_as="someBlobs")
+ACCEPT_OFFERED_BLOBS = Route[Binary, Binary](
+    "POST", "/api/p2p/v1/peer/blobs/offer", "peers.accept_offered_blobs",
+    "Download these files of a job that is being submitted, while this request stays open; only "
+    "for connected nodes. The response breaks off if that fails.",
+    Role.NODE, errors=(403,),
+    query={"job_bytes": "The size of all files of the job."})
+SERVE_BLOB = Route[None, Binary](
+    "GET", "/api/p2p/v1/peer/blobs/{sha}/{size}", "peers.serve_blob",
+    "Download a job file, or a range of it; only for connected nodes. 503: the node is busy.",
+    Role.NODE, statuses=(200, 206), errors=(403, 404, 416, 503), released_as="peerBlob")
