@@ -50,8 +50,7 @@ from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.manager.missing_nodes import MissingNodes
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.store.integrity_check import IntegrityCheck
-from flamenco_p2p.store.local.database import DigestCache
-from flamenco_p2p.store.local.output_folders import OutputFolders
+from flamenco_p2p.store.local import DigestCache, OutputFolders
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import AT_ONCE
 from flamenco_p2p.submit.submissions import Submissions

@@ -28,7 +28,7 @@ from flamenco_p2p.files.blobs.blob_linker import delete_folder
 from flamenco_p2p.files.blobs.manifests import manifest_files
 from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.rules.files.placement import ExpectedJob
-from flamenco_p2p.store.local.database import DigestCache
+from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.submit.file_upload import AT_ONCE, FileUpload, Progress

@@ -16,7 +16,7 @@ from flamenco_p2p.api.request_context import FARM, is_stranger
 from flamenco_p2p.farm.journal import JournalEntry
 from flamenco_p2p.features.lock.wire import LOCKED_NAME
 from flamenco_p2p.rules.journal import MAX_ENTRIES
-from flamenco_p2p.store.journal import Journal
+from flamenco_p2p.store.reads.journal import Journal
 from flamenco_p2p.wire.farm_info import FarmStatusReport, FlamencoVersion
 from flamenco_p2p.wire.journal import JournalLines, journal_csv, render_line
 

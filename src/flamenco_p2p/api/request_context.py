@@ -35,7 +35,7 @@ from flamenco_p2p.files.shared_folder import StorageChecks
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.routes import ROUTES
-from flamenco_p2p.store.local.output_folders import OutputFolders
+from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.transfers.transfer_service import TransferService

@@ -157,7 +157,7 @@ class ForgetRequests(Decision, frozen=True, kw_only=True):
 
 
 class MergeRows(Decision, frozen=True, kw_only=True):
-    """Merge rows of another branch of the farm's history, packed by `store/merge/payloads`."""
+    """Merge rows of another branch of the farm's history, packed by `store/payloads`."""
 
     payload: bytes
 

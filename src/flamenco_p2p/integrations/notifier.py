@@ -30,8 +30,8 @@ from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, NOTIFIED_ACTIONS, REQUESTS_STOPPED
 from flamenco_p2p.rules.notifications import JobNews, is_quiet_time
-from flamenco_p2p.store.journal import Journal, JournalQuery
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.reads.journal import Journal, JournalQuery
 
 log = logging.getLogger(__name__)
 

@@ -21,7 +21,7 @@ from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.results import download_history
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
-from flamenco_p2p.store.local.database import DigestCache
+from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import AT_ONCE
 from flamenco_p2p.submit.preflight import preflight

@@ -30,11 +30,10 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
 from flamenco_p2p.raft.types import Entry, EntryKind, SnapshotMetadata
 from flamenco_p2p.store.applied_state import load_metadata, meta_value, save_metadata
-from flamenco_p2p.store.apply import farm, files, jobs, requeueing, tasks
+from flamenco_p2p.store.apply import farm, jobs, merge, requeueing, tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import closed_on_error, open_database, queries
-from flamenco_p2p.store.journal import write_line
-from flamenco_p2p.store.merge import tables
+from flamenco_p2p.store.rows import write_line
 from flamenco_p2p.wire.cluster.decisions import decode_batch
 
 FARM = queries("farm")
@@ -66,10 +65,10 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     jd.SetTaskOutcome: tasks.settle_task,
     jd.CancelTasks: tasks.cancel_tasks,
     jd.HandBackTasks: tasks.hand_back_tasks,
-    jd.RecordResults: files.record_results,
-    jd.UpdateFileLocations: files.hold_files,
-    jd.RequeueLostResults: files.lose_results,
-    jd.RestoreLostResults: files.reclaim_results,
+    jd.RecordResults: tasks.record_results,
+    jd.UpdateFileLocations: tasks.hold_files,
+    jd.RequeueLostResults: tasks.lose_results,
+    jd.RestoreLostResults: tasks.reclaim_results,
     jd.CompleteWithResults: tasks.complete_with_results,
     jd.UseSecondAttempt: requeueing.use_second_attempt,
     d.RegisterWorker: farm.register_worker,
@@ -82,7 +81,7 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     d.SaveTag: farm.save_tag,
     d.RemoveTag: farm.remove_tag,
     d.RemoveWorker: farm.remove_worker,
-    d.MergeRows: tables.merge_rows,
+    d.MergeRows: merge.merge_rows,
     d.CreateFarm: farm.found_farm,
     d.AcceptFarmMerge: farm.found_farm,
     d.AdmitNode: farm.admit_node,

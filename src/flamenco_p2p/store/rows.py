@@ -11,16 +11,23 @@ from typing import Any, Final
 
 import msgspec
 
+from flamenco_p2p.farm import stamps
+from flamenco_p2p.farm.decisions import Envelope
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import NO_CONDITIONS, Conditions, Job, JobSpec, Link, Overrides, Tally
+from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule, StatusRequest, Worker
 from flamenco_p2p.rules.jobs.blender_needs import parse_needs
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, job_status, task_status
-from flamenco_p2p.rules.journal import JOB_END_ACTIONS, job_end_id
+from flamenco_p2p.rules.journal import (
+    JOB_END_ACTIONS,
+    MAX_ENTRIES,
+    job_end_id,
+    journal_action,
+)
 from flamenco_p2p.rules.workers.worker_status import request_after_change
-from flamenco_p2p.store import stamps
 from flamenco_p2p.store.database import queries
 
 JOBS = queries("jobs")
@@ -364,3 +371,37 @@ def format_conditions(conditions: Conditions) -> tuple[bytes, int, int, str]:
     """Return what `parse_conditions` reads."""
     after = b"".join(link.job + bytes([link.by_frame]) for link in conditions.after)
     return after, conditions.not_before_ms, conditions.max_machines, ",".join(conditions.limits)
+
+
+def write_line(
+    db: sqlite3.Connection, mod: int, stamp: bytes, hlc: int, envelope: Envelope, level: int
+) -> None:
+    """Write the journal entry of an applied decision, if it has one. `hlc`: its time of day."""
+    action = journal_action(envelope.decision, level, by_person=envelope.asker is not None)
+    if action is None:
+        return
+    requester = envelope.asker or Requester("", "")
+    name, submitter = db.execute(JOURNAL["name_of"], (action.about,)).fetchone() or ("", "")
+    claimed = requester.name or (submitter if action.deed == "submitted" else "")
+    texts = (
+        claimed,
+        requester.place,
+        action.deed,
+        action.about,
+        action.name or name,
+        action.detail,
+    )
+    db.execute(JOURNAL["insert"], (stamp, mod, hlc, *texts))
+
+
+def write_job_end(db: sqlite3.Connection, mod: int, hlc: int, job: JobRow) -> None:
+    """Write that a job has ended, if it has done so by itself; once per round."""
+    if (action := JOB_END_ACTIONS.get(job.status)) is not None and not job.deleted:
+        id_ = job_end_id(job.id, job.since, action)
+        texts = ("", "", action, job.id, job.spec.name, "")
+        db.execute(JOURNAL["insert"], (id_, mod, hlc, *texts))
+
+
+def forget_oldest(db: sqlite3.Connection) -> None:
+    """Delete the entries beyond `MAX_ENTRIES`."""
+    db.execute(JOURNAL["forget_oldest"], (MAX_ENTRIES,))

@@ -29,7 +29,7 @@ from flamenco_p2p.rules.files.transfer_mode import (
     is_inside,
     with_forward_slashes,
 )
-from flamenco_p2p.store.local.database import DigestCache
+from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.submit.blend.scan_messages import ANY_JOB, NeededFile
 from flamenco_p2p.submit.file_upload import (
     FileUpload,

@@ -26,7 +26,7 @@ from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable, single_err
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blend_file import open_blend
 from flamenco_p2p.files.blobs.store import FileChanged
-from flamenco_p2p.store.local.database import DigestCache, FileVersion
+from flamenco_p2p.store.local import DigestCache, FileVersion
 from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile
 from flamenco_p2p.system.disk import PIECE_BYTES
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile

@@ -34,9 +34,8 @@ from flamenco_p2p.files.output_folder import (
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, is_image, is_video
 from flamenco_p2p.rules.frames.image_slices import is_range_file
-from flamenco_p2p.store.local.output_folders import OutputFolders
-from flamenco_p2p.store.reads.files import JobResult, JobWithFiles, UndeliveredResults
-from flamenco_p2p.store.reads.results import PAGE
+from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.reads.files import PAGE, JobResult, JobWithFiles, UndeliveredResults
 from flamenco_p2p.system.background import repeat
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.file_locations import NoSource

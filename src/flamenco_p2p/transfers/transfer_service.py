@@ -20,7 +20,7 @@ from flamenco_p2p.files.blobs.checkouts import collect_garbage
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.rules.units import size_text
-from flamenco_p2p.store.local.output_folders import OutputFolders
+from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.system.background import repeat
 from flamenco_p2p.transfers import download, uploads

@@ -26,7 +26,7 @@ import msgspec
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.clock import now_ms, wait_for
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.store.local.outbox import OutboxStore, StoredUpdate, Update
+from flamenco_p2p.store.local import OutboxStore, StoredUpdate, Update
 
 log = logging.getLogger(__name__)
 

@@ -21,7 +21,7 @@ from flamenco_p2p.files.output_folder import (
     deliver_file,
 )
 from flamenco_p2p.rules.files.file_names import InvalidPath
-from flamenco_p2p.store.local.output_folders import OutputFolders
+from flamenco_p2p.store.local import OutputFolders
 from tests.failing_calls import where_calls_fail
 from tests.unit.files.blobs.test_store import blob_of
 

@@ -19,7 +19,7 @@ from flamenco_p2p.features.hooks.records import Hook
 from flamenco_p2p.features.lock.rules import locking
 from flamenco_p2p.features.provider.wire import FailedCall, MachineRequest
 from flamenco_p2p.manager.workers.machines import TEMPORARY_SILENCE_MS
-from flamenco_p2p.store.journal import Journal, JournalQuery
+from flamenco_p2p.store.reads.journal import Journal, JournalQuery
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once, small_farm
 
 ANNA = NodeView(id=NodeId(b"a" * 16), name="anna", online=True)

@@ -16,7 +16,7 @@ from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.raft.types import Entry, EntryKind
 from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES
 from flamenco_p2p.store.database import level_of
-from flamenco_p2p.store.merge.payloads import MAX_BYTES, collect_changes, latest_hlc
+from flamenco_p2p.store.payloads import MAX_BYTES, collect_changes, latest_hlc
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 from tests.unit.store.in_memory_farm import BEGINNING_MS, GID, FarmOnPaper
 

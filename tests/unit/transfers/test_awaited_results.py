@@ -78,7 +78,7 @@ async def test_the_frames_of_the_job_before_are_read_only_once(
         read.append(name)
         return task_frames(name, commands)
 
-    monkeypatch.setattr("flamenco_p2p.store.reads.results.task_frames", frames)
+    monkeypatch.setattr("flamenco_p2p.store.reads.files.task_frames", frames)
     assert await frames_of_next_task(carl) == await frames_of_next_task(carl)
     assert read == ["render-1", "render-2", "comp-2", "comp-2"]
 

@@ -17,7 +17,7 @@ from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, parse_id, parse_task_i
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.routes import JOB_PARAMETERS, TASK_PARAMETERS, WORKER_PARAMETERS
 from flamenco_p2p.rules.journal import Topic
-from flamenco_p2p.store.journal import JournalQuery
+from flamenco_p2p.store.reads.journal import JournalQuery
 from flamenco_p2p.store.reads.lists import JobOrder, JobQuery, TaskQuery
 from flamenco_p2p.wire.route import MAX_LIMIT
 

@@ -55,7 +55,7 @@ from flamenco_p2p.raft.effects import (
 from flamenco_p2p.raft.types import Entry, MemberId, SnapshotMetadata, node_id_of
 from flamenco_p2p.store.database import ReaderLock, is_disk_full, require_damage
 from flamenco_p2p.store.farm_state import DecisionResult, FarmState
-from flamenco_p2p.store.merge.payloads import collect_changes, record_in
+from flamenco_p2p.store.payloads import collect_changes, record_in
 from flamenco_p2p.store.quarantine import prune
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase, install_snapshot, is_in_lineage

@@ -15,7 +15,7 @@ from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import Entry, GenerationId, SnapshotMetadata
-from flamenco_p2p.store.merge.payloads import clamp_timestamps, latest_hlc
+from flamenco_p2p.store.payloads import clamp_timestamps, latest_hlc
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 
 log = logging.getLogger(__name__)

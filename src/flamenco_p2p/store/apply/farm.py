@@ -26,8 +26,7 @@ from flamenco_p2p.rules.workers import worker_status as rules
 from flamenco_p2p.store.apply.tasks import return_tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import level_of, newest_level, queries, raise_level
-from flamenco_p2p.store.journal import forget_oldest
-from flamenco_p2p.store.rows import WorkerRow
+from flamenco_p2p.store.rows import WorkerRow, forget_oldest
 
 FARM = queries("farm")
 HOOKS = queries("hooks")

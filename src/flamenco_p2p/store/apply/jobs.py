@@ -21,7 +21,7 @@ from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus
 from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES
 from flamenco_p2p.rules.jobs.blender_needs import format_needs, join_device_needs
-from flamenco_p2p.store.apply.files import record_input_location
+from flamenco_p2p.store.apply.tasks import record_input_location
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.rows import JobRow, format_conditions, format_json

@@ -15,9 +15,8 @@ from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, TaskKey
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
 from flamenco_p2p.rules.jobs.blender_needs import format_needs
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
-from flamenco_p2p.store.apply.files import insert_results
 from flamenco_p2p.store.apply.jobs import unpack_tasks
-from flamenco_p2p.store.apply.tasks import complete_task
+from flamenco_p2p.store.apply.tasks import complete_task, insert_results
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.rows import JobRow, TaskRow

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sqlite3
 
+from flamenco_p2p.farm import stamps
 from flamenco_p2p.farm.activity import FAILED
 from flamenco_p2p.farm.decisions import Envelope
 from flamenco_p2p.farm.errors import Unknown
@@ -29,10 +30,8 @@ from flamenco_p2p.farm.statuses import (
     WorkerStatus,
 )
 from flamenco_p2p.rules.jobs.status import task_status
-from flamenco_p2p.store import stamps
 from flamenco_p2p.store.database import level_of, queries
-from flamenco_p2p.store.journal import write_job_end
-from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
+from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow, write_job_end
 
 JOBS = queries("jobs")
 TASKS = queries("tasks")

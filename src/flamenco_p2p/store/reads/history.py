@@ -42,7 +42,7 @@ from flamenco_p2p.rules.workers.timeline import (
 )
 from flamenco_p2p.rules.workers.worker_status import FailureInARow
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.reader import Reads, query
+from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.rows import JobRow
 from flamenco_p2p.wire.jobs.tasks import stored_completion
 

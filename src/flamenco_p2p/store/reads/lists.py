@@ -27,7 +27,7 @@ from flamenco_p2p.rules.jobs.status import (
     task_status,
 )
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.reader import Reads, query
+from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.rows import JobRow
 from flamenco_p2p.wire.jobs.tasks import TaskCell, short_worker_id, stored_completion
 

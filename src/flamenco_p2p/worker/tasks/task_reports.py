@@ -24,7 +24,7 @@ from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import OutputFile, StorageUnfit
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.rules.units import describe_duration
-from flamenco_p2p.store.local.outbox import Update
+from flamenco_p2p.store.local import Update
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.jobs.tasks import BatchTask, completion_message
 from flamenco_p2p.worker.outbox import DeliveryResult

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.cluster.persistence.writer import RowSpool
-from flamenco_p2p.store.merge import payloads
+from flamenco_p2p.store import payloads
 from tests.unit.store.in_memory_farm import FarmOnPaper
 
 

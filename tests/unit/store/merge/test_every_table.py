@@ -14,7 +14,7 @@ from flamenco_p2p.farm.decisions import AnyDecision
 from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES
 from flamenco_p2p.store.database import open_database
 from flamenco_p2p.store.farm_state import HANDLERS
-from flamenco_p2p.store.merge.payloads import clamp_timestamps, pack, unpack
+from flamenco_p2p.store.payloads import clamp_timestamps, pack, unpack
 
 NOT_REPLICATED = {"meta"}  # the local data of a node
 

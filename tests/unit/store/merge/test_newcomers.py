@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import example, given
 
 from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, TABLE_MERGES
-from flamenco_p2p.store.merge.payloads import own_jobs_only
+from flamenco_p2p.store.payloads import own_jobs_only
 from tests.unit.store.merge.test_random_branches import LASTING, PIECES, SOME, farms
 from tests.unit.store.random_history import WORDS
 

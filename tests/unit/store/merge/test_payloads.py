@@ -11,7 +11,7 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import InternalError, ProgramTooOld
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES, Row
-from flamenco_p2p.store.merge.payloads import (
+from flamenco_p2p.store.payloads import (
     COMPLETED_JOBS,
     clamp_timestamps,
     latest_hlc,

@@ -23,7 +23,7 @@ from flamenco_p2p.farm.ids import FarmId, NodeId, TagId, TaskKey
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule, Tag
 from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES
-from flamenco_p2p.store.merge.payloads import pack, unpack
+from flamenco_p2p.store.payloads import pack, unpack
 from tests.unit.store.branches import Branch, replicated_rows
 from tests.unit.store.in_memory_farm import FarmOnPaper, packed, spec
 from tests.unit.store.recalculation import look_at

@@ -31,7 +31,7 @@ from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, LEGACY_TABLE_MERGES
 from flamenco_p2p.store.apply.jobs import MERGE_IN_PROGRESS, drop_job
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.merge.payloads import COMPLETED_JOBS, Section, latest_hlc_in, unpack
+from flamenco_p2p.store.payloads import COMPLETED_JOBS, Section, latest_hlc_in, unpack
 from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
 
 FARM = queries("farm")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.farm import stamps
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.store import stamps
 
 NODE = NodeId(b"node-of-the-test")
 PLACES = st.integers(0, (1 << 63) - 1)

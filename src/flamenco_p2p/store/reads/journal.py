@@ -1,4 +1,4 @@
-"""The farm's journal: writes entries as decisions are applied, and finds them again."""
+"""Reads the farm's journal."""
 
 from __future__ import annotations
 
@@ -7,61 +7,21 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.decisions import Envelope
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.journal import JournalEntry, Requester
 from flamenco_p2p.rules.journal import (
-    JOB_END_ACTIONS,
     MAX_ENTRIES,
     Topic,
     describe_action,
     describe_requester,
-    job_end_id,
-    journal_action,
 )
 from flamenco_p2p.rules.secrets import without_quotes
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.reader import Reads, query
-from flamenco_p2p.store.rows import JobRow
+from flamenco_p2p.store.reads.farm import Reads, query
 
 JOURNAL = queries("journal")
 
-_NOBODY = Requester("", "")
 _LATEST = (1 << 63) - 1
-
-
-def write_line(
-    db: sqlite3.Connection, mod: int, stamp: bytes, hlc: int, envelope: Envelope, level: int
-) -> None:
-    """Write the journal entry of an applied decision, if it has one. `hlc`: its time of day."""
-    action = journal_action(envelope.decision, level, by_person=envelope.asker is not None)
-    if action is None:
-        return
-    requester = envelope.asker or _NOBODY
-    name, submitter = db.execute(JOURNAL["name_of"], (action.about,)).fetchone() or ("", "")
-    claimed = requester.name or (submitter if action.deed == "submitted" else "")
-    texts = (
-        claimed,
-        requester.place,
-        action.deed,
-        action.about,
-        action.name or name,
-        action.detail,
-    )
-    db.execute(JOURNAL["insert"], (stamp, mod, hlc, *texts))
-
-
-def write_job_end(db: sqlite3.Connection, mod: int, hlc: int, job: JobRow) -> None:
-    """Write that a job has ended, if it has done so by itself; once per round."""
-    if (action := JOB_END_ACTIONS.get(job.status)) is not None and not job.deleted:
-        id_ = job_end_id(job.id, job.since, action)
-        texts = ("", "", action, job.id, job.spec.name, "")
-        db.execute(JOURNAL["insert"], (id_, mod, hlc, *texts))
-
-
-def forget_oldest(db: sqlite3.Connection) -> None:
-    """Delete the entries beyond `MAX_ENTRIES`."""
-    db.execute(JOURNAL["forget_oldest"], (MAX_ENTRIES,))
 
 
 class JournalQuery(Struct, frozen=True, kw_only=True):

@@ -21,11 +21,11 @@ from typing import Any, Final
 
 import msgspec
 
+from flamenco_p2p.farm import stamps
 from flamenco_p2p.farm.errors import InternalError, ProgramTooOld
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.features.lock.rules import NewcomerRows, parse_access, record_of
 from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, TABLE_MERGES, Row, TableMerge
-from flamenco_p2p.store import stamps
 from flamenco_p2p.store.apply.jobs import MERGE_IN_PROGRESS
 from flamenco_p2p.store.database import known_row_version, queries
 

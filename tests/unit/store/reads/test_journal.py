@@ -13,8 +13,8 @@ from flamenco_p2p.farm.journal import JournalEntry, Requester
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.rules.journal import Topic
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS
-from flamenco_p2p.store import journal
-from flamenco_p2p.store.journal import Journal, JournalQuery
+from flamenco_p2p.store.reads import journal
+from flamenco_p2p.store.reads.journal import Journal, JournalQuery
 from tests.unit.store.branches import Branch, replicated_rows
 from tests.unit.store.in_memory_farm import FarmOnPaper
 from tests.unit.store.reads.test_task_history import run_query

@@ -1,1 +1,0 @@
-"""Databases that belong to one node and are not replicated."""

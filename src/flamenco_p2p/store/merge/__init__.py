@@ -1,1 +1,0 @@
-"""Joining the rows of two branches of the farm's history."""
