@@ -18,10 +18,10 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from flamenco_p2p.manager.work.updates import TaskUpdate
 from tests.bench.figures import Figure, show
-from tests.unit.manager.dispatch.test_reservations import CHECKOUT, HOME
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
+from tests.unit.manager.work.test_reservations import CHECKOUT, HOME
 
 TASKS, ROUNDS = 200, 7
 FILES = (OutputFile("frame.png", "ab" * 32, 1),)

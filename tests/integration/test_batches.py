@@ -14,7 +14,7 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p.worker.blender.resident_blender import IdleCores
-from flamenco_p2p.worker.tasks import batch
+from flamenco_p2p.worker.tasks import purposes
 from tests.integration.studio import (
     ONE_TRY,
     Studio,
@@ -143,7 +143,7 @@ def test_the_frame_that_crashes_is_named_before_those_that_need_it(
 def test_a_long_frame_does_not_keep_its_batch(
     farm: Studio, scenes: Path, tmp_path: Path, monkeypatch
 ) -> None:
-    monkeypatch.setattr(batch, "LONG_FRAME_S", 0.2)
+    monkeypatch.setattr(purposes, "LONG_FRAME_S", 0.2)
     _, tasks = render(farm, scenes / "long_at_5.blend", tmp_path)
     assert {task["status"] for task in tasks.values()} == {"completed"}
     assert len(list(tmp_path.glob("farm/*/*/*.png"))) == FRAMES
@@ -157,17 +157,17 @@ def test_no_saved_frame_is_lost_when_batches_are_interrupted(
     shot, saved = shutil.copy(scenes / "counting.blend", tmp_path), tmp_path / "saved"
     monkeypatch.setenv("SAVED_FRAMES", str(saved))
     monkeypatch.setattr(IdleCores, "measure", lambda _: 0)  # one Blender, so frames are in order
-    monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
-    interrupted, report = threading.Event(), batch.Batch.report
+    monkeypatch.setattr(purposes, "LAST_FRAME_S", LIMIT_S)
+    interrupted, report = threading.Event(), purposes.Batch.report
 
-    async def report_late(self: batch.Batch, peak_bytes: int) -> None:
+    async def report_late(self: purposes.Batch, peak_bytes: int) -> None:
         if not interrupted.is_set():  # until the next batch has frames
             reporting.append(self)
             await asyncio.to_thread(interrupted.wait, LIMIT_S)
         await report(self, peak_bytes)
 
-    reporting: list[batch.Batch] = []
-    monkeypatch.setattr(batch.Batch, "report", report_late)
+    reporting: list[purposes.Batch] = []
+    monkeypatch.setattr(purposes.Batch, "report", report_late)
     with studio_in(tmp_path / "node", worker=True) as farm, ExitStack() as in_any_case:
         in_any_case.callback(interrupted.set)
         farm.run("submit", shot, "--frames", "1-100", "--set", "fps=0", "--output", tmp_path)

@@ -17,13 +17,13 @@ import pytest
 
 from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.farm.job_decisions import HandBackTasks
-from flamenco_p2p.manager.dispatch import reservations
+from flamenco_p2p.manager.work import holds
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.blender.resident_blender import IdleCores
 from flamenco_p2p.worker.commands import blender
-from flamenco_p2p.worker.tasks import batch, task_run, task_runner
+from flamenco_p2p.worker.tasks import purposes, task_run, task_runner
 from tests import stand_in_blender
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, eventually
@@ -45,7 +45,7 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeInAThr
     monkeypatch.setattr(state_machine, "SHORT_TASK_S", 0.1)
     monkeypatch.setattr(state_machine, "FIRST_MAY_RUN_AFTER_S", 0.005)
     monkeypatch.setattr(task_run, "TURN_WITHIN_S", 0.12)
-    monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)  # for a busy machine
+    monkeypatch.setattr(purposes, "LAST_FRAME_S", LIMIT_S)  # for a busy machine
     monkeypatch.setattr(IdleCores, "measure", lambda _: 0)
     with NodeInAThread(tmp_path / "node", worker=True) as running:
         yield running
@@ -117,18 +117,18 @@ def test_no_frame_is_rendered_twice_or_thrown_away(node: NodeInAThread, tmp_path
 def test_two_machines_repeat_no_batch_after_a_short_interruption(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, away: str, back: str
 ) -> None:
-    monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
-    monkeypatch.setattr(reservations, "REPORT_S", LIMIT_S)
+    monkeypatch.setattr(purposes, "LAST_FRAME_S", LIMIT_S)
+    monkeypatch.setattr(holds, "REPORT_S", LIMIT_S)
     monkeypatch.setattr(IdleCores, "measure", lambda _: 0)
     folder, frames = tmp_path / "job", range(1, 41)
-    finished, interrupted, report = threading.Event(), threading.Event(), batch.Batch.report
+    finished, interrupted, report = threading.Event(), threading.Event(), purposes.Batch.report
 
-    async def report_late(self: batch.Batch, peak_bytes: int) -> None:
+    async def report_late(self: purposes.Batch, peak_bytes: int) -> None:
         finished.set()
         await asyncio.to_thread(interrupted.wait, LIMIT_S)
         await report(self, peak_bytes)
 
-    monkeypatch.setattr(batch.Batch, "report", report_late)
+    monkeypatch.setattr(purposes.Batch, "report", report_late)
 
     def rendered() -> list[int]:
         return [*map(int, (folder / "rendered").read_text().split())]
@@ -174,7 +174,7 @@ def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(
     monkeypatch.setattr(task_runner, "FramesAtOnce", TwoLongBatches)
     monkeypatch.setattr(task_runner, "TasksBeside", Watched)
     monkeypatch.setattr(blender, "BATCH_LIMIT_S", LIMIT_S)
-    monkeypatch.setattr(batch, "LAST_FRAME_S", LIMIT_S)
+    monkeypatch.setattr(purposes, "LAST_FRAME_S", LIMIT_S)
     folder, seconds = tmp_path / "job", dict.fromkeys(range(1, 201), LONG_S)
 
     def rendered() -> list[int]:

@@ -20,7 +20,7 @@ from tests.projects.blenders import BOTH, make
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy")
 
-LOGGER = "flamenco_p2p.manager.frames.persistent_data"
+LOGGER = "flamenco_p2p.manager.work.comparisons"
 
 
 @pytest.fixture(scope="module", params=BOTH)

@@ -8,11 +8,11 @@ from pathlib import Path
 import psutil
 import pytest
 
-from flamenco_p2p.manager.tasks import timeouts
+from flamenco_p2p.manager.work import timeouts
 from flamenco_p2p.rules.frames import batches
 from flamenco_p2p.rules.jobs import estimates
 from flamenco_p2p.worker import programs
-from flamenco_p2p.worker.tasks import task_reports
+from flamenco_p2p.worker.tasks import reports
 from tests.integration.studio import (
     ONE_TRY,
     before_each_frame,
@@ -46,8 +46,8 @@ def test_a_blender_that_samples_goes_on_and_one_that_hangs_is_ended(
 ) -> None:
     monkeypatch.setattr(programs, "blender_candidates", lambda _: [])  # only the embedded one
     monkeypatch.setattr(batches, "MOST_FRAMES", 1)  # their own limits are longer than these
-    monkeypatch.setattr(task_reports, "_FRAME_DELAY_S", 0.1)
-    monkeypatch.setattr(task_reports, "_LOG_DELAY_S", 0.1)
+    monkeypatch.setattr(reports, "_FRAME_DELAY_S", 0.1)
+    monkeypatch.setattr(reports, "_LOG_DELAY_S", 0.1)
     monkeypatch.setattr(timeouts, "STALL_CHECK_INTERVAL_MS", 0)
     for module in (timeouts, estimates):
         monkeypatch.setattr(module, "MIN_STALLED_MS", 1000 * STALLED_S)

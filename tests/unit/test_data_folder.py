@@ -26,7 +26,7 @@ from flamenco_p2p.data_folder import (
 from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
 from flamenco_p2p.rules.files.network_filesystems import Mount
 from flamenco_p2p.system.node_search import read_address, read_token
-from flamenco_p2p.worker.registration import Credentials, load_credentials, save_credentials
+from flamenco_p2p.worker.loop import Credentials, load_credentials, save_credentials
 
 CARDS = ("d8:bb:c1:00:00:01",)
 

@@ -81,7 +81,7 @@ class AssignedTask(msgspec.Struct, frozen=True):
 
     `checkout`: the list of the job's files, if the farm copies them. `is_own`: the job belongs to
     the person at the worker's machine. `batch`: tasks that the worker may render together with it.
-    `compared_frames`: the task is not rendered; see `worker/tasks/comparison`.
+    `compared_frames`: the task is not rendered; see `worker/tasks/purposes`.
     """
 
     uuid: str

@@ -13,9 +13,8 @@ from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.live_state import LiveState, WakeUps
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.store.reads.history import TaskHistory

@@ -6,14 +6,17 @@ replicated: when a worker was last seen, and how far its task is.
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+import asyncio
+from collections import Counter, defaultdict
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Final
 
 from msgspec import Struct, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import NotAllowed
+from flamenco_p2p.clock import wait_for
+from flamenco_p2p.farm.errors import NotAllowed, NotManager
 from flamenco_p2p.farm.events import (
     Event,
     JobChanged,
@@ -32,7 +35,6 @@ from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Absence, Availability, MachinePresence, Tag, Worker
 from flamenco_p2p.manager.jobs.versions import JobVersions
 from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
-from flamenco_p2p.manager.wake_ups import WakeUps
 from flamenco_p2p.rules.jobs.job_summary import headline, job_state, job_summary
 from flamenco_p2p.rules.jobs.persistent_data import scene_key, speed_up
 from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
@@ -408,3 +410,76 @@ class LiveState:
         """Count a job in `_states`: going through all jobs for each message would take long."""
         if not job.is_deleted:
             self._states[job_state(job, 0)] += change
+
+
+# --- Wakes requests that wait for something to change; each then looks for itself what did.
+
+
+class WakeUps:
+    """Lets requests wait for one of several names."""
+
+    def __init__(self) -> None:
+        self._waiting: defaultdict[Hashable, set[asyncio.Event]] = defaultdict(set)
+        self.is_shut_down = False
+        self.is_suspended = False
+
+    def wake(self, name: Hashable) -> None:
+        """Wake everyone who waits for this name."""
+        for event in self._waiting.get(name, ()):
+            event.set()
+
+    def shut_down(self) -> None:
+        """End all waiting, now and later: the node stops."""
+        self.is_shut_down = True
+        self._wake_all()
+
+    def suspend(self) -> None:
+        """End all waiting with `NotManager`, now and until `resume`: another node manages."""
+        self.is_suspended = True
+        self._wake_all()
+
+    def resume(self) -> None:
+        """Allow waiting again."""
+        self.is_suspended = False
+
+    def _wake_all(self) -> None:
+        for events in self._waiting.values():
+            for event in events:
+                event.set()
+
+    @contextmanager
+    def subscribe(self, names: Collection[Hashable]) -> Iterator[Waiter]:
+        """Yield a waiter that misses no wake-up from now on."""
+        event = asyncio.Event()
+        for name in names:
+            self._waiting[name].add(event)
+        try:
+            yield Waiter(self, event)
+        finally:
+            for name in names:
+                self._waiting[name].discard(event)
+                if not self._waiting[name]:
+                    del self._waiting[name]
+
+
+class Waiter:
+    """One waiting request."""
+
+    def __init__(self, wake_ups: WakeUps, event: asyncio.Event) -> None:
+        self._wake_ups = wake_ups
+        self._event = event
+
+    async def wait(self, seconds: float) -> bool:
+        """Return True when woken, False after so many seconds; can be called again.
+
+        False at once when the node stops. Raises `NotManager` when another node manages.
+        """
+        if not self._wake_ups.is_shut_down and not self._wake_ups.is_suspended:
+            if not await wait_for(self._event, seconds):
+                return False
+            self._event.clear()
+        if self._wake_ups.is_shut_down:
+            return False
+        if self._wake_ups.is_suspended:
+            raise NotManager
+        return True

@@ -24,43 +24,41 @@ from flamenco_p2p.features.provider.manager import ProviderRequests, QueueDemand
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.manager.context import ManagerContext
-from flamenco_p2p.manager.dispatch.assignments import Dispatch
-from flamenco_p2p.manager.dispatch.batches import Batches
-from flamenco_p2p.manager.dispatch.image_ranges import ImageRanges, WholeImages
-from flamenco_p2p.manager.dispatch.one_blender import OneBlender, allow_processors
-from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
-from flamenco_p2p.manager.dispatch.reservations import Reservations
-from flamenco_p2p.manager.dispatch.run_permissions import RunPermissions
 from flamenco_p2p.manager.ephemeral_state import EphemeralState
-from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.files.output_tracking import OutputTracking
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
-from flamenco_p2p.manager.files.task_log_notes import TaskLogNotes
-from flamenco_p2p.manager.frames.frame_checks import FrameChecks
-from flamenco_p2p.manager.frames.persistent_data import Comparisons
-from flamenco_p2p.manager.frames.second_attempts import SecondAttempts
 from flamenco_p2p.manager.housekeeping import Housekeeping
 from flamenco_p2p.manager.jobs.control import JobControl, JobRemoval
 from flamenco_p2p.manager.jobs.reports import JobReports, Repairs
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState, WakeUps
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.forecast import Forecast, MachinePools
-from flamenco_p2p.manager.queue.frame_links import FrameLinks
+from flamenco_p2p.manager.queue.pause_tasks import PauseTasks
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.state_sync import StateSync
-from flamenco_p2p.manager.tasks.failures import Failures
-from flamenco_p2p.manager.tasks.pause_tasks import PauseTasks
-from flamenco_p2p.manager.tasks.timeouts import HeldTasks, TaskTimeouts
-from flamenco_p2p.manager.tasks.updates import TaskUpdates
-from flamenco_p2p.manager.wake_ups import WakeUps
-from flamenco_p2p.manager.workers.administration import WorkerAdministration
-from flamenco_p2p.manager.workers.availability import CapableWorkers, Trials, WorkerAvailability
+from flamenco_p2p.manager.work.comparisons import Comparisons
+from flamenco_p2p.manager.work.dispatch import Batches, Dispatch, RunPermissions
+from flamenco_p2p.manager.work.failures import Failures
+from flamenco_p2p.manager.work.frame_checks import FrameChecks
+from flamenco_p2p.manager.work.holds import Reservations
+from flamenco_p2p.manager.work.images import ImageRanges, WholeImages
+from flamenco_p2p.manager.work.one_blender import OneBlender, allow_processors
+from flamenco_p2p.manager.work.ready_tasks import FrameLinks, ReadyTasks
+from flamenco_p2p.manager.work.second_attempts import SecondAttempts
+from flamenco_p2p.manager.work.timeouts import HeldTasks, TaskTimeouts
+from flamenco_p2p.manager.work.updates import TaskLogNotes, TaskUpdates
+from flamenco_p2p.manager.workers.availability import (
+    CapableWorkers,
+    FileAvailability,
+    Trials,
+    WorkerAvailability,
+)
 from flamenco_p2p.manager.workers.machines import Machines
 from flamenco_p2p.manager.workers.presence import PresenceWatch, WorkerHistory
-from flamenco_p2p.manager.workers.sessions import WorkerSessions
+from flamenco_p2p.manager.workers.sessions import WorkerAdministration, WorkerSessions
 from flamenco_p2p.manager.workers.sleep_scheduler import MachineWaker, SleepScheduler
 from flamenco_p2p.rules.files.placement import ExpectedJob, would_render
 from flamenco_p2p.store.reads.farm import FarmReads

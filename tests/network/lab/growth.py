@@ -19,7 +19,7 @@ from flamenco_p2p.cluster.persistence.writer import SNAPSHOT_AFTER_ENTRIES
 from flamenco_p2p.rules.journal import MAX_ENTRIES
 from flamenco_p2p.store.snapshots import MAX_KEPT
 
-DATABASES = ("farm.db", "raft.db", "homes.db", "digests.db", "worker/outbox.sqlite")
+DATABASES = ("farm.db", "raft.db", "homes.db", "digests.db", "worker/tasks/reports.sqlite")
 SINGLE_FILES = (
     "flamenco-p2p.toml", "format", "lock", "node.json", "node.json.old", "peers.json",
     "program", "reserve", "token", "job-types/scripted.js", "worker/credentials.json",
@@ -63,7 +63,7 @@ def max_rows(history: History) -> Mapping[str, int]:
         "raft.db entries": SNAPSHOT_AFTER_ENTRIES,
         "homes.db keys": 1,
         "digests.db digests": 1,  # of the scene
-        "worker/outbox.sqlite begun_runs": 100,
+        "worker/tasks/reports.sqlite begun_runs": 100,
         # One short row says that something is gone, for a machine that returns after any time:
         "farm.db removed_jobs": history.jobs,
         "farm.db nodes": history.nodes,

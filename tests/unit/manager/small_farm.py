@@ -36,7 +36,7 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.store.reads.farm import FarmReads
 from tests.unit.cluster.replicas import alone
 

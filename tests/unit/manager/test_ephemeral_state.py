@@ -20,7 +20,7 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.manager.ephemeral_state import FULL_BATCH_EVERY, MAX_BATCH_BYTES
 from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 

@@ -31,7 +31,7 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.blobs.manifests import put_manifest
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings

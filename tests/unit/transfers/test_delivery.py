@@ -12,7 +12,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.store.local import output_folders
 from flamenco_p2p.transfers import delivery
 from tests.unit.manager.small_farm import SmallFarm, Task

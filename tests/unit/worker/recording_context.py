@@ -12,7 +12,7 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.worker.blender.frames_at_once import FrameCost
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs
-from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
+from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 
 
 @dataclass

@@ -18,10 +18,9 @@ import pytest
 from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.worker import loop as farm_requests
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.loop import WorkerLoop
+from flamenco_p2p.worker.loop import Credentials, WorkerLoop, load_credentials, save_credentials
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
-from flamenco_p2p.worker.registration import Credentials, load_credentials, save_credentials
 from flamenco_p2p.worker.state_machine import Event, State, StopRequested
 from tests.unit.worker.fake_manager import CUT, WORKER, FakeManager, serve_fake_manager
 

@@ -39,7 +39,7 @@ from flamenco_p2p.farm.workers import StatusRequest
 from flamenco_p2p.features.lock.handlers import wait_until_admitted
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.files.artifacts.previews import make_thumbnail
-from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.image_slices import frame_of_slice

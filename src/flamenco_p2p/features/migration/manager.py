@@ -31,7 +31,7 @@ from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.farm.workers import SleepSchedule, Worker
 from flamenco_p2p.features.migration.wire import JobImportStep, MovedJob, MovedTask, TaskOutcome
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.files.task_log_notes import TaskLogNotes
+from flamenco_p2p.manager.work.updates import TaskLogNotes
 
 _MAX_DEPENDENCIES: Final = 1_000_000  # of one step
 _DESIRED: Final = {

@@ -54,9 +54,9 @@ from flamenco_p2p.features.provider.wire import (
     WaitingJob,
 )
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.request_ids import derive_request_id
+from flamenco_p2p.manager.workers.availability import FileAvailability
 from flamenco_p2p.manager.workers.machines import TEMPORARY_SILENCE_MS
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
 from flamenco_p2p.rules.journal import REQUESTS_STOPPED

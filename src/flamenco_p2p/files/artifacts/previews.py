@@ -4,7 +4,7 @@ A picture from a worker is decoded and written as three JPEGs, in one thread. Th
 belong to the artist and are never touched here.
 
 A frame has one thumbnail of `THUMBNAIL_SIZE`. Our workers make it themselves, in
-`worker/tasks/preview_uploads`; `make_thumbnail` serves Flamenco's workers, and ranges of images.
+`worker/tasks/task_files`; `make_thumbnail` serves Flamenco's workers, and ranges of images.
 `wire/files/artifacts` carries it, `api/files/artifacts` takes and serves it, and `thumbnails`
 stores it. None of these has a field for the size.
 """

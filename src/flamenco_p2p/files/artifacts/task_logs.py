@@ -217,7 +217,7 @@ def _delete(folder: Path) -> None:
 
 
 # --- Find the part of a task's log that belongs to one attempt.
-# `manager/files/task_log_notes` writes the marker line with which an attempt begins.
+# `manager/work/updates` writes the marker line with which an attempt begins.
 
 _MARK: Final = lazy_pattern(
     rb"\d{4}-\d\d-\d\dT\S+ assigned to worker .* \[attempt ([0-9a-f-]{36})\]\r?\n?"

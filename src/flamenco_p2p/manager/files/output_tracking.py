@@ -23,7 +23,7 @@ from flamenco_p2p.farm.job_decisions import (
 )
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.files.availability import FileAvailability
+from flamenco_p2p.manager.workers.availability import FileAvailability
 from flamenco_p2p.store.reads.files import UndeliveredResults
 
 log = logging.getLogger(__name__)

@@ -26,14 +26,13 @@ from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider.manager import ProviderRequests
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job, find_task
-from flamenco_p2p.manager.dispatch.one_blender import with_processors
-from flamenco_p2p.manager.dispatch.ready_tasks import ReadyTasks
-from flamenco_p2p.manager.files.availability import FileAvailability
 from flamenco_p2p.manager.jobs.control import JobControl, OlderMembers
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.request_ids import derive_request_id
-from flamenco_p2p.manager.workers.availability import WorkerAvailability
+from flamenco_p2p.manager.work.one_blender import with_processors
+from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.workers.availability import FileAvailability, WorkerAvailability
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.errors.groups import describe_failure, group_errors, tasks_to_describe
 from flamenco_p2p.rules.jobs.approval import NOT_APPROVED, PAUSE, PendingPause

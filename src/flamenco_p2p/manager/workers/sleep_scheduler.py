@@ -26,8 +26,7 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import WAKES_WHEN_NEEDED, SleepSchedule, StatusRequest, Takes, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.files.availability import FileAvailability
-from flamenco_p2p.manager.workers.availability import WorkerAvailability
+from flamenco_p2p.manager.workers.availability import FileAvailability, WorkerAvailability
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable, job_sort_key
 from flamenco_p2p.rules.workers.sleep import (
     REST_S,

@@ -1,6 +1,6 @@
 """Reads the farm's records from its database.
 
-Choosing tasks and checking leases need no read (manager/live_state, manager/dispatch/ready_tasks).
+Choosing tasks and checking leases need no read (manager/live_state, manager/work/ready_tasks).
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.rules.errors.remedies import quote_error
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.programs import NoBlender, Programs, format_version
-from flamenco_p2p.worker.tasks.preview_uploads import make_thumbnail_and_preview
+from flamenco_p2p.worker.tasks.task_files import make_thumbnail_and_preview
 
 RENDER_LIMIT_S: Final = 120.0
 FRAME: Final = 5

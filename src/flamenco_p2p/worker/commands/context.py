@@ -32,8 +32,7 @@ from flamenco_p2p.worker.programs import (
     Programs,
     format_version,
 )
-from flamenco_p2p.worker.tasks.slot import Slot
-from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
+from flamenco_p2p.worker.tasks.slot import Slot, TaskStopwatch
 
 
 class CommandFailed(Exception):

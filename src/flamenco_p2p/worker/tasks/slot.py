@@ -2,6 +2,15 @@
 
 from __future__ import annotations
 
+import math
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Literal
+
+from flamenco_p2p.clock import steady_s
+from flamenco_p2p.farm.completion import TaskTimes
+from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 from flamenco_p2p.worker.process import ProcessRegistry
@@ -61,3 +70,81 @@ class Slot:
     def busy_pids(self) -> tuple[int, ...]:
         """Return the ids of the programs that work for the task."""
         return tuple(self._pids - self.resident_blender.waiting_pids())
+
+
+# --- Measure how a task's time is used, as far as Blender and the worker can tell.
+
+Phase = Literal["rendering", "starting", "reopening", "copying", "saving"]
+
+
+class TaskStopwatch:
+    """Adds up the phases of one task.
+
+    `is_complete`: whether all frames are measured. Programs of other job types, and a Blender with
+    `--quiet`, may render without saying so. `last_frame_s`: how long the last frame took, with
+    saving it. `preparation`: of that frame, if Blender has told.
+    """
+
+    def __init__(self, *, is_assigned: bool = True) -> None:
+        self.is_complete = True
+        self.last_frame_s = 0.0
+        self.preparation: Preparation | None = None
+        self._first_sample_s: float | None = None
+        self._assigned_s = steady_s() if is_assigned else math.inf
+        self._seconds: defaultdict[str, float] = defaultdict(float)
+        self._opening: tuple[Phase, float] | None = None
+        self._suspensions: list[tuple[float, float]] = []  # since the last frame: end and length
+
+    def confirm(self) -> None:
+        """Note that the farm has assigned the task now."""
+        self._assigned_s = steady_s()
+
+    @contextmanager
+    def measure(self, phase: Phase) -> Iterator[None]:
+        """Add the time of the `with` block to a phase, from when the task was assigned.
+
+        Before that, the block may only wait for the end of the previous task.
+        """
+        began_s = steady_s()
+        try:
+            yield
+        finally:
+            self._seconds[phase] += max(0.0, steady_s() - max(began_s, self._assigned_s))
+
+    def begin_opening(self, phase: Literal["starting", "reopening"]) -> None:
+        """Note that Blender begins to open the file; the first frame ends that."""
+        self._opening = phase, steady_s()
+
+    def add_suspended(self, seconds: float) -> None:
+        """Leave out a time in which the programs were suspended, and which ends now."""
+        self._suspensions.append((steady_s(), seconds))
+
+    def add_sample(self, after_s: float) -> None:
+        """Note that Cycles renders a sample, so long after the present frame began."""
+        if self._first_sample_s is None:
+            self._first_sample_s = after_s
+
+    def add_frame(self, rendering_s: float, saving_s: float) -> None:
+        """Add a frame that Blender has just saved."""
+        frame_began_s = steady_s() - rendering_s - saving_s
+        in_frame_s = sum(length_s for end_s, length_s in self._suspensions if end_s > frame_began_s)
+        before_s = sum(length_s for _, length_s in self._suspensions) - in_frame_s
+        self._suspensions.clear()
+        self.last_frame_s = rendering_s + saving_s
+        preparing_s, self._first_sample_s = self._first_sample_s, None
+        if preparing_s is not None and not in_frame_s:
+            is_first = self._opening is not None
+            self.preparation = Preparation(
+                preparing_s=preparing_s, frame_s=self.last_frame_s, is_first=is_first
+            )
+        if self._opening is not None:
+            phase, began_s = self._opening
+            self._seconds[phase] += max(0.0, frame_began_s - began_s - before_s)
+            self._opening = None
+        rendering_s = max(0.0, rendering_s - in_frame_s)
+        self._seconds["rendering"] += rendering_s
+        self._seconds["saving"] += saving_s
+
+    def result(self) -> TaskTimes | None:
+        """Return the times of all phases; None if they are not known completely."""
+        return TaskTimes(**self._seconds) if self.is_complete else None

@@ -5,13 +5,16 @@ The worker's node does the work, in `transfers/local_task_files`.
 
 from __future__ import annotations
 
+import asyncio
+import io
+import logging
 import os
 import re
 import sys
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
@@ -28,6 +31,10 @@ from flamenco_p2p.farm.files import (
     TaskFolders,
 )
 from flamenco_p2p.farm.ids import parse_task_id
+from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.files.artifacts.previews import THUMBNAIL_SIZE, ShownRange, range_picture
+from flamenco_p2p.files.artifacts.thumbnails import format_look, look_at
+from flamenco_p2p.files.image_check import IMAGE_FORMATS
 from flamenco_p2p.rules.files.transfer_mode import for_windows, path_trouble
 from flamenco_p2p.rules.files.windows_names import without_stand_ins
 from flamenco_p2p.rules.settings.variables import (
@@ -37,7 +44,13 @@ from flamenco_p2p.rules.settings.variables import (
     VariableTable,
     VariableValue,
 )
+from flamenco_p2p.wire.files.artifacts import NewThumbnail
 from flamenco_p2p.worker.programs import Programs
+
+if TYPE_CHECKING:
+    from PIL import Image
+
+log = logging.getLogger(__name__)
 
 PLATFORM: Final = "windows" if sys.platform == "win32" else sys.platform
 
@@ -183,3 +196,211 @@ def _with_real_paths(command: Command, folders: TaskFolders) -> Command:
         parameters = {key: for_windows(value) for key, value in parameters.items()}
     parameters = table.expand_parameters(parameters, platform=PLATFORM)
     return msgspec.structs.replace(command, parameters=parameters)
+
+
+# --- Upload previews of a task's frames: a large picture of the newest one, and a thumbnail of
+# each.
+# The task never waits for a preview, and never fails because of one.
+
+_LARGEST: Final = (1920, 1080)  # managers store no larger ones
+_QUALITY: Final = 85
+_THUMBNAIL_QUALITY: Final = 72
+_MAX_WAITING: Final = 1000
+_READ_AT_ONCE: Final = 32
+_UPLOAD_BYTES: Final = 128 * 1024  # as JSON, they stay within what a request may have
+_SHOW_INTERVAL_S: Final = 5.0
+"""The farm shows one large picture of each worker, so quick frames need not all be sent."""
+
+_FRAME: Final = lazy_pattern(r"([0-9]{1,18})[^0-9]*$")  # views add a suffix, such as "_L"
+
+
+class PreviewImages(NamedTuple):
+    """A frame as a thumbnail, and as a large picture that is not encoded yet."""
+
+    thumbnail: bytes
+    large: Image.Image
+
+
+class FramePicture(NamedTuple):
+    """A file that a task has saved.
+
+    `invalid`: the file is only the picture of a frame, with this share of pixels that are no
+    numbers. It has the frame's name, but for the suffix, and is deleted once it was read.
+    """
+
+    task: str
+    path: Path
+    invalid: float | None = None
+
+    def discard(self) -> None:
+        """Delete the file unless it is a frame."""
+        if self.invalid is not None:
+            self.path.unlink(missing_ok=True)
+
+
+class PreviewUploader:
+    """Uploads previews. `enqueue` returns at once; `run` does the work."""
+
+    def __init__(
+        self,
+        show: Callable[[str, bytes], Awaitable[None]],
+        keep: Callable[[Sequence[NewThumbnail]], Awaitable[None]],
+    ) -> None:
+        """Both functions raise `FarmError`.
+
+        `show` uploads a large JPEG for a task, `keep` some thumbnails.
+        """
+        self._show = show
+        self._keep = keep
+        self._offered: list[FramePicture] = []  # newest last
+        self._thumbnails: dict[tuple[str, int], NewThumbnail] = {}  # by task and frame
+        self._unshown: tuple[str, Image.Image] | None = None
+        self._has_offered, self._has_read = asyncio.Event(), asyncio.Event()
+        self._has_thumbnails, self._has_unshown = asyncio.Event(), asyncio.Event()
+        self._has_read.set()
+
+    def enqueue(self, picture: FramePicture) -> None:
+        """Add a file that a task has saved."""
+        self._offered.append(picture)
+        while len(self._offered) > _MAX_WAITING:
+            self._offered.pop(0).discard()
+        self._has_read.clear()
+        self._has_offered.set()
+
+    async def show_range(self, task: str, path: Path, shown: ShownRange) -> None:
+        """Upload the picture of a range at once, as each one counts; delete its file."""
+        try:
+            jpeg = await asyncio.to_thread(_read_range, path, shown)
+        except Exception as error:  # a preview may fail: the range itself is rendered
+            log.debug("no preview of %s", path, exc_info=error)
+        else:
+            await _try(self._show(task, jpeg))
+
+    async def until_read(self) -> None:
+        """Return once all files may be deleted. That does not depend on the farm."""
+        await self._has_read.wait()
+
+    async def run(self) -> None:
+        """Upload previews until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            for part in (self._read, self._keep_thumbnails, self._show_newest):
+                group.create_task(part())
+
+    async def _read(self) -> None:
+        while await self._has_offered.wait():
+            self._has_offered.clear()
+            while some := self._offered[:_READ_AT_ONCE]:
+                del self._offered[:_READ_AT_ONCE]
+                thumbnails, large = await asyncio.to_thread(_read_pictures, some)
+                # Blender saves a frame's passes before the frame, which then takes their place.
+                self._thumbnails |= {(one.task, int(one.digits)): one for one in thumbnails}
+                for key in [*self._thumbnails][:-_MAX_WAITING]:
+                    del self._thumbnails[key]
+                self._unshown = large or self._unshown
+                self._has_thumbnails.set()
+            self._has_unshown.set()
+            self._has_read.set()
+
+    async def _keep_thumbnails(self) -> None:
+        while await self._has_thumbnails.wait():
+            self._has_thumbnails.clear()
+            while some := self._take_thumbnails():
+                await _try(self._keep(some))
+
+    def _take_thumbnails(self) -> list[NewThumbnail]:
+        """Take as many thumbnails as fit into a request."""
+        taken, size = list[NewThumbnail](), 0
+        for key, thumbnail in list(self._thumbnails.items()):
+            size += len(thumbnail.picture)
+            if taken and size > _UPLOAD_BYTES:
+                break
+            taken.append(self._thumbnails.pop(key))
+        return taken
+
+    async def _show_newest(self) -> None:
+        while await self._has_unshown.wait():
+            self._has_unshown.clear()
+            if self._unshown is not None:
+                (task, picture), self._unshown = self._unshown, None
+                jpeg = await asyncio.to_thread(encode_image, picture, _QUALITY)
+                await _try(self._show(task, jpeg))
+                await asyncio.sleep(_SHOW_INTERVAL_S)
+
+
+async def _try(upload: Awaitable[None]) -> None:
+    try:
+        await upload
+    except FarmError as error:
+        log.info("the farm did not accept a preview: %s", error)
+
+
+def _read_range(path: Path, shown: ShownRange) -> bytes:
+    from PIL import Image
+
+    try:
+        with Image.open(path, formats=("JPEG",)) as picture:
+            return range_picture(picture, shown, _LARGEST)
+    finally:
+        path.unlink(missing_ok=True)
+
+
+def _read_pictures(
+    pictures: Sequence[FramePicture],
+) -> tuple[list[NewThumbnail], tuple[str, Image.Image] | None]:
+    """Return the thumbnails of files, and the last readable one in large with its task. Blocks."""
+    thumbnails, large = [], None
+    for picture in pictures:
+        previews = make_thumbnail_and_preview(picture.path, picture.invalid or 0.0)
+        picture.discard()
+        if previews is not None:
+            large = picture.task, previews.large
+            if digits := _FRAME.search(picture.path.stem):
+                thumbnails.append(
+                    NewThumbnail(task=picture.task, digits=digits[1], picture=previews.thumbnail)
+                )
+    return thumbnails, large
+
+
+def make_thumbnail_and_preview(path: Path, invalid: float = 0.0) -> PreviewImages | None:
+    """Return previews of an image; None if it cannot be read. Blocks.
+
+    `invalid`: the share of the frame's pixels that are no numbers.
+    Quick methods are good enough: the machine should render meanwhile.
+    """
+    from PIL import Image  # only a node that renders needs it
+
+    try:
+        with Image.open(path, formats=IMAGE_FORMATS) as image:
+            size = image.size
+            image.draft("RGB", _LARGEST)
+            large = _on_black(image)
+            large.thumbnail(_LARGEST, reducing_gap=1.0)
+            thumbnail = large.copy()
+            thumbnail.thumbnail(THUMBNAIL_SIZE, reducing_gap=1.0)
+            look = format_look(look_at(thumbnail.convert("RGB"), size, invalid))
+            return PreviewImages(encode_image(thumbnail, _THUMBNAIL_QUALITY, look), large)
+    except Exception as error:  # a preview may fail: the frame itself is rendered
+        log.debug("no preview of %s", path, exc_info=error)
+    return None
+
+
+def encode_image(image: Image.Image, quality: int, comment: bytes = b"") -> bytes:
+    """Return an image as a JPEG, which takes a tenth of the time of other formats. Blocks."""
+    file = io.BytesIO()
+    image.save(file, "JPEG", quality=quality, comment=comment)
+    return file.getvalue()
+
+
+def _on_black(image: Image.Image) -> Image.Image:
+    """Return the image on a black background."""
+    from PIL import Image
+
+    if image.mode.startswith("I"):  # 16 bits of grey
+        return image.convert("I").point(lambda grey: grey / 256).convert("L")
+    if image.has_transparency_data:
+        clear = image.convert("RGBA")
+        if clear.getchannel("A").getextrema()[0] == 255:  # most frames are opaque
+            return clear.convert("RGB")
+        black = Image.new("RGBA", clear.size, (0, 0, 0, 255))
+        return Image.alpha_composite(black, clear).convert("RGB")
+    return image.convert("RGB")

@@ -30,16 +30,22 @@ from flamenco_p2p.worker.blender.output_parser import lacks_something
 from flamenco_p2p.worker.commands import CommandContext, CommandFailed, run_command
 from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.memory_use import MemoryMonitor, memory_bytes, missing_memory
-from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.process import keep_file
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs, format_version
-from flamenco_p2p.worker.tasks.batch import Batch, other_slices, range_commands
-from flamenco_p2p.worker.tasks.comparison import Comparison, Finding
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
-from flamenco_p2p.worker.tasks.preview_uploads import FramePicture, PreviewUploader
-from flamenco_p2p.worker.tasks.slot import Slot
+from flamenco_p2p.worker.tasks.purposes import (
+    Batch,
+    Comparison,
+    Finding,
+    other_slices,
+    range_commands,
+)
+from flamenco_p2p.worker.tasks.reports import Outbox, TaskReassigned, TaskReports, completion_fields
+from flamenco_p2p.worker.tasks.slot import Slot, TaskStopwatch
 from flamenco_p2p.worker.tasks.task_files import (
     FilesUnavailable,
+    FramePicture,
+    PreviewUploader,
     TaskFiles,
     real_names,
     require_shared_folders,
@@ -47,8 +53,6 @@ from flamenco_p2p.worker.tasks.task_files import (
     with_artists_paths,
     with_path_trouble,
 )
-from flamenco_p2p.worker.tasks.task_reports import TaskReassigned, TaskReports, completion_fields
-from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
 
 log = logging.getLogger(__name__)
 

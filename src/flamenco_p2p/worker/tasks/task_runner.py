@@ -21,11 +21,11 @@ from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.giving_way import GivingWay, KeepAwake
 from flamenco_p2p.worker.options import WorkerOptions
-from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.state_machine import Event
-from flamenco_p2p.worker.tasks.preview_uploads import PreviewUploader
+from flamenco_p2p.worker.tasks.reports import Outbox
 from flamenco_p2p.worker.tasks.slot import Slot
+from flamenco_p2p.worker.tasks.task_files import PreviewUploader
 from flamenco_p2p.worker.tasks.task_run import TaskRun
 
 log = logging.getLogger(__name__)

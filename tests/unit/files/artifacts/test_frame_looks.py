@@ -9,7 +9,7 @@ from PIL import Image
 
 from flamenco_p2p.files.artifacts.thumbnails import READ_BYTES, read_look
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, is_black
-from flamenco_p2p.worker.tasks.preview_uploads import encode_image, make_thumbnail_and_preview
+from flamenco_p2p.worker.tasks.task_files import encode_image, make_thumbnail_and_preview
 
 
 @pytest.mark.parametrize(("mode", "colour"), [("RGB", (200, 100, 0)), ("L", 90), ("RGBA", 255)])

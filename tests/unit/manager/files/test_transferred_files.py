@@ -24,11 +24,11 @@ from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment, JobSpec
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.manager.files.availability import FIRST_BACKOFF_S
 from flamenco_p2p.manager.files.output_tracking import CHECK_INTERVAL_S
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
-from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.manager.workers.availability import FIRST_BACKOFF_S
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOME, OTHER, THIRD = (NodeId(name * 16) for name in (b"h", b"o", b"t"))

@@ -28,10 +28,9 @@ from flamenco_p2p.farm.statuses import WorkerStatus as W
 from flamenco_p2p.farm.workers import SleepSchedule, StatusRequest
 from flamenco_p2p.manager.context import ManagerContext
 from flamenco_p2p.manager.jobs.control import JobControl
-from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.live_state import LiveState, WakeUps
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.manager.wake_ups import WakeUps
-from flamenco_p2p.manager.workers.administration import WorkerAdministration
+from flamenco_p2p.manager.workers.sessions import WorkerAdministration
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads

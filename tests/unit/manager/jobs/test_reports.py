@@ -12,7 +12,7 @@ from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.queue import forecast
-from flamenco_p2p.manager.tasks.updates import TaskUpdate
+from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.rules.jobs.estimates import Pace
 from tests.unit.manager.small_farm import SmallFarm, Task
 

@@ -29,7 +29,7 @@ from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram, Programs
-from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
+from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 from tests.forked_blender import fork_of, not_forked
 from tests.unit.worker.blender import tricky_scenes
 from tests.unit.worker.recording_context import RecordingContext

@@ -15,9 +15,9 @@ from flamenco_p2p.wire.jobs.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed
 from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.programs import Programs
-from flamenco_p2p.worker.tasks import task_reports
-from flamenco_p2p.worker.tasks.batch import Batch
-from flamenco_p2p.worker.tasks.task_reports import TaskReports
+from flamenco_p2p.worker.tasks import reports as task_reports
+from flamenco_p2p.worker.tasks.purposes import Batch
+from flamenco_p2p.worker.tasks.reports import TaskReports
 
 
 def batch_with(reports: TaskReports) -> Batch:

@@ -13,7 +13,7 @@ from PIL import Image
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.files.artifacts.thumbnails import read_look
-from flamenco_p2p.worker.tasks.preview_uploads import (
+from flamenco_p2p.worker.tasks.task_files import (
     FramePicture,
     PreviewUploader,
     encode_image,
@@ -68,9 +68,7 @@ def test_a_large_image_is_reduced_and_keeps_its_proportions(tmp_path: Path) -> N
 def test_an_unknown_image_format_gets_no_preview(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(
-        "flamenco_p2p.worker.tasks.preview_uploads.IMAGE_FORMATS", ("A NEWER KIND",)
-    )
+    monkeypatch.setattr("flamenco_p2p.worker.tasks.task_files.IMAGE_FORMATS", ("A NEWER KIND",))
     assert make_thumbnail_and_preview(picture(tmp_path / "a.png", "RGB", (64, 36), 0)) is None
 
 

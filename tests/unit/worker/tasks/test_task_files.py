@@ -26,12 +26,11 @@ from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.transfers.local_task_files import NotShared
 from flamenco_p2p.wire.jobs.tasks import parse_task_update
 from flamenco_p2p.wire.json import encode
-from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.programs import Programs
-from flamenco_p2p.worker.tasks.preview_uploads import PreviewUploader
+from flamenco_p2p.worker.tasks.reports import Outbox
 from flamenco_p2p.worker.tasks.slot import Slot
-from flamenco_p2p.worker.tasks.task_files import with_artists_paths
+from flamenco_p2p.worker.tasks.task_files import PreviewUploader, with_artists_paths
 from flamenco_p2p.worker.tasks.task_run import TaskRun
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 

@@ -11,9 +11,8 @@ import pytest
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.store.local import Update
-from flamenco_p2p.worker.outbox import DeliveryResult
-from flamenco_p2p.worker.tasks import task_reports
-from flamenco_p2p.worker.tasks.task_reports import TaskReports
+from flamenco_p2p.worker.tasks import reports as task_reports
+from flamenco_p2p.worker.tasks.reports import DeliveryResult, TaskReports
 
 
 class FakeOutbox:

@@ -23,11 +23,11 @@ from flamenco_p2p.worker import commands
 from flamenco_p2p.worker.blender.devices import device_choice
 from flamenco_p2p.worker.blender.output_parser import CARD_FAILED, CARD_TOO_SMALL, NO_CARD
 from flamenco_p2p.worker.commands import CommandContext, CommandFailed
-from flamenco_p2p.worker.outbox import Outbox
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
-from flamenco_p2p.worker.tasks.preview_uploads import FramePicture
+from flamenco_p2p.worker.tasks.reports import Outbox
 from flamenco_p2p.worker.tasks.slot import Slot
+from flamenco_p2p.worker.tasks.task_files import FramePicture
 from flamenco_p2p.worker.tasks.task_run import TaskRun, required_blender
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.farm.completion import TaskTimes
-from flamenco_p2p.worker.tasks import task_stopwatch
-from flamenco_p2p.worker.tasks.task_stopwatch import TaskStopwatch
+from flamenco_p2p.worker.tasks import slot
+from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 
 
 class Clock:
@@ -19,7 +19,7 @@ class Clock:
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     clock = Clock()
-    monkeypatch.setattr(task_stopwatch, "steady_s", lambda: clock.now_s)
+    monkeypatch.setattr(slot, "steady_s", lambda: clock.now_s)
     return clock
 
 

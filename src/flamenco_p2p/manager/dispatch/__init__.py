@@ -1,1 +1,0 @@
-"""Which worker gets which task: the index of ready tasks, batches, and ranges of images."""

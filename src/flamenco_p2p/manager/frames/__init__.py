@@ -1,1 +1,0 @@
-"""Frames that are rendered a second time: doubtful ones, slow ones, and for a comparison."""

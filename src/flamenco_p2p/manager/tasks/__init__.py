@@ -1,1 +1,0 @@
-"""Tasks while they run: reports of workers, failures, timeouts and pauses."""

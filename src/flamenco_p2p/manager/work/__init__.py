@@ -1,0 +1,1 @@
+"""How a worker gets, holds and loses work."""

@@ -1,0 +1,219 @@
+"""Lets a worker compare a frame with and without Persistent Data; see `rules/jobs/persistent_data`.
+
+A comparison borrows the commands of a task, but is no attempt at it: it has no lease, no log and no
+results, and the farm's data never learns of it. A manager that takes over begins anew.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from typing import Final, NamedTuple
+
+from msgspec import Struct, field, structs
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.events import JobChanged, JobRemoved
+from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.job_reports import JobState, Preparation
+from flamenco_p2p.farm.jobs import Assignment, Job
+from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.manager.workers.availability import WorkerAvailability
+from flamenco_p2p.rules.frames.frame_ranges import parse_frames
+from flamenco_p2p.rules.jobs import persistent_data as rules
+from flamenco_p2p.rules.jobs.job_summary import job_state
+from flamenco_p2p.rules.jobs.scheduling import can_render, is_schedulable, job_sort_key
+
+log = logging.getLogger(__name__)
+
+_SAMPLES: Final = 2
+_MOST_JOBS: Final = 50
+_FIRST_TASKS: Final = [1, 2, 3, 4, 5]  # one of them has the first frame, also after test frames
+_STOPPED: Final = (JobState.PAUSING, JobState.PAUSED, JobState.CANCELED, JobState.FAILED)
+_PATIENCE: Final = 5  # times the expected duration, and `_PATIENCE_S` more
+_PATIENCE_S: Final = 300.0
+
+
+class _Measured(Struct):
+    """A job whose frames are prepared anew. `workers`: those that said so; only they can compare.
+
+    `was_idle`: an idle machine has begun a comparison. If that has to give way, a busy one may
+    still compare. `is_settled`: nobody does any more.
+    """
+
+    job: Job
+    samples: list[Preparation] = field(default_factory=list)
+    workers: set[WorkerId] = field(default_factory=set)
+    starting_s: float = 0.0
+    was_idle: bool = False
+    is_settled: bool = False
+
+    def is_due(self, *, is_idle: bool) -> bool:
+        """Return whether an idle or a busy machine should compare."""
+        if self.is_settled:
+            return False
+        if is_idle:
+            return not self.was_idle and rules.is_worth_idle_time(self.job, self.samples)
+        return rules.is_worth_a_delay(self.job, self.samples, self.starting_s)
+
+
+class _Comparison(NamedTuple):
+    task: TaskKey
+    attempt: AttemptId
+    scene: str
+    is_idle: bool
+    until_ms: int
+
+
+class Comparisons(ManagerPart):
+    """Begins comparisons, and keeps what they find."""
+
+    def __init__(self, context: ManagerContext, worker_availability: WorkerAvailability) -> None:
+        super().__init__(context)
+        self._worker_availability = worker_availability
+        self._measured: dict[JobId, _Measured] = {}
+        self._running: dict[WorkerId, _Comparison] = {}
+
+    def reset(self) -> None:
+        """Forget all but the gains, as this node begins to manage the farm."""
+        self._end_where(lambda _: True)
+        self._measured.clear()
+
+    def is_next(self, worker: Worker) -> bool:
+        """Return whether a worker should compare before its next frames."""
+        return self._find(worker, is_idle=False) is not None
+
+    def is_wanted(self, worker: WorkerId, task: TaskKey) -> bool:
+        """Return whether a worker should go on with a comparison."""
+        return worker in self._running and self._running[worker].task == task
+
+    def _find(self, worker: Worker, *, is_idle: bool) -> _Measured | None:
+        for one in self._measured.values():
+            if (
+                worker.id in one.workers
+                and one.is_due(is_idle=is_idle)
+                and not one.job.conditions.is_limited  # a comparison has no seat
+                and rules.scene_key(one.job) not in self._live_state.gains
+                and can_render(one.job, worker)
+                and self._worker_availability.renders(worker.id, one.job)
+                and (is_idle or not self._has_jobs_ahead(one.job))
+            ):
+                return one
+        return None
+
+    def _has_jobs_ahead(self, job: Job) -> bool:
+        held = self._live_state.waiting_jobs.held
+        jobs = (one for one in self._live_state.jobs.values() if one.id not in held)
+        return any(_has_work(one) and job_sort_key(one) < job_sort_key(job) for one in jobs)
+
+    async def begin(self, worker: Worker, *, is_idle: bool) -> Assignment | None:
+        """Begin a comparison with a worker, if one is due."""
+        if (measured := self._find(worker, is_idle=is_idle)) is None:
+            return None
+        measured.is_settled = not is_idle
+        measured.was_idle |= is_idle
+        # Frames that are far apart differ most, so they show best what Cycles fails to refresh.
+        middle = TaskKey(measured.job.id, measured.job.tally.total // 2 + 1)
+        cells = await self._task_summaries.by_number(middle.job, [*_FIRST_TASKS, middle.no])
+        details = await self._reads.task(middle)
+        if details is None or not cells or not cells[-1].frames or not cells[-1].steps_total:
+            return None
+        first = min(min(parse_frames(one.frames)) for one in cells if one.frames)
+        compared = max(parse_frames(cells[-1].frames))
+        if compared == first:
+            return None
+        task, job, _ = details
+        attempt = clock.fresh_attempt_id()
+        cost_s = rules.cost_s(measured.samples[-1].frame_s, measured.starting_s)
+        until_ms = clock.now_ms() + round(1000 * (_PATIENCE * cost_s + _PATIENCE_S))
+        log.info("%s compares a frame of %s for Persistent Data", worker.name, job.spec.name)
+        scene = rules.scene_key(job)
+        self._running[worker.id] = _Comparison(middle, attempt, scene, is_idle, until_ms)
+        self._worker_availability.set_second_attempt(worker.id, middle)
+        assignment = Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames)
+        return structs.replace(assignment, compared_frames=(first, compared))
+
+    def end(self, worker: WorkerId) -> None:
+        """End a worker's comparison, if it has one."""
+        if self._running.pop(worker, None) is not None:
+            self._worker_availability.set_second_attempt(worker, None)
+            self._wake_ups.wake(worker)
+
+    def report(self, worker: WorkerId, task: TaskKey, update: TaskUpdate) -> bool:
+        """Handle a worker's report; return False if it is not about a comparison."""
+        running = self._running.get(worker)
+        if running is None or running.attempt != update.attempt:
+            if update.preparation is not None:
+                self._add_sample(worker, task.job, update.preparation, update)
+            return False
+        self._live_state.mark_seen(worker, clock.now_ms())
+        if update.status not in (None, TaskStatus.ACTIVE):
+            log.info("comparison for Persistent Data: %s", update.activity)
+            self.end(worker)
+            if measured := self._measured.get(task.job):
+                measured.is_settled = True
+            if update.gain is not None:
+                self._bus.publish(self._live_state.add_gains({running.scene: update.gain}))
+        return True
+
+    def _add_sample(
+        self, worker: WorkerId, job_id: JobId, sample: Preparation, update: TaskUpdate
+    ) -> None:
+        job = self._live_state.jobs.get(job_id)
+        if job is None or job.spec.checkout is None or rules.OVERRIDE in job.spec.overrides:
+            return
+        measured = self._measured.setdefault(job_id, _Measured(job))
+        if len(self._measured) > _MOST_JOBS:
+            self._forget(next(iter(self._measured)))
+        measured.samples = [*measured.samples, sample][-_SAMPLES:]
+        measured.workers.add(worker)
+        if update.times is not None and update.times.starting:
+            measured.starting_s = update.times.starting
+
+    async def check(self, now_ms: int) -> None:
+        """End comparisons that hang, or whose workers have left."""
+        for worker, running in list(self._running.items()):
+            if not self._live_state.is_awake(worker) or now_ms > running.until_ms:
+                self.end(worker)
+
+    def on_event(self, event: JobChanged | JobRemoved) -> None:
+        """Update from an event."""
+        match event:
+            case JobChanged(job=job) if self._measured:
+                if _has_work(job):
+                    self._end_where(lambda one: one.is_idle)  # they give way to work
+                self._update(job)
+            case JobRemoved(job=job_id):
+                self._forget(job_id)
+            case _:
+                pass
+
+    def _update(self, job: Job) -> None:
+        if (measured := self._measured.get(job.id)) is None:
+            return
+        measured.job = job
+        if job.is_deleted or rules.OVERRIDE in job.spec.overrides:
+            self._forget(job.id)
+        elif job_state(job, 0) in _STOPPED:
+            self._end_where(lambda one: one.task.job == job.id)
+        elif measured.is_due(is_idle=True):
+            self._wake_ups.wake(WORK_AVAILABLE)
+        elif job.status is JobStatus.COMPLETED and not measured.was_idle:
+            del self._measured[job.id]
+
+    def _forget(self, job: JobId) -> None:
+        self._measured.pop(job, None)
+        self._end_where(lambda one: one.task.job == job)
+
+    def _end_where(self, is_over: Callable[[_Comparison], bool]) -> None:
+        for worker, running in list(self._running.items()):
+            if is_over(running):
+                self.end(worker)
+
+
+def _has_work(job: Job) -> bool:
+    return bool(job.tally.ready) and is_schedulable(job)

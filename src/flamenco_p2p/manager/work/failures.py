@@ -1,0 +1,283 @@
+"""Judges failed tasks, and carries out what follows for the task, its worker and its job."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+
+from msgspec import UNSET, structs
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.activity import failure_message, scene_failure
+from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
+from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTasks
+from flamenco_p2p.farm.jobs import Job, Task
+from flamenco_p2p.farm.levels import DEVICE_NEEDS, FAIR_FAILURES
+from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
+from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.workers.availability import CapableWorkers, FileAvailability, Trials
+from flamenco_p2p.rules.errors.groups import normalize_message
+from flamenco_p2p.rules.jobs.blender_needs import (
+    blender_fits,
+    common_device_need,
+    join_device_needs,
+)
+from flamenco_p2p.rules.jobs.retry_policy import (
+    FailedTry,
+    FailureFacts,
+    FailureVerdict,
+    is_fault_of_scene,
+    judge_failure,
+)
+from flamenco_p2p.rules.jobs.scheduling import can_render
+from flamenco_p2p.store.reads.history import FailureReads
+
+
+class Failures(ManagerPart):
+    """Records failures of workers."""
+
+    def __init__(
+        self,
+        context: ManagerContext,
+        file_availability: FileAvailability,
+        capable_workers: CapableWorkers,
+        ready_tasks: ReadyTasks,
+        trials: Trials,
+    ) -> None:
+        super().__init__(context)
+        self._failures = FailureReads(context.reads)
+        self._file_availability = file_availability
+        self._capable_workers = capable_workers
+        self._ready_tasks = ready_tasks
+        self._trials = trials
+        self._claims: dict[JobId, dict[WorkerId, DeviceNeed]] = {}
+        self._judging = asyncio.Lock()
+
+    async def record(
+        self,
+        worker: WorkerId,
+        key: TaskKey,
+        attempt: AttemptId | None,
+        activity: str,
+        *,
+        timed_out: bool = False,
+        needs: DeviceNeed | None = None,
+        request: RequestId | None = None,
+    ) -> None:
+        """Judge a failure, and carry out the verdict. Raises `Conflict`, `Unknown`.
+
+        `needs`: the devices that the worker lacks, as it says.
+        """
+        async with self._judging:
+            task, job, failed_by = await find_task(self._reads, key)
+            others = await self._capable_workers.available(job, task.type, task.commands) - {worker}
+            if needs is not None and await self._hand_on(
+                worker, job, attempt, activity, needs, others, request
+            ):
+                return
+            cause = normalize_message(activity)
+            now = FailedTry(task=key.no, worker=worker, cause=cause)
+            tries = (*await self._failures.tries(task), now)
+            facts = FailureFacts(
+                tries=tries,
+                untried=len(others - {*failed_by}),
+                others=len(others),
+                doubtful=self._doubtful(tries, others, job, task.type),
+                may_repeat=await self._reads.level() >= FAIR_FAILURES,
+                done_by_others=await self._done_by_others(worker, task),
+            )
+            verdict = judge_failure(facts, self._settings.now.thresholds)
+            why = await self._fault_of_scene(job, task, now, facts, activity)
+            await self._proposer.propose(
+                FailTask(
+                    job=key.job, task=key.no, worker=worker, attempt=attempt,
+                    task_type=task.type, hard=verdict.hard, block=verdict.block,
+                    epoch=job.epoch + 1, retry=await self._to_retry(worker, task, verdict),
+                    fail_job=why, activity=activity, timed_out=timed_out,
+                ),
+                request=request,
+            )  # fmt: skip
+        await self._trials.record_failure(worker)
+        stamp = clock.local_now().isoformat(timespec="seconds")
+        reason = f"{stamp} {activity}\n" if timed_out else ""  # else its worker has logged it
+        await self._logs.append(key, reason + _verdict_note(verdict, why, task, stamp))
+
+    async def _done_by_others(self, worker: WorkerId, task: Task) -> int:
+        """Return how many such tasks others have completed that a worker had failed.
+
+        0 if it fails everything, so that it does not matter which job these tasks are of.
+        """
+        count = await self._failures.done_by_others(task.key.job, worker, task.type)
+        await self._trials.update(worker)
+        return count if count > self._trials.streak_of(worker).done_by_others else 0
+
+    async def _fault_of_scene(
+        self, job: Job, task: Task, now: FailedTry, facts: FailureFacts, activity: str
+    ) -> str:
+        """Return why the whole job fails, or ""."""
+        earlier = await self._failures.tries_if_none_succeeded(job, task.type)
+        if earlier is None or now.worker in facts.doubtful:
+            return ""
+        doubtful = self._doubtful(earlier, set(), job, task.type)
+        tries = (*(one for one in earlier if one.worker not in doubtful), now)
+        if len(tries) > 1 and (queue := self._ready_tasks.queue_of(job.id)):
+            tries_of = Counter(one.task for one in tries)
+            unconfirmed = () if max(tries_of.values()) > 1 else frozenset(tries_of)
+            queue.doubt(task.type, unconfirmed)
+        if not is_fault_of_scene(tries, facts.others, job.tally.total):
+            return ""
+        workers = dict.fromkeys(one.worker for one in tries if one.cause == now.cause)
+        known = [self._live_state.workers.get(one) for one in workers]
+        names = join_names([one.name for one in known if one is not None])
+        return scene_failure(names, activity)
+
+    async def _to_retry(
+        self, worker: WorkerId, task: Task, verdict: FailureVerdict
+    ) -> tuple[int, ...]:
+        """Return the tasks that a blocked worker had made fail for good: others try them now."""
+        if not verdict.block:
+            return ()
+        failed_here = await self._reads.failed_tasks(task.key.job, worker, task.type)
+        return tuple(no for no, for_good in failed_here if for_good and no != task.key.no)
+
+    def _doubtful(
+        self, tries: tuple[FailedTry, ...], others: set[WorkerId], job: Job, task_type: str
+    ) -> frozenset[WorkerId]:
+        """Return those who fail everything, if somebody does better or may do so."""
+        workers = {*others, *(one.worker for one in tries)}
+        bad = {one for one in workers if self._trials.streak_of(one).is_long}
+        if bad != workers:
+            return frozenset(bad)
+        return frozenset(
+            one for one in bad if self._capable_workers.is_at_fault(one, job, task_type)
+        )
+
+    async def _hand_on(
+        self,
+        worker_id: WorkerId,
+        job: Job,
+        attempt: AttemptId | None,
+        activity: str,
+        needs: DeviceNeed,
+        others: set[WorkerId],
+        request: RequestId | None,
+    ) -> bool:
+        """Requeue a task for workers with the devices that its scene needs.
+
+        This counts as a failure neither of the task nor of its worker. What one worker says keeps
+        only itself away; the job's needs change when a second one confirms it. Returns False if
+        the worker would get the task again.
+        """
+        worker = self._live_state.workers.get(worker_id)
+        if worker is None or await self._reads.level() < DEVICE_NEEDS:
+            return False
+        known = job.spec.device
+        if join_device_needs(known, needs) == known:
+            knows_devices = all(one.devices is not UNSET for one in worker.blenders)
+            if knows_devices and blender_fits(job.spec, worker.blenders):
+                return False
+        else:
+            confirmed = self._confirmed_need(worker_id, job, needs, others)
+            is_unfit = needs.unfit and self._is_unfit(worker_id, job, confirmed, others)
+            confirmed = structs.replace(confirmed, unfit=needs.unfit if is_unfit else ())
+            if join_device_needs(known, confirmed) != known:
+                if not self._is_met_somewhere(job, confirmed):
+                    return False
+                await self._proposer.propose(AddDeviceNeed(job=job.id, device=confirmed))
+            elif others or needs.unfit:  # others may be the second witness, or able to render it
+                self._file_availability.record_decline(job, worker_id, activity)
+            else:
+                return False
+        await self._proposer.propose(
+            HandBackTasks(worker=worker_id, attempt=attempt, activity=failure_message(activity)),
+            request=request,
+        )
+        return True
+
+    def _is_met_somewhere(self, job: Job, need: DeviceNeed) -> bool:
+        """Return whether the farm has a machine with more memory, or another Blender, if needed."""
+        changed = job.with_device(join_device_needs(job.spec.device, need))
+        if need.unfit:  # the farm may choose another one
+            changed = changed.with_choice(None)
+        return not (need.memory_over_mib or need.unfit) or any(
+            can_render(changed, worker) for worker in self._live_state.workers.values()
+        )
+
+    def _is_unfit(
+        self, worker: WorkerId, job: Job, need: DeviceNeed, others: set[WorkerId]
+    ) -> bool:
+        """Return whether no other machine may have a better build of the job's Blender.
+
+        Once there are frames, a machine that is away counts, too: with another Blender, all of them
+        must be rendered again.
+        """
+        claims = self._claims.get(job.id, {})
+        device = join_device_needs(job.spec.device, structs.replace(need, unfit=()))
+        changed = job.with_device(device)
+        return not any(
+            (other.id in others or job.tally.done)
+            and other.id != worker
+            and not claims.get(other.id, NO_DEVICE_NEED).unfit
+            and can_render(changed, other)
+            for other in self._live_state.workers.values()
+        )
+
+    def _confirmed_need(
+        self, worker: WorkerId, job: Job, needs: DeviceNeed, others: set[WorkerId]
+    ) -> DeviceNeed:
+        """Return what two workers say that a job needs.
+
+        One that is alone must say twice that the scene needs a graphics card, unless that is known.
+        """
+        if not others and (job.spec.device.gpu or not needs.gpu):
+            return needs
+        if job.id not in self._claims:
+            unfinished = self._live_state.jobs
+            self._claims = {one: said for one, said in self._claims.items() if one in unfinished}
+        claims = self._claims.setdefault(job.id, {})
+        confirmed = NO_DEVICE_NEED
+        for witness, claim in claims.items():
+            if witness != worker or not others:
+                confirmed = join_device_needs(confirmed, common_device_need(claim, needs))
+        claims[worker] = join_device_needs(claims.get(worker, NO_DEVICE_NEED), needs)
+        return confirmed
+
+    async def move_to_other_worker(self, key: TaskKey, activity: str, request: RequestId) -> None:
+        """Take a running task from its worker, and do not give it back if others can run it.
+
+        Its try counts, but nothing else follows from it. Raises `Unknown`, `Conflict`.
+        """
+        async with self._judging:
+            task, job, failed_by = await find_task(self._reads, key)
+            lease = None if task.worker is None else self._live_state.lease_of(task.worker, key)
+            if lease is None:
+                raise Conflict("No machine runs this task any more.", remedy="Look at its status.")
+            there = await self._capable_workers.available(job, task.type, task.commands)
+            decision: FailTask | HandBackTasks
+            if there - {lease.worker, *failed_by}:
+                decision = FailTask(
+                    job=key.job, task=key.no, worker=lease.worker, attempt=lease.attempt,
+                    task_type=task.type, hard=False, block=False, epoch=job.epoch, retry=(),
+                    fail_job="", activity=activity, timed_out=True,
+                )  # fmt: skip
+            else:
+                decision = HandBackTasks(
+                    worker=lease.worker, attempt=lease.attempt, activity=activity
+                )
+            await self._proposer.propose(decision, request=request)
+
+
+def _verdict_note(verdict: FailureVerdict, fault_of_scene: str, task: Task, stamp: str) -> str:
+    if fault_of_scene:
+        note = "all tasks fail alike, so the job has failed"
+    elif verdict.hard:
+        note = "the task has failed and is not tried again; the job goes on"
+    else:
+        tries = "once more" if verdict.tries_left == 1 else f"{verdict.tries_left} more times"
+        note = f"the task may be tried {tries}"
+    if verdict.block:
+        note += f"; this machine gets no more “{task.type}” tasks of this job"
+    return f"{stamp} {note}\n"

@@ -1,0 +1,555 @@
+"""The scheduler's index: finds the next ready task without a database read per request.
+
+For each job and task type it holds a window of the first ready tasks, filled from the database a
+thousand at a time and updated by events. So it starts at once, and stays small with a million
+tasks. A task taken from here is verified when it is assigned; if that fails, use `put_back`.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Collection, Container, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from flamenco_p2p.farm.events import (
+    Event,
+    JobChanged,
+    JobRemoved,
+    SettingsChanged,
+    TaskChanged,
+    TasksReady,
+)
+from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.manager.queue.fair_queue import FairQueue
+from flamenco_p2p.manager.work.images import ImageRanges, WholeImages
+from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.jobs.approval import PendingPause
+from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable
+from flamenco_p2p.rules.queue.waiting import FrameGate
+from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
+from flamenco_p2p.store.reads.history import QueueReads
+
+
+class ReadyTasks:
+    """All schedulable jobs with their ready tasks, in the order in which they get workers.
+
+    `reserved`: tasks that nobody gets, even if their job is read anew, as after a pause. Only
+    `Reservations` changes it.
+    """
+
+    def __init__(
+        self,
+        reads: FarmReads,
+        capable_workers: CapableWorkers,
+        image_ranges: ImageRanges,
+        whole_images: WholeImages,
+        fair_queue: FairQueue,
+        frame_links: FrameLinks,
+    ) -> None:
+        self._frame_links = frame_links
+        self._fair_queue = fair_queue
+        self._image_ranges = image_ranges
+        self._whole_images = whole_images
+        self._reads = reads
+        self._capable_workers = capable_workers
+        self._queues: dict[JobId, Queue] = {}
+        self.held_back: frozenset[JobId] = frozenset()
+        self.reserved: dict[TaskKey, Candidate] = {}
+
+    def load(self, jobs: Sequence[Job]) -> None:
+        """Start over with these jobs."""
+        self._queues.clear()
+        self._fair_queue.give_up_all()
+        self._frame_links.reset()
+        for job in jobs:
+            self._update_job(job)
+
+    def hold_back(self, jobs: Iterable[JobId]) -> None:
+        """Give out no tasks of these jobs until the next call."""
+        self.held_back = frozenset(jobs)
+
+    async def take(self, worker: Worker) -> Candidate | None:
+        """Take out the next task for this worker.
+
+        Those that it has failed come last within their job, and only if nobody else can try them.
+        """
+        failed = self._capable_workers.failed_jobs(worker.id)
+        queues: Iterable[Queue] = self._queues_for(worker)
+        if failed:
+            queues = sorted(queues, key=lambda one: one.job.id in failed)
+        for queue in queues:
+            if not self._image_ranges.would_save_time(worker.id, queue.job):
+                continue
+            if (queue.gates or queue.job.conditions.after) and not await self._update_gates(queue):
+                continue
+            types = [
+                one
+                for one in allowed_task_types(queue.job, worker)
+                if not await self._capable_workers.must_leave(worker.id, queue.job, one)
+            ]
+            chosen = await self._repeated(queue, worker, types) if queue.repeats_first else None
+            chosen = chosen or await queue.take(self._reads, worker.id, types)
+            chosen = chosen or await self._repeated(queue, worker, types)
+            if chosen is not None and not await self._leaves_to_others(worker.id, queue, chosen):
+                self._fair_queue.choose(worker.id, chosen.task, queue.job)
+                return chosen
+        return None
+
+    async def _leaves_to_others(self, worker: WorkerId, queue: Queue, chosen: Candidate) -> bool:
+        """Return whether a faster machine should get a task, which is then put back."""
+        is_left = True  # also if the request ends meanwhile
+        try:
+            is_left = await self._whole_images.waits_for_faster(worker, queue.job, chosen.task)
+        finally:
+            if is_left:
+                queue.window(chosen.type).add(chosen.position)
+        return is_left
+
+    async def _update_gates(self, queue: Queue) -> bool:
+        """Return False if the jobs have just changed; waiting workers are woken then."""
+        if (gates := await self._frame_links.gates(queue.job)) is None:
+            return False
+        if gates != queue.gates:
+            queue.gates = gates
+            queue.try_gates_again(None)
+        return True
+
+    def queue_of(self, job: JobId) -> Queue | None:
+        """Return the ready tasks of a job; None if it gets no workers."""
+        return self._queues.get(job)
+
+    async def _repeated(
+        self, queue: Queue, worker: Worker, types: Collection[str]
+    ) -> Candidate | None:
+        """Take out a task that this worker has failed and may try again."""
+        for one in queue.failed_by(worker.id, types):
+            found = await self._reads.task(one.task)
+            if (
+                found is not None
+                and await self._capable_workers.may_repeat(worker.id, *found)
+                and queue.window(one.type).remove(one.position)
+            ):
+                return one._replace(again=True)
+        return None
+
+    def upcoming(self, worker: Worker) -> Iterator[Job]:
+        """Yield the jobs of which a worker may get tasks, the next one first."""
+        for queue in self._queues_for(worker):
+            yield queue.job
+
+    def _queues_for(self, worker: Worker) -> Iterator[Queue]:
+        for entry in self._fair_queue.jobs_for(worker.id):
+            queue = self._queues.get(entry.id)
+            if queue is None or queue.job.tally.ready == 0 or entry.id in self.held_back:
+                continue
+            job = queue.job
+            if allowed_task_types(job, worker) and self._capable_workers.takes(worker, job):
+                yield queue
+
+    def put_back(self, chosen: Candidate) -> None:
+        """Return a task that was taken out but not assigned."""
+        self.drop(chosen)
+        if (queue := self._queues.get(chosen.job)) is not None:
+            queue.window(chosen.type).add(chosen.position)
+
+    def drop(self, chosen: Candidate) -> None:
+        """Note that the worker does not get a task that was taken out for it."""
+        self._fair_queue.give_up(chosen.task)
+
+    # --- events
+
+    def on_event(
+        self, event: JobChanged | JobRemoved | TaskChanged | TasksReady | SettingsChanged
+    ) -> None:
+        """Update from an event."""
+        self._open_gates(event)
+        match event:
+            case JobChanged(job=job, refresh_tasks=refresh):
+                self._update_job(job)
+                if refresh and (queue := self._queues.get(job.id)) is not None:
+                    queue.clear_exclusions()
+            case JobRemoved(job=job_id):
+                self._queues.pop(job_id, None)
+            case TaskChanged(key=key, status=status):
+                if (queue := self._queues.get(key.job)) is not None:
+                    queue.update_task(key.no, status)
+            case TasksReady(job=job_id, tasks=tasks) if job_id in self._queues:
+                for task_type, priority, no in tasks:
+                    self._queues[job_id].add_ready(task_type, (-priority, no))
+            case SettingsChanged():  # variables may have other values
+                for queue in self._queues.values():
+                    queue.clear_exclusions()
+            case _:
+                pass
+
+    def _open_gates(self, event: Event) -> None:
+        for waiting, numbers in self._frame_links.on_event(event):
+            if (queue := self._queues.get(waiting)) is not None:
+                queue.try_gates_again(numbers)
+
+    def _update_job(self, job: Job) -> None:
+        queue = self._queues.get(job.id)
+        if not is_schedulable(job):
+            self._queues.pop(job.id, None)
+        elif queue is None or _begins_anew(queue.job, job):
+            self._queues[job.id] = Queue(job, self.reserved)
+        else:
+            queue.job = job
+
+
+def _begins_anew(before: Job, job: Job) -> bool:
+    """Return whether another Blender renders the finished tasks again; no event names them."""
+    return job.spec.blender != before.spec.blender and job.tally.done < before.tally.done
+
+
+# --- The first ready tasks of one job, and which workers cannot have them.
+
+WINDOW = 1000
+MOST_REPEATED = 10
+"""So many tasks that a worker has failed are looked at when it asks for one."""
+
+QueuePosition = tuple[int, int]  # (-priority, number): the smallest is given out first
+
+
+class Window:
+    """The next ready tasks of one type in one job."""
+
+    def __init__(self) -> None:
+        self._heap: list[QueuePosition] = []
+        self._members: set[int] = set()
+        self._loaded_to: QueuePosition | None = None
+        self._arrived_during_refill: list[QueuePosition] | None = None
+        self.is_complete = False
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether no task is loaded."""
+        return not self._heap
+
+    def reaches(self, position: QueuePosition) -> bool:
+        """Return whether the tasks up to a position have been loaded."""
+        return self.is_complete or (self._loaded_to is not None and position <= self._loaded_to)
+
+    def push(self, position: QueuePosition) -> None:
+        """Add a task if its position lies within the window."""
+        if self._arrived_during_refill is not None:
+            # The refill decides how far the window reaches.
+            self._arrived_during_refill.append(position)
+        elif self.reaches(position):
+            self.add(position)
+
+    def add(self, position: QueuePosition) -> None:
+        """Add a task."""
+        if position[1] not in self._members:
+            self._members.add(position[1])
+            heapq.heappush(self._heap, position)
+
+    def pop(self) -> QueuePosition | None:
+        """Remove and return the first task."""
+        if not self._heap:
+            return None
+        position = heapq.heappop(self._heap)
+        self._members.discard(position[1])
+        return position
+
+    def remove(self, position: QueuePosition) -> bool:
+        """Remove a task; return whether it was here."""
+        if position[1] not in self._members:
+            return False
+        self._members.discard(position[1])
+        self._heap.remove(position)
+        heapq.heapify(self._heap)
+        return True
+
+    def last(self, without: Container[int]) -> QueuePosition | None:
+        """Return the last task that is loaded, except for some."""
+        return max((one for one in self._heap if one[1] not in without), default=None)
+
+    async def refill(self, reads: FarmReads, job: JobId, task_type: str) -> None:
+        """Load the next page of tasks."""
+        last = self._loaded_to
+        after = None if last is None else (-last[0], last[1])
+        self._arrived_during_refill = []
+        try:
+            page = await reads.ready_tasks(job, task_type, after, WINDOW)
+            for priority, no in page:
+                self.add((-priority, no))
+            if len(page) < WINDOW:
+                self.is_complete = True
+            else:
+                priority, no = page[-1]
+                self._loaded_to = (-priority, no)
+        finally:
+            arrived, self._arrived_during_refill = self._arrived_during_refill, None
+            for position in arrived:
+                self.push(position)
+
+
+class Candidate(NamedTuple):
+    """A task that was taken out of the index, and its position there.
+
+    `again`: the worker has failed it before.
+    """
+
+    job: JobId
+    type: str
+    position: QueuePosition
+    again: bool = False
+
+    @property
+    def task(self) -> TaskKey:
+        """Return the task."""
+        return TaskKey(self.job, self.position[1])
+
+
+class Queue:
+    """The ready tasks of one job, and which workers cannot have them."""
+
+    def __init__(self, job: Job, reserved: Container[TaskKey]) -> None:
+        self.job = job
+        self._reserved = reserved
+        self._windows: dict[str, Window] = {}
+        self._failed: dict[WorkerId, dict[int, Candidate]] = {}
+        self._blocked: set[tuple[str, WorkerId]] = set()
+        self._doubted: dict[str, Collection[int]] = {}
+        self._unfit: dict[WorkerId, set[int]] = {}
+        self._unfit_types: set[tuple[str, WorkerId]] = set()
+        self.fitting_types: set[tuple[str, str]] = set()  # and systems on which a task can run
+        self.gates: Sequence[FrameGate] = ()
+        self._gated: dict[int, tuple[str, QueuePosition]] = {}  # wait for other jobs or approval
+        self._pause: PendingPause | None = None
+        self._may_pause = True
+
+    def window(self, task_type: str) -> Window:
+        """Return the window of a type."""
+        if (window := self._windows.get(task_type)) is None:
+            window = self._windows[task_type] = Window()
+        return window
+
+    def exclude(self, task: Candidate, worker: WorkerId, why: RejectionReason) -> None:
+        """Note that a worker cannot have a task, or any task of its type."""
+        if why is RejectionReason.FAILED:
+            self._failed.setdefault(worker, {})[task.position[1]] = task
+        else:
+            self._blocked.add((task.type, worker))
+
+    def pass_over(self, task: Candidate, worker: WorkerId, *, whole_type: bool) -> None:
+        """Note that a worker cannot run a task, or any ready one of its type."""
+        if whole_type:
+            self._unfit_types.add((task.type, worker))
+        else:
+            self._unfit.setdefault(worker, set()).add(task.position[1])
+
+    def add_ready(self, task_type: str, position: QueuePosition) -> None:
+        """Note that a task is ready."""
+        self.clear_exclusions(position[1])
+        self._unfit_types = {one for one in self._unfit_types if one[0] != task_type}
+        self.window(task_type).push(position)
+
+    def clear_exclusions(self, no: int | None = None) -> None:
+        """Let all workers have a task again, or all tasks: something has changed."""
+        if no is None:
+            self._failed.clear()
+            self._blocked.clear()
+            self._unfit.clear()
+            self._unfit_types.clear()
+            self.fitting_types.clear()
+        else:
+            for tasks in self._failed.values():
+                tasks.pop(no, None)
+
+    def failed_by(self, worker: WorkerId, types: Collection[str]) -> list[Candidate]:
+        """Return the first ready tasks that a worker has failed."""
+        tasks = (one for one in self._failed.get(worker, {}).values() if one.type in types)
+        return heapq.nsmallest(MOST_REPEATED, tasks, key=lambda one: one.position)
+
+    # --- frames of other jobs, and approval
+
+    async def pending_pause(self, reads: FarmReads) -> PendingPause | None:
+        """Read anew which pause holds the later tasks, until there is none."""
+        if self._may_pause:
+            pause = await reads.pending_pause(self.job.id)
+            if self._pause and (pause is None or pause.no != self._pause.no):
+                self.try_gates_again(None)
+            self._may_pause = pause is not None
+            self._pause = pause if pause and pause.holds(self.job) else None
+        return self._pause
+
+    def _has_loaded_all(self, window: Window) -> bool:
+        """Return whether further pages have no task that may start."""
+        if self._pause is None:
+            return window.is_complete
+        return all(window.reaches((-one.priority, one.no)) for one in self._pause.tasks)
+
+    def _pop(self, task_type: str) -> QueuePosition | None:
+        """Take out the first loaded task that passes the gates; put those before it aside."""
+        window = self.window(task_type)
+        while (position := window.pop()) is not None:
+            if not self._passes(position):
+                self._gated[position[1]] = task_type, position
+            elif TaskKey(self.job.id, position[1]) not in self._reserved:
+                return position
+        return None
+
+    def _passes(self, position: QueuePosition) -> bool:
+        if self._pause and position[1] > self._pause.no:
+            return False
+        return not self.gates or all(gate.allows(position[1]) for gate in self.gates)
+
+    def try_gates_again(self, numbers: Iterable[int] | None) -> None:
+        """Bring tasks back that were put aside; None: all of them."""
+        for no in list(self._gated) if numbers is None else numbers:
+            if (gated := self._gated.pop(no, None)) is not None:
+                self.window(gated[0]).add(gated[1])
+
+    # --- doubts about the whole job
+
+    @property
+    def repeats_first(self) -> bool:
+        """Whether a worker tries first what it has failed."""
+        return any(self._doubted.values())
+
+    def doubt(self, task_type: str, unconfirmed: Collection[int]) -> None:
+        """Find out soon whether the job can be rendered at all: none of its tasks was completed.
+
+        `unconfirmed`: failed tasks of which one should fail again before that is likely. They are
+        given out first, then the last task of their type.
+        """
+        self._doubted[task_type] = unconfirmed
+
+    def update_task(self, no: int, status: TaskStatus) -> None:
+        """Note that a task has another status."""
+        if status not in (TaskStatus.SOFT_FAILED, TaskStatus.ACTIVE):
+            self.clear_exclusions(no)
+        if status is TaskStatus.COMPLETED:
+            self._doubted.clear()
+
+    async def take(
+        self, reads: FarmReads, worker: WorkerId, types: Sequence[str]
+    ) -> Candidate | None:
+        """Take out the first task that this worker can have."""
+        await self.pending_pause(reads)
+        firsts: list[tuple[QueuePosition, str]] = []
+        try:
+            for task_type in types:
+                if (task_type, worker) not in self._blocked | self._unfit_types:
+                    position = await self._next_position(reads, worker, task_type)
+                    if position is not None:
+                        firsts.append((position, task_type))
+            if not firsts:
+                return None
+            position, task_type = firsts.pop(firsts.index(min(firsts)))
+            return Candidate(self.job.id, task_type, position)
+        finally:
+            for position, task_type in firsts:
+                self.window(task_type).add(position)
+
+    async def take_following(self, reads: FarmReads, task_type: str, most: int) -> list[Candidate]:
+        """Take out the first tasks of a type, unless the job is doubted or not approved yet."""
+        await self.pending_pause(reads)
+        if self._may_pause:  # a batch would hurry past the approval
+            return []
+        window, taken = self.window(task_type), list[Candidate]()
+        if window.is_empty and not window.is_complete:
+            await window.refill(reads, self.job.id, task_type)
+        while not self._doubted and len(taken) < most and (position := self._pop(task_type)):
+            taken.append(Candidate(self.job.id, task_type, position))
+        return taken
+
+    async def _next_position(
+        self, reads: FarmReads, worker: WorkerId, task_type: str
+    ) -> QueuePosition | None:
+        window, barred = self.window(task_type), {*self._failed.get(worker, ())}
+        barred |= self._unfit.get(worker, set())
+        excluded: list[QueuePosition] = []
+        try:
+            while True:
+                position = self._pop(task_type)
+                if position is None:
+                    if self._has_loaded_all(window):
+                        return None
+                    await window.refill(reads, self.job.id, task_type)
+                elif position[1] in barred:
+                    excluded.append(position)
+                elif position[1] in self._doubted.get(task_type, (position[1],)):
+                    return position
+                else:
+                    window.add(position)
+                    last = window.last(without=barred) or position
+                    last = last if self._passes(last) else position
+                    window.remove(last)
+                    return last
+        finally:
+            for position in excluded:
+                window.add(position)
+
+
+# --- Keeps the gates of jobs that follow others frame by frame; see `rules/queue/waiting`.
+
+Freed = tuple[JobId, Sequence[int] | None]
+"""Tasks of a job that may be free now; None: any of them."""
+
+
+class FrameLinks(ManagerPart):
+    """The gates, read when a worker first asks for a task of their job."""
+
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
+        self._gates: dict[JobId, dict[JobId, FrameGate]] = {}  # by the awaited job, and the other
+        self._missed: list[Event] | None = None  # while a gate is read
+
+    def reset(self) -> None:
+        """Forget all gates."""
+        self._gates.clear()
+
+    async def gates(self, job: Job) -> list[FrameGate] | None:
+        """Return the gates that a job's tasks must pass; None: ask again. One call at a time."""
+        links = self._live_state.waiting_jobs.open_links(job)
+        for link in links:
+            if job.id not in self._gates.get(link.job, ()):
+                await self._read(job.id, link.job)
+        gates = [self._gates.get(link.job, {}).get(job.id) for link in links]
+        return None if None in gates else [gate for gate in gates if gate is not None]
+
+    async def _read(self, job: JobId, awaited: JobId) -> None:
+        missed = self._missed = []
+        try:
+            gate = await QueueReads(self._reads).frame_gate(job, awaited)
+        finally:
+            self._missed = None
+        self._gates.setdefault(awaited, {})[job] = gate
+        for event in missed:
+            self.on_event(event)
+
+    def on_event(self, event: Event) -> list[Freed]:
+        """Update from an event; return which tasks it may have freed."""
+        if self._missed is not None:
+            self._missed.append(event)
+        if not self._gates:
+            return []
+        freed: list[Freed] = []
+        match event:
+            case TaskChanged(key=key, status=status) if key.job in self._gates:
+                for job, gate in self._gates[key.job].items():
+                    if tasks := gate.update(key.no, is_done=status is TaskStatus.COMPLETED):
+                        freed.append((job, tasks))
+            case JobChanged(job=job) if event.refresh_tasks or job.tally.done == job.tally.total:
+                freed = self._forget(job.id)
+            case JobRemoved(job=job_id):
+                freed = self._forget(job_id)
+            case _:
+                pass
+        if freed:
+            self._wake_ups.wake(WORK_AVAILABLE)
+        return freed
+
+    def _forget(self, job: JobId) -> list[Freed]:
+        """Forget the gates before and behind a job, whose tasks or links may be others now."""
+        opened = [*self._gates.pop(job, ())]
+        opened += [job for gates in self._gates.values() if gates.pop(job, None) is not None]
+        return [(one, None) for one in opened]

@@ -1,0 +1,393 @@
+"""Lets a second worker render a frame that is doubtful, or that takes far too long elsewhere.
+
+The farm's data knows nothing of a second attempt before its result is used, so it can end at any
+time without a trace. Only jobs whose files are copied get one: there, each worker has its own
+folders. A manager that takes over begins anew.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import Counter
+from typing import Final
+
+from msgspec import Struct, field
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
+from flamenco_p2p.farm.files import OutputFile
+from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.job_decisions import UseSecondAttempt
+from flamenco_p2p.farm.jobs import Assignment, Job, Task
+from flamenco_p2p.farm.levels import SECOND_ATTEMPTS
+from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
+from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.files.artifacts.thumbnails import Thumbnails, read_look
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
+from flamenco_p2p.manager.work.frame_checks import FrameChecks
+from flamenco_p2p.manager.work.holds import Reservations
+from flamenco_p2p.manager.work.updates import TaskUpdate, assignment_note
+from flamenco_p2p.manager.workers.availability import CapableWorkers, WorkerAvailability
+from flamenco_p2p.rules.frames.batches import LONGEST_BATCH_S
+from flamenco_p2p.rules.frames.frame_faults import (
+    BAD_FRAMES,
+    FALSE_ALARMS,
+    FALSE_ALARMS_WHILE_IDLE,
+    Choice,
+    choose_picture,
+    is_slow,
+)
+from flamenco_p2p.rules.jobs.estimates import MIN_SUSPICIOUS_MS, suspicious_reason, usual_step_ms
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, can_render, is_schedulable
+
+log = logging.getLogger(__name__)
+
+PICTURE_TIMEOUT_MS: Final = 20_000
+"""Thumbnails are uploaded beside the next frame, so some arrive after their task's end."""
+
+DECISION_TIMEOUT_MS: Final = 30_000
+"""So long a decision may wait for more frames to compare with."""
+
+
+_ENDED: Final = (TaskStatus.COMPLETED, TaskStatus.FAILED, TaskStatus.CANCELED)
+
+Frames = tuple[int, ...]
+
+
+class SecondAttempt(Struct):
+    """A second attempt at a task. `first`: the worker of the first one.
+
+    `frames`: the doubtful ones; none: the first attempt is slow. `pictures`: thumbnails that belong
+    to no result yet. `ended_ms`, `report`: when it had rendered everything, and what it said then.
+    `last_progress_ms`: see `TaskUpdate.shows_progress`.
+    """
+
+    task: TaskKey
+    attempt: AttemptId
+    worker: WorkerId
+    first: WorkerId | None
+    epoch: int
+    frames: Frames
+    started_ms: int
+    last_progress_ms: int
+    steps_done: int = 0
+    files: list[OutputFile] = field(default_factory=list)
+    pictures: dict[int, bytes] = field(default_factory=dict)
+    report: TaskUpdate = TaskUpdate()
+    ended_ms: int | None = None
+
+
+class SecondAttempts(ManagerPart):
+    """Begins, follows and judges second attempts."""
+
+    def __init__(
+        self,
+        context: ManagerContext,
+        frame_checks: FrameChecks,
+        thumbnails: Thumbnails,
+        capable_workers: CapableWorkers,
+        worker_availability: WorkerAvailability,
+        reservations: Reservations,
+    ) -> None:
+        super().__init__(context)
+        self._reservations = reservations
+        self._frame_checks = frame_checks
+        self._thumbnails = thumbnails
+        self._capable_workers = capable_workers
+        self._worker_availability = worker_availability
+        self._running: dict[WorkerId, SecondAttempt] = {}
+        self._rendered: list[SecondAttempt] = []
+        self._judging = asyncio.Lock()
+        self._slow: list[Lease] = []
+        self._beside: set[AttemptId] = set()  # slow attempts that have had a second one
+        self._bad_frames: Counter[tuple[JobId, WorkerId | None]] = Counter()
+        self._false_alarms: Counter[JobId] = Counter()
+
+    def reset(self) -> None:
+        """Forget everything, as this node begins to manage the farm."""
+        for worker in list(self._running):
+            self._end(worker)
+        self._rendered.clear()
+        self._bad_frames.clear()
+        self._false_alarms.clear()
+
+    # --- for workers
+
+    async def next_task(self, worker: Worker, *, is_idle: bool) -> Assignment | None:
+        """Begin a second attempt with a worker, if one is wanted; see `find`."""
+        self._end(worker.id)  # it has forgotten its last one
+        if (found := await self.find(worker, is_idle=is_idle)) is None:
+            return None
+        task, job, frames = found
+        if not frames and task.attempt is not None:
+            self._beside.add(task.attempt)
+        attempt, now_ms = clock.fresh_attempt_id(), clock.now_ms()
+        self._running[worker.id] = SecondAttempt(
+            task.key, attempt, worker.id, task.worker, task.epoch, frames, now_ms, now_ms
+        )
+        self._worker_availability.set_second_attempt(worker.id, task.key)
+        self._logs.append_buffered(task.key, assignment_note(worker.name, attempt))
+        return Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames)
+
+    def _end(self, worker: WorkerId) -> None:
+        if self._running.pop(worker, None) is not None:
+            self._worker_availability.set_second_attempt(worker, None)
+
+    async def find(self, worker: Worker, *, is_idle: bool) -> tuple[Task, Job, Frames] | None:
+        """Return a task that a worker should render again, and its doubtful frames.
+
+        Doubtful frames come before new ones, as their machine may go on making bad ones. But once
+        several frames of a job were doubted without reason, only an idle worker gets more of them,
+        and after many, nobody.
+        """
+        wanted = self._wanted(worker.id, is_idle=is_idle)
+        if not wanted or await self._reads.level() < SECOND_ATTEMPTS:
+            return None
+        unsuitable: set[JobId] = set()  # a job may have thousands of doubtful frames
+        for key, frames in wanted:
+            details = None if key.job in unsuitable else await self._reads.task(key)
+            if details is None:
+                continue
+            task, job, _ = details
+            if not await self._can_render(worker, task, job):
+                unsuitable.add(job.id)
+                continue
+            is_open = task.state is TaskState.DONE if frames else task.attempt is not None
+            if is_open and task.worker != worker.id and key not in self._tasks():
+                return task, job, frames
+        return None
+
+    def _wanted(self, worker: WorkerId | None, *, is_idle: bool) -> list[tuple[TaskKey, Frames]]:
+        """Return the tasks of other workers that need a second attempt, and the doubtful frames."""
+        wanted: dict[TaskKey, Frames] = {}
+        for key, frame, seen in self._frame_checks.doubtful():
+            if seen.worker is None and key.job not in self._live_state.jobs:
+                continue  # somebody has only looked at an old job
+            is_bad = self._bad_frames[key.job, seen.worker] >= BAD_FRAMES
+            patience = FALSE_ALARMS_WHILE_IDLE if is_idle else FALSE_ALARMS
+            is_worthwhile = is_bad or self._false_alarms[key.job] < patience
+            if is_worthwhile and worker != seen.worker:
+                wanted[key] = (*wanted.get(key, ()), frame)
+        if is_idle:
+            wanted |= {one.task: () for one in self._slow if one.attempt not in self._beside}
+        taken = self._tasks()
+        return [(key, frames) for key, frames in wanted.items() if key not in taken]
+
+    def _tasks(self) -> set[TaskKey]:
+        return {second.task for second in (*self._running.values(), *self._rendered)}
+
+    async def _can_render(self, worker: Worker, task: Task, job: Job) -> bool:
+        return (
+            job.spec.checkout is not None
+            and not job.conditions.is_limited  # a second attempt has no seat
+            and (is_schedulable(job) or job.status is JobStatus.COMPLETED)
+            and task.type == BLENDER_TASK_TYPE
+            and can_render(job, worker)
+            and self._capable_workers.takes(worker, job)
+            and (worker.id, task.type) not in await self._reads.blocked_workers(job.id)
+        )
+
+    def is_wanted(self, worker: WorkerId, task: TaskKey) -> bool:
+        """Return whether a worker should go on with a second attempt."""
+        second = self._running.get(worker)
+        return second is not None and second.task == task
+
+    async def report(self, worker: WorkerId, task: TaskKey, update: TaskUpdate) -> bool:
+        """Handle a worker's report; return False if it is not about a second attempt."""
+        second = self._running.get(worker)
+        if second is None or second.task != task or update.attempt not in (None, second.attempt):
+            return False
+        now_ms = clock.now_ms()
+        self._live_state.mark_seen(worker, now_ms)
+        if update.shows_progress(second.steps_done):
+            second.last_progress_ms = now_ms
+            second.steps_done = update.steps_done or second.steps_done
+        if update.log:
+            await self._logs.append(task, update.log, skip_duplicate=update.redelivered)
+        second.files += update.files
+        if update.status is TaskStatus.COMPLETED:
+            self._end(worker)
+            second.report, second.ended_ms = update, clock.now_ms()
+            if second.frames:
+                self._rendered.append(second)
+                await self._judge_rendered(clock.now_ms())
+            else:
+                await self._use(second, "Another machine was faster")
+        elif update.status not in (None, TaskStatus.ACTIVE):
+            await self._give_up(second)
+        return True
+
+    async def _give_up(self, second: SecondAttempt) -> None:
+        """Forget an attempt without a result. Its frames stay doubtful, but are not tried again."""
+        self._end(second.worker)
+        faults = await self._frame_checks.faults(second.task.job) if second.frames else {}
+        for frame in second.frames:
+            self._frame_checks.accept(second.task.job, frame, faults.get(frame, ""))
+
+    async def keep_picture(
+        self, worker: WorkerId, task: TaskKey, frame: int, thumbnail: bytes
+    ) -> bool:
+        """Keep a thumbnail until the attempt is judged; False: it belongs to no second attempt."""
+        for second in (*self._running.values(), *self._rendered):
+            if second.worker == worker and second.task == task:
+                second.pictures[frame] = thumbnail
+                await self._judge_rendered(clock.now_ms())
+                return True
+        return False
+
+    # --- judgement
+
+    async def _judge_rendered(self, now_ms: int) -> None:
+        async with self._judging:
+            for second in list(self._rendered):
+                is_late = now_ms - (second.ended_ms or now_ms) > PICTURE_TIMEOUT_MS
+                is_complete = second.pictures.keys() >= set(second.frames)
+                if (is_late or is_complete) and await self._judge(second, now_ms):
+                    self._rendered = [one for one in self._rendered if one is not second]
+
+    async def _judge(self, second: SecondAttempt, now_ms: int) -> bool:
+        """Compare the pictures of both workers, and use those of the second one if it is right.
+
+        Returns False if more frames are needed to know.
+        """
+        job, key = second.task.job, (second.task.job, second.first)
+        choices = {frame: self._choose(second, frame) for frame in second.frames}
+        unknown = [frame for frame, choice in choices.items() if choice is Choice.UNKNOWN]
+        if unknown and self._bad_frames[key] >= BAD_FRAMES:
+            choices |= dict.fromkeys(unknown, Choice.SECOND)
+        wrong = [frame for frame, choice in choices.items() if choice is Choice.SECOND]
+        if wrong:
+            faults = await self._frame_checks.faults(job)
+            why = ". ".join(f"Frame {one} was {faults.get(one, 'wrong')}" for one in wrong)
+            self._bad_frames[key] += len(wrong)
+            if self._bad_frames[key] >= BAD_FRAMES and second.first is not None:
+                self._frame_checks.distrust(job, second.first)
+            await self._use(second, why)
+            return True
+        if unknown and now_ms - (second.ended_ms or now_ms) < DECISION_TIMEOUT_MS:
+            return False
+        self._false_alarms[job] += len(second.frames) - len(unknown)
+        for frame in second.frames:
+            self._frame_checks.accept(
+                job, frame, self._difference(second) if frame in unknown else ""
+            )
+        return True
+
+    def _difference(self, second: SecondAttempt) -> str:
+        workers = self._live_state.workers
+        names = [workers[one].name for one in (second.first, second.worker) if one in workers]
+        return f"rendered differently by {' and '.join(names)}"
+
+    def _choose(self, second: SecondAttempt, frame: int) -> Choice:
+        job, checks = second.task.job, self._frame_checks
+        before = checks.frame(job, frame)
+        look = read_look(second.pictures.get(frame, b""))
+        if before is None or look is None:
+            return Choice.FIRST
+        first = () if second.first is None else (second.first,)
+        return choose_picture(
+            before.look, look,
+            by_others=checks.neighbours(job, frame, (*first, second.worker), others=True),
+            by_first=checks.neighbours(job, frame, first),
+            by_second=checks.neighbours(job, frame, {second.worker}),
+        )  # fmt: skip
+
+    async def _use(self, second: SecondAttempt, why: str) -> None:
+        """Let the farm use the result. It is no longer wanted if the task has ended meanwhile."""
+        job = await self._reads.job(second.task.job)
+        if job is None:
+            return
+        is_bad = self._bad_frames[second.task.job, second.first] >= BAD_FRAMES
+        try:
+            await self._proposer.propose(
+                UseSecondAttempt(
+                    job=second.task.job, task=second.task.no, worker=second.worker,
+                    attempt=second.attempt, started_ms=second.started_ms,
+                    epoch=job.epoch + 1 if second.frames else second.epoch,
+                    files=tuple(second.files), why=why, activity=second.report.message,
+                    completion=second.report.completion,
+                    blocked=second.first if second.frames and is_bad else None,
+                )
+            )  # fmt: skip
+        except FarmError as error:
+            log.info("the second attempt at task %s is not used: %s", second.task.no, error)
+            return
+        for frame, thumbnail in second.pictures.items():
+            await self._thumbnails.add(second.task, frame, thumbnail)
+            await self._frame_checks.add(second.task, frame, thumbnail, second.worker)
+
+    # --- housekeeping
+
+    async def check(self, now_ms: int) -> None:
+        """Look for slow tasks while workers are idle, and forget attempts of workers that left."""
+        await self._judge_rendered(now_ms)
+        for worker, second in list(self._running.items()):
+            if not self._live_state.is_awake(worker) or await self._hangs(second, now_ms):
+                await self._give_up(second)
+                self._wake_ups.wake(worker)
+        is_anybody_idle = any(
+            worker not in self._running and not self._live_state.leases_of(worker)
+            for worker in filter(self._live_state.is_awake, self._live_state.workers)
+        )
+        self._slow = await self._slow_tasks(now_ms) if is_anybody_idle else []
+        self._beside &= {lease.attempt for lease in self._live_state.leases.values()}
+        if is_anybody_idle and self._wanted(None, is_idle=True):
+            self._wake_ups.wake(WORK_AVAILABLE)
+
+    async def _hangs(self, second: SecondAttempt, now_ms: int) -> bool:
+        """Return whether an attempt looks stuck. Nobody needs it as much as its worker's time."""
+        silent_ms, ran_ms = now_ms - second.last_progress_ms, now_ms - second.started_ms
+        job = await self._reads.job(second.task.job) if silent_ms >= MIN_SUSPICIOUS_MS else None
+        if job is None:
+            return False
+        usual_ms = usual_step_ms(await self._history.task_durations(job, BLENDER_TASK_TYPE))
+        why = suspicious_reason(
+            silent_ms=silent_ms, ran_ms=ran_ms, steps_done=second.steps_done, usual_ms=usual_ms
+        )
+        return bool(why)
+
+    async def _slow_tasks(self, now_ms: int) -> list[Lease]:
+        usual: dict[JobId, int] = {}
+        slow = []
+        for lease in list(self._live_state.leases.values()):
+            job = self._live_state.jobs.get(lease.task.job)
+            if job is None or job.spec.checkout is None or lease.held_since_ms is not None:
+                continue
+            if job.id not in usual:
+                durations = await self._history.task_durations(job, BLENDER_TASK_TYPE)
+                usual[job.id] = usual_step_ms(durations)
+            # A batch reports its frames at its end, so it looks slow until then.
+            is_batch = self._reservations.begins_batch(lease.task)
+            if not is_slow(
+                ran_ms=now_ms - lease.started_ms - is_batch * round(1000 * LONGEST_BATCH_S),
+                steps_done=lease.steps_done,
+                steps_total=lease.steps_total,
+                usual_ms=usual[job.id],
+            ):
+                continue
+            if is_batch:  # its other frames come before a second attempt
+                self._reservations.release_batch(lease.task)
+            else:
+                slow.append(lease)
+        return slow
+
+    def on_event(self, event: TaskChanged | JobChanged | JobRemoved) -> None:
+        """Update from an event: end attempts of canceled jobs, and at tasks that have ended."""
+        for worker, second in list(self._running.items()):
+            match event:
+                case TaskChanged(key=key, status=status):
+                    is_over = key == second.task and not second.frames and status in _ENDED
+                case JobChanged(job=job):
+                    is_over = job.id == second.task.job and _is_given_up(job)
+                case _:
+                    is_over = event.job == second.task.job
+            if is_over:
+                self._end(worker)
+                self._wake_ups.wake(worker)
+
+
+def _is_given_up(job: Job) -> bool:
+    return job.is_deleted or job.status in (JobStatus.CANCELED, JobStatus.FAILED)

@@ -1,0 +1,210 @@
+"""End attempts that are silent, too long or stalled, or whose machine is in use or gone.
+
+Also lists the running tasks, with those first that look stuck.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+
+from flamenco_p2p.farm.cluster import Contact
+from flamenco_p2p.farm.errors import FarmError, Unknown
+from flamenco_p2p.farm.ids import WorkerId, format_id, format_task_id
+from flamenco_p2p.farm.job_decisions import HandBackTasks
+from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.live_state import Lease
+from flamenco_p2p.manager.work.failures import Failures
+from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.jobs.estimates import (
+    MIN_STALLED_MS,
+    MIN_SUSPICIOUS_MS,
+    run_time_limit,
+    silence_timeout,
+    stalled_reason,
+    suspicious_reason,
+    usual_step_ms,
+)
+from flamenco_p2p.rules.jobs.scheduling import is_schedulable
+from flamenco_p2p.wire.workers.machines import RunningTask
+
+log = logging.getLogger(__name__)
+
+STALL_CHECK_INTERVAL_MS = 30_000
+
+
+class TaskTimeouts(ManagerPart):
+    """Checks running tasks."""
+
+    def __init__(self, context: ManagerContext, failures: Failures) -> None:
+        super().__init__(context)
+        self._failures = failures
+        self._stalls_checked_ms = 0
+
+    async def check(self, now_ms: int) -> None:
+        """Do one round."""
+        limits = self._settings.now
+        for lease in self._running_leases():
+            silent_ms, ran_ms = now_ms - lease.last_report_ms, now_ms - lease.started_ms
+            if why := (
+                silence_timeout(silent_ms=silent_ms, limit_ms=limits.task_timeout_ms)
+                or run_time_limit(ran_ms=ran_ms, limit_ms=limits.run_limit_ms)
+            ):
+                await self._time_out(lease, why)
+        if limits.freeze_factor and abs(now_ms - self._stalls_checked_ms) > STALL_CHECK_INTERVAL_MS:
+            self._stalls_checked_ms = now_ms
+            await self._end_stalled(now_ms)
+
+    def _running_leases(self) -> list[Lease]:
+        """Return all leases but those whose machine is in use: these tasks wait."""
+        return [one for one in self._live_state.leases.values() if one.held_since_ms is None]
+
+    async def running_tasks(self, now_ms: int) -> list[RunningTask]:
+        """Return the running tasks: first those that look stuck, then by run time."""
+        absent = self._live_state.absent
+        leases = [one for one in self._running_leases() if one.worker not in absent]
+        long_running = [
+            lease.task for lease in leases if now_ms - lease.started_ms >= MIN_SUSPICIOUS_MS
+        ]
+        types = await self._history.task_types(long_running)
+        usual_ms = {
+            (job_id, type_): usual_step_ms(await self._history.task_durations(job, type_))
+            for job_id, type_ in {(task.job, type_) for task, type_ in types.items()}
+            if (job := self._live_state.jobs.get(job_id)) is not None
+        }
+        running = [
+            self._describe(
+                lease, now_ms, usual_ms.get((lease.task.job, types.get(lease.task, "")), 0)
+            )
+            for lease in leases
+        ]
+        return sorted(running, key=lambda one: (not one.stuck, -one.ran_s, one.worker_id))
+
+    def _describe(self, lease: Lease, now_ms: int, usual_ms: int) -> RunningTask:
+        ran_ms = max(0, now_ms - lease.started_ms)
+        silent_ms = max(0, now_ms - lease.last_progress_ms)
+        job = self._live_state.jobs.get(lease.task.job)
+        worker = self._live_state.workers.get(lease.worker)
+        return RunningTask(
+            task_id=format_task_id(lease.task),
+            job_id=format_id(lease.task.job),
+            name=lease.name,
+            job_name="" if job is None else job.spec.name,
+            worker_id=format_id(lease.worker),
+            worker_name="" if worker is None else worker.name,
+            ran_s=ran_ms / 1000,
+            silent_s=silent_ms / 1000,
+            usual_s=usual_ms / 1000,
+            stuck=suspicious_reason(
+                steps_done=lease.steps_done, ran_ms=ran_ms, silent_ms=silent_ms, usual_ms=usual_ms
+            ),
+        )
+
+    async def _end_stalled(self, now_ms: int) -> None:
+        for lease in self._running_leases():
+            if now_ms - lease.last_progress_ms < MIN_STALLED_MS:
+                continue  # it cannot have stalled yet
+            found = await self._reads.task(lease.task)
+            durations = (
+                [] if found is None else await self._history.task_durations(found[1], found[0].type)
+            )
+            why = stalled_reason(
+                silent_ms=now_ms - lease.last_progress_ms,  # it may have progressed meanwhile
+                steps_done=lease.steps_done,
+                steps_total=lease.steps_total,
+                finished_tasks=durations,
+                factor=self._settings.now.freeze_factor,
+            )
+            if why:
+                await self._time_out(lease, why)
+
+    async def _time_out(self, lease: Lease, why: str) -> None:
+        """End an attempt as timed out, unless it has just ended by itself."""
+        try:
+            await self._failures.record(
+                lease.worker, lease.task, lease.attempt, why, timed_out=True
+            )
+        except FarmError as error:
+            log.info("task %s ended by itself meanwhile: %s", format_task_id(lease.task), error)
+
+
+# --- Gives tasks that wait at a machine in use, or whose program has ended, back to the queue.
+# A suspended frame goes on when its machine is free again. Another worker would have to render it
+# from the start. So it waits there for as long as it has been rendered, but not longer: that costs
+# at most twice the time of the better choice, which nobody can know before. It does not wait if the
+# machine's own person has a job for it.
+
+
+class HeldTasks(ManagerPart):
+    """`has_room`: whether a job's limits allow another machine."""
+
+    def __init__(
+        self,
+        context: ManagerContext,
+        capable_workers: CapableWorkers,
+        has_room: Callable[[Job], bool],
+    ) -> None:
+        super().__init__(context)
+        self._capable_workers = capable_workers
+        self._has_room = has_room
+
+    async def check(self, now_ms: int) -> None:
+        """Do one round."""
+        for lease in list(self._live_state.leases.values()):
+            try:
+                activity = await self._why_move(lease, now_ms)
+            except Unknown:  # its job has just been removed
+                continue
+            if activity:
+                await self._proposer.propose(
+                    HandBackTasks(worker=lease.worker, attempt=lease.attempt, activity=activity)
+                )
+
+    async def _why_move(self, lease: Lease, now_ms: int) -> str:
+        absence, held_ms = self._live_state.absent.get(lease.worker), lease.held_since_ms
+        if (
+            absence is not None
+            and absence.contact is Contact.ENDED
+            and await self._has_taker(lease)
+        ):
+            return "Given to another machine, as flamenco-p2p has ended on its own one"
+        if held_ms is None:
+            return ""
+        if now_ms - held_ms >= held_ms - lease.started_ms and await self._has_taker(lease):
+            return "Given to another machine, as its own one is in use"
+        if await self._blocks_own_job(lease):
+            return "Returned, as its machine renders a job of the person who uses it"
+        return ""
+
+    def _free_workers(self) -> set[WorkerId]:
+        state = self._live_state
+        return {one for one in state.workers if state.is_awake(one) and not state.leases_of(one)}
+
+    async def _has_taker(self, lease: Lease) -> bool:
+        free = self._free_workers()
+        return bool(free and free & await self._capable_workers.untried(lease.task, lease.worker))
+
+    async def _blocks_own_job(self, lease: Lease) -> bool:
+        """Return whether the worker would begin a task now for which no other one is free."""
+        state, capable = self._live_state, self._capable_workers
+        worker = state.workers.get(lease.worker)
+        if worker is None or self._settings.now.is_paused:
+            return False
+        for job in list(state.jobs.values()):
+            if job.id != lease.task.job and self._may_grow(job) and capable.takes(worker, job):
+                for task_type in await self._history.ready_types(job.id):
+                    able = await capable.available(job, task_type)
+                    if worker.id in able and not able & self._free_workers():
+                        return True
+        return False
+
+    def _may_grow(self, job: Job) -> bool:
+        waiting = self._live_state.waiting_jobs
+        return (
+            job.tally.ready > 0
+            and is_schedulable(job)
+            and job.id not in waiting.held
+            and not waiting.open_links(job)
+            and self._has_room(job)
+        )

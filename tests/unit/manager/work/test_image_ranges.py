@@ -1,0 +1,61 @@
+"""Machines get neighbouring slices of an image, and those of a lost one go to others."""
+
+from __future__ import annotations
+
+import pytest
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.files import TaskResult
+from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.manager.work import holds, images
+from flamenco_p2p.manager.work.updates import TaskUpdate
+from tests.unit.manager.small_farm import SmallFarm, Task
+from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
+from tests.unit.rules.frames.test_image_slices import SLICES, commands
+
+
+@pytest.fixture
+async def anna(farm: SmallFarm):
+    farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
+    farm.manager.file_availability.check_nodes(clock.steady_s())
+    slices = [Task(commands=commands(at)) for at in range(SLICES)]
+    await farm.job(
+        *slices, Task(after=range(1, SLICES + 1)), checkout=CHECKOUT, type="render-image"
+    )
+    return await farm.worker("anna", node=HOME)
+
+
+async def render(farm: SmallFarm, worker) -> list[int]:
+    """Let a worker complete a range, which makes no file; return its tasks."""
+    task = await farm.manager.dispatch.next_task(worker)
+    others = tuple(
+        TaskResult(task=one.task, attempt=one.attempt, epoch=one.epoch, activity="", files=())
+        for one in task.batch
+    )
+    update = TaskUpdate(status=TaskStatus.COMPLETED, attempt=task.attempt, batch=others)
+    await farm.manager.task_updates.handle(worker, task.task, update)
+    return [task.task.no, *(one.task for one in others)]
+
+
+async def test_ranges_grow_until_each_slice_is_done_once(farm: SmallFarm, anna) -> None:
+    ranges = [await render(farm, anna)]
+    while ranges[-1] != [SLICES + 1]:
+        ranges.append(await render(farm, anna))
+    assert [no for one in ranges for no in one] == [*range(1, SLICES + 2)]
+    assert len(ranges[0]) == 1 < len(ranges[1])
+
+
+async def test_a_returned_range_goes_to_another_machine(farm: SmallFarm, anna, monkeypatch) -> None:
+    monkeypatch.setattr(holds, "REPORT_S", 0)
+    monkeypatch.setattr(images, "PATIENCE_S", 0.01)
+    berta = await farm.worker("berta", node=HOME)
+    await render(farm, anna)
+    lost = await farm.manager.dispatch.next_task(anna)
+    assert lost.batch
+    await farm.manager.task_updates.handle(anna, lost.task, TaskUpdate(status=TaskStatus.QUEUED))
+    done = []
+    while SLICES + 1 not in done:
+        assert await farm.manager.dispatch.next_task(berta, LONG_S) is not None
+        done += await render(farm, berta)
+    assert sorted(done) == [*range(2, SLICES + 2)]

@@ -1,0 +1,147 @@
+"""A frame is compared with and without Persistent Data once, and only where that is worth it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.farm.ids import JobId, WorkerId
+from flamenco_p2p.farm.job_reports import Preparation, SpeedUp
+from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
+from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
+from tests.unit.manager.small_farm import SmallFarm, Task
+from tests.unit.manager.work.test_second_attempts import CHECKOUT, HOME
+
+HEAVY = Preparation(preparing_s=9, frame_s=10)
+
+
+@pytest.fixture
+async def anna(farm: SmallFarm) -> WorkerId:
+    farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
+    farm.manager.file_availability.check_nodes(clock.steady_s())
+    return await farm.worker("anna", node=HOME)
+
+
+async def job_of(farm: SmallFarm, frames: int, **spec: Any) -> JobId:
+    command = b'[{"name":"blender-render","parameters":{"args":["-f","%d"]}}]'
+    tasks = [Task(commands=command % frame) for frame in range(1, frames + 1)]
+    return await farm.job(*tasks, **{"checkout": CHECKOUT} | spec)
+
+
+async def report(farm: SmallFarm, worker: WorkerId, given: Assignment, **fields: Any) -> None:
+    update = TaskUpdate(attempt=given.attempt, **fields)
+    if not farm.manager.comparisons.report(worker, given.task, update):
+        await farm.manager.task_updates.handle(worker, given.task, update)
+
+
+async def next_comparison(
+    farm: SmallFarm, worker: WorkerId, preparation: Preparation | None = HEAVY
+) -> Assignment | None:
+    """Render frames until the worker gets a comparison; None if it gets none."""
+    while isinstance(given := await farm.manager.dispatch.next_task(worker), Assignment):
+        if given.compared_frames:
+            return given
+        await report(farm, worker, given, status=TaskStatus.COMPLETED, preparation=preparation)
+    return None
+
+
+async def offer(farm: SmallFarm, job: JobId) -> SpeedUp | None:
+    [(_, summary)] = farm.manager.live_state.with_summaries([await farm.shown(job)])
+    return summary.speed_up
+
+
+@pytest.mark.parametrize(
+    ("gain", "factor"), [(3.2, 3), (1.54, 1.5), (1.1, None), (0.0, None), (None, None)]
+)
+async def test_a_job_is_compared_once_and_only_a_clear_gain_is_offered(
+    farm: SmallFarm, anna: WorkerId, gain: float | None, factor: float | None
+) -> None:
+    job = await job_of(farm, 50)
+    given = await next_comparison(farm, anna)
+    assert given is not None
+    assert given.compared_frames == (1, 26)
+    await report(farm, anna, given, status=TaskStatus.QUEUED, gain=gain)
+    assert (await farm.shown(job)).tally.done == 6
+    assert await next_comparison(farm, anna) is None
+    found = await offer(farm, job)
+    assert (found and found.factor) == factor
+
+
+@pytest.mark.parametrize(
+    ("preparation", "spec"),
+    [
+        (None, {}),
+        (Preparation(preparing_s=9, frame_s=30), {}),
+        (Preparation(preparing_s=0.9, frame_s=1), {}),
+        (HEAVY, {"checkout": None}),
+        (HEAVY, {"overrides": {OVERRIDE: False}}),
+    ],
+    ids=["not measured", "small share", "few seconds", "shared folder", "switched off"],
+)
+async def test_other_jobs_are_not_compared(
+    farm: SmallFarm, anna: WorkerId, preparation: Preparation | None, spec: dict[str, Any]
+) -> None:
+    job = await job_of(farm, 50, **spec)
+    assert await next_comparison(farm, anna, preparation) is None
+    assert (await farm.shown(job)).status == "completed"
+
+
+async def test_a_short_job_is_compared_after_its_end_until_other_work_comes(
+    farm: SmallFarm, anna: WorkerId
+) -> None:
+    job = await job_of(farm, 10)
+    given = await next_comparison(farm, anna)
+    assert given is not None
+    assert (await farm.shown(job)).status == "completed"
+    assert farm.manager.comparisons.is_wanted(anna, given.task)
+    await farm.job(Task())
+    assert not farm.manager.comparisons.is_wanted(anna, given.task)
+    assert await next_comparison(farm, anna, None) is None
+
+
+async def test_a_worker_that_asked_beside_its_last_frame_compares_when_that_has_ended(
+    farm: SmallFarm, anna: WorkerId
+) -> None:
+    await job_of(farm, 10)
+    for _ in range(10):
+        last = await farm.manager.dispatch.next_task(anna)
+        await report(farm, anna, last, status=TaskStatus.COMPLETED, preparation=HEAVY)
+    given = await farm.manager.dispatch.next_task(anna, running=[last.task])
+    assert given is not None
+    assert given.compared_frames
+
+
+async def test_the_end_of_a_forgotten_comparison_changes_nothing(
+    farm: SmallFarm, anna: WorkerId
+) -> None:
+    job = await job_of(farm, 50)
+    given = await next_comparison(farm, anna)
+    assert given is not None
+    farm.manager.comparisons.reset()
+    before = await farm.shown(job)
+    with pytest.raises(Conflict):
+        await report(farm, anna, given, status=TaskStatus.QUEUED, gain=3.0)
+    assert await farm.shown(job) == before
+
+
+async def test_members_and_jobs_of_the_same_scene_learn_the_gain(
+    farm: SmallFarm, anna: WorkerId
+) -> None:
+    await job_of(farm, 50)
+    given = await next_comparison(farm, anna)
+    assert given is not None
+    await report(farm, anna, given, status=TaskStatus.QUEUED, gain=3.0)
+    batch = decode_ephemeral_state(farm.manager.ephemeral_state.next_batch() or b"")
+    assert batch is not None
+    assert list(batch.gains.values()) == [3.0]
+    used = await offer(farm, await job_of(farm, 2, overrides={OVERRIDE: True}))
+    assert used is not None
+    assert used.sentence == "With Persistent Data this job is about 3 times as fast."
+    assert await offer(farm, await job_of(farm, 2, overrides={"samples": 4096})) is None

@@ -1,0 +1,300 @@
+"""Doubtful and slow frames are rendered by a second worker, and the right picture is used."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Sequence
+
+import pytest
+from PIL import Image
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.files import Blob, Checkout, OutputFile
+from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, format_task_id
+from flamenco_p2p.farm.job_reports import WorkerCode
+from flamenco_p2p.farm.jobs import Assignment, FrameProgress
+from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
+from flamenco_p2p.files.artifacts.thumbnails import format_look
+from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.rules.frames.frame_faults import FALSE_ALARMS_WHILE_IDLE, HEIGHT, WIDTH, FrameLook
+from flamenco_p2p.store.reads.history import TaskHistory
+from flamenco_p2p.worker.tasks.task_files import encode_image
+from tests.unit.manager.small_farm import SmallFarm, Task
+
+HOME = NodeId(b"h" * 16)
+CHECKOUT = Checkout(
+    manifest=Blob("ab" * 32, 24), files=1, size_bytes=9, submitting_node=HOME, folder_id="x"
+)
+CELLS = WIDTH * HEIGHT * 3
+GOOD = bytes(random.Random(1).choices(range(60, 200), k=CELLS))
+
+
+def garbage(frame: int) -> bytes:
+    return random.Random(frame).randbytes(CELLS)
+
+
+def black(_: int) -> bytes:
+    return bytes(CELLS)
+
+
+def with_invalid_pixels(_: int) -> FrameLook:
+    """Return a frame of which a few rows are no numbers; it looks almost as the right one."""
+    return FrameLook(GOOD, (1920, 1080), 0.03)
+
+
+class Machine:
+    """A worker that renders frames; `spoils` says what it makes instead of the right picture."""
+
+    def __init__(self, farm: SmallFarm, worker: WorkerId, spoils=None) -> None:
+        self.farm, self.worker, self.spoils = farm, worker, spoils
+        self.rendered: list[int] = []
+
+    async def begins(self) -> Assignment | None:
+        answer = await self.farm.manager.dispatch.next_task(self.worker)
+        assert answer is None or isinstance(answer, Assignment)
+        return answer
+
+    async def ends(self, given: Assignment) -> None:
+        """Report files, completion and thumbnail as a worker does."""
+        await self.completes(given)
+        await self.shows(given)
+
+    async def completes(self, given: Assignment) -> None:
+        frame = given.task.no
+        self.rendered.append(frame)
+        files = (OutputFile(f"{frame:04}.png", "cd" * 32, 9),)
+        updates = (
+            TaskUpdate(attempt=given.attempt, files=files),
+            TaskUpdate(attempt=given.attempt, status=TaskStatus.COMPLETED, activity="Completed"),
+        )
+        manager = self.farm.manager
+        for update in updates:
+            if not await manager.second_attempts.report(self.worker, given.task, update):
+                await manager.task_updates.handle(self.worker, given.task, update)
+
+    async def shows(self, given: Assignment) -> None:
+        manager, frame = self.farm.manager, given.task.no
+        made = self.spoils(frame) if self.spoils else GOOD
+        look = made if isinstance(made, FrameLook) else FrameLook(made, (1920, 1080))
+        picture = encode_image(Image.new("RGB", (64, 36)), 72, format_look(look))
+        if not await manager.second_attempts.keep_picture(self.worker, given.task, frame, picture):
+            await manager.frame_checks.add(given.task, frame, picture, self.worker)
+
+    async def renders(self) -> bool:
+        """Render a frame, if there is one."""
+        if (given := await self.begins()) is None:
+            return False
+        await self.ends(given)
+        return True
+
+
+@pytest.fixture
+async def machines(farm: SmallFarm) -> Sequence[WorkerId]:
+    farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
+    farm.manager.file_availability.check_nodes(clock.steady_s())
+    return [await farm.worker(name, node=HOME) for name in ("anna", "berta")]
+
+
+async def owners(farm: SmallFarm, job: JobId, count: int) -> list[WorkerId | None]:
+    details = [await farm.reads.task(TaskKey(job, no)) for no in range(1, count + 1)]
+    return [one[0].worker for one in details if one is not None]
+
+
+async def shown_work(farm: SmallFarm, machine: Machine) -> str:
+    """Return the id of the task that the page shows for a machine."""
+    news = await farm.manager.state_sync.full_state()
+    return next(one.task_id for one in news.work if one.worker_id == format_id(machine.worker))
+
+
+@pytest.mark.parametrize("spoils", [garbage, black, with_invalid_pixels])
+@pytest.mark.parametrize("bad_one", [0, 1])
+async def test_the_frames_of_a_machine_that_makes_garbage_are_replaced(
+    farm: SmallFarm, machines: Sequence[WorkerId], spoils, bad_one: int
+) -> None:
+    job = await farm.job(*[Task()] * 20, checkout=CHECKOUT)
+    both = [
+        Machine(farm, worker, spoils if at == bad_one else None)
+        for at, worker in enumerate(machines)
+    ]
+    while any([await machine.renders() for machine in both]):
+        pass
+    good, bad = both[1 - bad_one], both[bad_one]
+    assert set(await owners(farm, job, 20)) == {good.worker}
+    assert len(bad.rendered) < 8
+    assert (bad.worker, "blender") in await farm.reads.blocked_workers(job)
+    assert await farm.manager.frame_checks.faults(job) == {}
+    assert (await farm.shown(job)).status == "completed"
+
+
+@pytest.mark.parametrize("bad_ones", [range(1, 9), range(5, 13)])
+async def test_black_frames_up_to_the_end_of_a_job_are_replaced(
+    farm: SmallFarm, machines: Sequence[WorkerId], bad_ones: range
+) -> None:
+    """One machine has rendered the whole beginning or end, so there is no later neighbour."""
+    job = await farm.job(*[Task()] * 12, checkout=CHECKOUT)
+    good, bad = Machine(farm, machines[0]), Machine(farm, machines[1], black)
+    for frame in range(1, 13):
+        await (bad if frame in bad_ones else good).renders()
+    while any([await machine.renders() for machine in (good, bad)]):
+        pass
+    assert set(await owners(farm, job, 12)) == {good.worker}
+
+
+async def test_a_film_that_ends_black_stays_so(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    job = await farm.job(*[Task()] * 12, checkout=CHECKOUT)
+    film = [Machine(farm, worker, lambda no: GOOD if no < 8 else black(no)) for worker in machines]
+    while any([await machine.renders() for machine in film]):
+        pass
+    assert sum(len(machine.rendered) for machine in film) <= 14
+    assert await farm.manager.frame_checks.faults(job) == {}
+
+
+async def test_a_doubtful_frame_that_is_meant_so_stays(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    job = await farm.job(*[Task()] * 9, checkout=CHECKOUT)
+
+    def odd(frame: int) -> bytes:
+        return garbage(5) if frame == 5 else GOOD
+
+    both = [Machine(farm, worker, odd) for worker in machines]
+    while any([await machine.renders() for machine in both]):
+        pass
+    assert sorted(both[0].rendered + both[1].rendered) == [1, 2, 3, 4, 5, 5, 6, 7, 8, 9]
+    assert await farm.manager.frame_checks.faults(job) == {}
+    assert await farm.reads.blocked_workers(job) == []
+
+
+async def test_a_film_that_always_flickers_is_not_rendered_twice(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    await farm.job(*[Task()] * 150, checkout=CHECKOUT)
+
+    def flickers(frame: int) -> bytes:
+        return garbage(frame) if frame % 3 == 0 else GOOD
+
+    both = [Machine(farm, worker, flickers) for worker in machines]
+    while any([await machine.renders() for machine in both]):
+        pass
+    again = sum(len(machine.rendered) for machine in both) - 150
+    assert FALSE_ALARMS_WHILE_IDLE <= again <= FALSE_ALARMS_WHILE_IDLE + len(both)
+
+
+async def test_an_idle_machine_renders_what_takes_too_long_elsewhere(
+    farm: SmallFarm, machines: Sequence[WorkerId], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    job = await farm.job(*[Task()] * 6, checkout=CHECKOUT)
+    slow, quick = (Machine(farm, worker) for worker in machines)
+    stuck = await slow.begins()
+    assert stuck is not None
+    while await quick.renders():
+        pass
+    second_attempts = farm.manager.second_attempts
+    await second_attempts.check(clock.now_ms())
+    assert await quick.begins() is None  # it has only begun
+    await second_attempts.check(clock.now_ms() + 5000)
+    again = await quick.begins()
+    assert again is not None
+    assert again.task == stuck.task
+    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
+    assert await shown_work(farm, quick) == format_task_id(again.task)
+    await quick.ends(again)
+    assert not await shown_work(farm, quick)
+    assert not (await farm.manager.permissions.may_run(slow.worker, stuck.task)).may_keep_running
+    assert set(await owners(farm, job, 6)) == {quick.worker}
+    attempts = await TaskHistory(farm.reads).attempts(stuck.task)
+    assert [(one.outcome, one.message) for one in attempts] == [
+        ("canceled", "Another machine was faster"), ("completed", "Completed"),
+    ]  # fmt: skip
+
+
+async def test_the_second_attempt_ends_when_the_first_one_is_faster(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    await farm.job(*[Task()] * 5, checkout=CHECKOUT)
+    slow, quick = (Machine(farm, worker) for worker in machines)
+    stuck = await slow.begins()
+    assert stuck is not None
+    while await quick.renders():
+        pass
+    await farm.manager.second_attempts.check(clock.now_ms() + 5000)
+    again = await quick.begins()
+    assert again is not None
+    await slow.ends(stuck)
+    assert not (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
+    assert await quick.begins() is None
+
+
+async def test_a_second_attempt_that_hangs_too_ends_after_two_minutes(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    job = await farm.job(*[Task()] * 6, checkout=CHECKOUT)
+    slow, quick = (Machine(farm, worker) for worker in machines)
+    assert await slow.begins() is not None
+    while await quick.renders():
+        pass
+    second_attempts, now_ms = farm.manager.second_attempts, clock.now_ms()
+    await second_attempts.check(now_ms + 5000)
+    again = await quick.begins()
+    assert again is not None
+    _, (reason,) = await farm.manager.job_reports.why_job(job)
+    assert {one.code for one in reason.workers} == {WorkerCode.RUNNING}
+    await second_attempts.check(now_ms + 100_000)
+    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
+    await second_attempts.check(now_ms + 130_000)
+    assert not (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
+
+
+async def test_pictures_of_several_attempts_may_arrive_together(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    job = await farm.job(*[Task()] * 6, checkout=CHECKOUT)
+    good, bad = Machine(farm, machines[0]), Machine(farm, machines[1], black)
+    for machine in (good, good, bad, bad):
+        await machine.renders()
+    others = (good, Machine(farm, await farm.worker("carla", node=HOME)))
+    again = [(machine, await machine.begins()) for machine in others]
+    for machine, given in again:
+        await machine.completes(given)
+    await asyncio.gather(*[machine.shows(given) for machine, given in again])
+    assert bad.worker not in await owners(farm, job, 4)
+
+
+async def test_a_canceled_job_ends_its_second_attempts(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    job = await farm.job(*[Task()] * 6, checkout=CHECKOUT)
+    good, bad = Machine(farm, machines[0]), Machine(farm, machines[1], black)
+    for machine in (good, good, bad):
+        await machine.renders()
+    again = await good.begins()
+    assert again is not None
+    assert again.task.no == 3
+    assert (await farm.manager.permissions.may_run(good.worker, again.task)).may_keep_running
+    await farm.manager.job_control.set_job_status(
+        job, JobStatus.CANCELED, "", clock.fresh_request_id()
+    )
+    assert not (await farm.manager.permissions.may_run(good.worker, again.task)).may_keep_running
+
+
+async def test_a_second_attempt_that_samples_goes_on(
+    farm: SmallFarm, machines: Sequence[WorkerId]
+) -> None:
+    await farm.job(*[Task()] * 6, checkout=CHECKOUT)
+    slow, quick = (Machine(farm, worker) for worker in machines)
+    assert await slow.begins() is not None
+    while await quick.renders():
+        pass
+    second_attempts = farm.manager.second_attempts
+    await second_attempts.check(clock.now_ms() + 5000)
+    again = await quick.begins()
+    assert again is not None
+    second_attempts._running[quick.worker].last_progress_ms -= 130_000
+    update = TaskUpdate(frame=FrameProgress(0.5, None))
+    assert await second_attempts.report(quick.worker, again.task, update)
+    await second_attempts.check(clock.now_ms())
+    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running

@@ -1,0 +1,120 @@
+"""What workers report, also late, twice, or while something else happens."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.completion import TaskTimes
+from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.farm.events import TaskChanged
+from flamenco_p2p.farm.files import ReturnCause
+from flamenco_p2p.farm.ids import TaskKey
+from flamenco_p2p.farm.levels import LAST_WRITE_WINS
+from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.store.reads.farm import FarmReads
+from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
+
+
+async def test_no_progress_is_published_for_a_task_that_ends_during_the_report(
+    farm: SmallFarm,
+) -> None:
+    job = await farm.job(Task(steps=10))
+    anna, task = await farm.worker(), TaskKey(job, 1)
+    assert await farm.gets(anna) == task
+    append = farm.logs.append
+
+    async def append_and_be_canceled(*args: object, **options: object) -> None:
+        await append(*args, **options)  # type: ignore[arg-type]
+        await farm.replica.propose(jd.RequeueTasks(job=job, tasks=(1,), epoch=2, activity=""))
+
+    farm.logs.append = append_and_be_canceled  # type: ignore[method-assign]
+    await farm.manager.task_updates.handle(anna, task, TaskUpdate(log="hello", steps_done=5))
+    changes = [event.status for event in farm.events if isinstance(event, TaskChanged)]
+    assert changes[-1] is TaskStatus.QUEUED
+    shown = await farm.shown(job)
+    assert farm.manager.live_state.with_current_steps(shown).steps_done == 0
+
+
+async def test_returning_an_earlier_attempt_does_not_end_the_present_one(farm: SmallFarm) -> None:
+    job = await farm.job(Task())
+    anna, task = await farm.worker(), TaskKey(job, 1)
+    hand_back = TaskUpdate(status=TaskStatus.QUEUED)
+    for _ in range(2):
+        assert await farm.gets(anna) == task
+        first = farm.manager.live_state.leases_of(anna)[0].attempt
+        hand_back = TaskUpdate(status=TaskStatus.QUEUED, attempt=first)
+        await farm.manager.task_updates.handle(anna, task, hand_back)
+    assert await farm.gets(anna) == task
+    with pytest.raises(Conflict):
+        await farm.manager.task_updates.handle(anna, task, hand_back)
+    assert farm.manager.live_state.leases_of(anna)
+
+
+async def test_a_refused_failure_leaves_no_verdict_in_the_log(farm: SmallFarm) -> None:
+    job = await farm.job(Task(), Task())
+    anna, task = await farm.worker(), TaskKey(job, 1)
+    assert await farm.gets(anna) == task
+    stale = farm.manager.live_state.leases_of(anna)[0].attempt
+    await farm.replica.propose(jd.RequeueTasks(job=job, tasks=(1,), epoch=2, activity=""))
+    assert await farm.gets(anna) == task
+    with pytest.raises(Conflict):
+        await farm.manager.failures.record(anna, task, stale, "it broke")
+    assert b"worker" not in (await farm.logs.tail(task) or b"").replace(b"assigned to worker", b"")
+
+
+@pytest.mark.parametrize("alone", [True, False])
+async def test_a_job_does_not_wait_for_a_preview_that_no_machine_has_disk_space_for(
+    farm: SmallFarm, alone: bool
+) -> None:
+    video = b'[{"name": "frames-to-video", "parameters": {}}]'
+    job = await farm.job(Task(name="preview-video", commands=video))
+    anna = await farm.worker()
+    if not alone:
+        await farm.worker("bert")
+    task = await farm.gets(anna)
+    assert task is not None
+    activity = "This machine has no room."
+    await farm.manager.task_updates.handle(
+        anna,
+        task,
+        TaskUpdate(status=TaskStatus.QUEUED, activity=activity, cause=ReturnCause.NO_DISK_SPACE),
+    )
+    assert (await farm.shown(job)).status == ("completed" if alone else "active")
+    remarks = (await farm.manager.job_reports.details(job)).remarks
+    assert remarks == (("There is no preview video. “anna” has no room.",) if alone else ())
+
+
+class ReadsWithOlderMembers(FarmReads):
+    """Reads of a farm in which version 0.1.0 takes part."""
+
+    async def level(self) -> int:
+        return LAST_WRITE_WINS - 1
+
+
+@pytest.mark.parametrize(
+    ("reads_type", "message"),
+    [
+        (FarmReads, "Completed with up to 1.20 GB of memory (rendering 2.50 s)"),
+        (ReadsWithOlderMembers, "Completed with up to 1.20 GB of memory"),
+    ],
+)
+async def test_messages_contain_times_once_all_members_can_read_them(
+    tmp_path: Path, reads_type: type[FarmReads], message: str
+) -> None:
+    async with small_farm(tmp_path, reads_type=reads_type) as farm:
+        await farm.job(Task())
+        anna = await farm.worker()
+        task = await farm.gets(anna)
+        assert task is not None
+        report = TaskUpdate(
+            status=TaskStatus.COMPLETED,
+            activity="Completed with up to 1.20 GB of memory",
+            times=TaskTimes(rendering=2.5),
+        )
+        await farm.manager.task_updates.handle(anna, task, report)
+        (attempt,) = await farm.manager.job_reports.attempts(task)
+        assert attempt.message == message

@@ -1,0 +1,69 @@
+"""An image that cannot be divided goes to the fastest machine that is idle."""
+
+from __future__ import annotations
+
+import pytest
+
+from flamenco_p2p import clock
+from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.files import OutputFile
+from flamenco_p2p.farm.ids import WorkerId
+from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.manager.work import images
+from flamenco_p2p.manager.work.updates import TaskUpdate
+from tests.unit.manager.small_farm import SmallFarm, Task
+from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
+from tests.unit.rules.frames.test_image_slices import commands
+
+
+@pytest.fixture
+async def workers(farm: SmallFarm, monkeypatch: pytest.MonkeyPatch) -> list[WorkerId]:
+    """A slow worker and a fast one, which have shown this in a job."""
+    monkeypatch.setattr(images, "PATIENCE_S", 3600)
+    farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
+    farm.manager.file_availability.check_nodes(clock.steady_s())
+    both = [await farm.worker(name, node=HOME) for name in ("slow", "fast")]
+    await farm.job(*[Task()] * 6)
+    for worker, seconds in [*zip(both, (100, 10), strict=True)] * 3:
+        task, ended_ms = await farm.gets(worker), clock.now_ms() + 1000 * seconds
+        monkeypatch.setattr(clock, "now_ms", lambda at_ms=ended_ms: at_ms)
+        await farm.completes(worker, task)
+    return both
+
+
+async def test_the_fast_machine_gets_it_although_the_slow_one_asks_first(farm, workers) -> None:
+    slow, fast = workers
+    await farm.job(Task(), type="render-image")
+    assert await farm.gets(slow) is None
+    assert await farm.gets(fast) is not None
+
+
+async def test_the_slow_machine_gets_the_images_that_the_fast_one_cannot(farm, workers) -> None:
+    slow, fast = workers
+    await farm.job(Task(), Task(), type="render-image")
+    assert await farm.gets(slow) is not None
+    assert await farm.gets(fast) is not None
+
+
+async def test_it_does_not_wait_long_for_a_machine_that_never_asks(
+    farm, workers, monkeypatch
+) -> None:
+    monkeypatch.setattr(images, "PATIENCE_S", 0.01)
+    await farm.job(Task(), type="render-image")
+    assert await farm.manager.dispatch.next_task(workers[0], LONG_S) is not None
+
+
+@pytest.mark.parametrize("has_ranges", [False, True])
+async def test_the_machine_that_has_rendered_ranges_finishes_the_image_itself(
+    farm, workers, has_ranges
+) -> None:
+    slow, fast = workers
+    await farm.job(
+        Task(commands=commands(0)), Task(after=[1]), checkout=CHECKOUT, type="render-image"
+    )
+    first = await farm.manager.dispatch.next_task(slow)
+    files = (OutputFile(".ranges/rows.exr", "ab" * 32, 1),) * has_ranges
+    update = TaskUpdate(status=TaskStatus.COMPLETED, attempt=first.attempt, files=files)
+    await farm.manager.task_updates.handle(slow, first.task, update)
+    assert (await farm.gets(slow) is not None) == has_ranges
+    assert (await farm.gets(fast) is None) == has_ranges
