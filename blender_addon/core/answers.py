@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
-from typing import Any
-
-from .picture import Picture
+from typing import Any, TypeVar
 
 ENDED = frozenset({"completed", "failed", "canceled"})
 TEST_TASK_PREFIX = "test-"  # tasks with such names render test frames
@@ -16,21 +14,21 @@ _TO_APPROVE = "to approve"  # the state of a job whose test frames are there
 _TO_APPROVE_IN_0_1_0 = "Its test frames are there"  # how the activity of such a job begins
 _STATES = {"active": "rendering", "queued": "waiting", "completed": "done"}
 Json = Mapping[str, Any]
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
 class Worker:
     """A worker. `here`: on this machine. `busy`: has a task. `card`: its graphics card.
 
-    `state`, `text`: its presence in the farm's words; older nodes tell none. `takes_own`: it is
+    `state`, `text`: its presence in the farm's words; older nodes send none. `takes_own`: it is
     in use, but renders the artist's jobs.
     """
 
-    name: str
-    status: str
+    name: str = ""
+    status: str = "offline"
     here: bool = False
     busy: bool = False
-    software: str = ""
     card: str = ""
     state: str = ""
     text: str = ""
@@ -48,79 +46,74 @@ class Worker:
 
 @dataclass(frozen=True)
 class Tag:
-    """A tag that workers can have and jobs can require."""
-
-    id: str
-    name: str
+    id: str = ""
+    name: str = ""
     description: str = ""
 
 
 @dataclass(frozen=True)
 class Task:
-    """A task of a job. If it renders, its steps are frames."""
-
-    name: str
-    kind: str
-    status: str
-    done: int = 0
-    total: int = 1
+    name: str = ""
+    status: str = ""
 
 
 @dataclass(frozen=True)
 class Repair:
-    """What removes the cause of a failure without another file. `label`: for its button."""
+    """A fix for a job's failure that needs no new file. `label`: for its button."""
 
     kind: str
     label: str
 
 
 @dataclass(frozen=True)
-class Job:
-    """A job as shown in the panel.
+class Picture:
+    """A job's newest picture: RGBA, bottom row first. `after`: the number of done steps.
 
-    `state`: its status for people. `done`, `total`: how many of its frames are done, or of what
-    `noun` says. `failures`: how many failed, in words. `reason`: why it was stopped. `can_retry`:
-    what failed may be tried again. `steps`: what its tasks have done, test frames included.
-    `folder`: where its frames arrive on this machine; "" if unknown or elsewhere. `missing`: how
-    many files have not arrived yet. `left_s`: the estimated time left. `why`: why it waits or what
-    went wrong. `picture`: the newest one. `needs_card`: only machines with a suitable graphics card
-    may render it. `repair`: what the farm can do about `why`. `dismissed`: its failure needs no
-    attention any more. `speed_up`: about how many times as fast it is with Persistent Data; 0:
-    unknown. `is_failing`: its last attempts have failed. `warnings`: how its frames may be wrong.
+    It is converted in a thread. Loading a JPEG would block Blender for too long, and leave a
+    thumbnail of each frame in the user's home folder.
     """
+
+    width: int
+    height: int
+    pixels: bytes
+    after: int = 0
+
+
+@dataclass(frozen=True)
+class Job:
+    """A job as shown in the panel."""
 
     id: str
     name: str
     type: str
     status: str
-    state: str
-    activity: str
-    done: int
+    state: str  # the status for people
+    done: int  # frames, or whatever `noun` says
     total: int
-    noun: str
-    steps: int
+    steps: int  # completed ones, test frames included
     failed: int
+    noun: str = "frame"
     settings: Mapping[str, Any] = field(default_factory=dict)
     metadata: Mapping[str, str] = field(default_factory=dict)
     at_work: tuple[str, ...] = ()
-    left_s: int | None = None
+    left_s: int | None = None  # estimated
     tasks: tuple[Task, ...] = ()
-    folder: str = ""
-    missing: int = 0
-    why: str = ""
+    folder: str = ""  # where its frames arrive; "" if unknown or on another machine
+    missing: int = 0  # files that have not arrived yet
+    why: str = ""  # why it waits, or what went wrong
     picture: Picture | None = None
-    needs_card: bool = False
-    failures: str = ""
-    reason: str = ""
+    needs_card: bool = False  # only machines with a suitable graphics card may render it
+    failures: str = ""  # how many frames failed, in words
+    reason: str = ""  # why it was stopped
     can_retry: bool = False
-    repair: Repair | None = None
-    dismissed: bool = False
-    speed_up: float = 0.0
+    repair: Repair | None = None  # what the farm can do about `why`
+    dismissed: bool = False  # its failure
+    speed_up: float = 0.0  # the factor with Persistent Data; 0: unknown
     waits_for: str = ""  # other jobs or a time, in a sentence
     is_held_up: bool = False  # by a job that it waits for
     holds_up: str = ""  # other jobs, in a sentence
-    is_failing: bool = False
-    warnings: tuple[str, ...] = ()
+    is_failing: bool = False  # its last attempts have failed
+    warnings: tuple[str, ...] = ()  # how its frames may be wrong
     version: int = 0  # among the jobs of its name; 0: it is the only one
     is_test: bool = False  # its test frames are being rendered
 
@@ -131,7 +124,6 @@ class Job:
 
     @property
     def awaits_approval(self) -> bool:
-        """Whether the job has paused for the approval of its test frames."""
         return self.state == _TO_APPROVE
 
     @property
@@ -141,7 +133,6 @@ class Job:
 
     @property
     def has_ended(self) -> bool:
-        """Whether the job is completed, failed or canceled."""
         return self.status in ENDED
 
 
@@ -152,17 +143,14 @@ class Problem:
     `found_at`: where a missing file seems to be now.
     """
 
-    kind: str
-    sentence: str
-    remedy: str = ""
+    kind: str = ""
+    sentence: str = ""
     path: str = ""
-    used_by: str = ""
     blocks: bool = False
     found_at: str = ""
 
     @property
     def folder_now(self) -> str:
-        """The folder in which a missing file seems to be now."""
         return self.found_at.rpartition("/")[0]
 
     @property
@@ -178,7 +166,6 @@ class Preflight:
     """The node's report about a saved scene. `way`: "shared" or "peer"."""
 
     way: str = ""
-    why: str = ""
     files: int = 0
     size_bytes: int = 0
     problems: tuple[Problem, ...] = ()
@@ -190,7 +177,6 @@ class Submission:
 
     id: str = ""
     state: str = "looking"
-    way: str = ""
     files_done: int = 0
     files_total: int = 0
     bytes_done: int = 0
@@ -211,21 +197,30 @@ class Submission:
         return min(1.0, self.files_done / self.files_total) if self.files_total else 0.0
 
 
+def _read(kind: type[T], raw: Json, **given: Any) -> T:
+    """Return a record with the `given` fields, and the texts and numbers that `raw` has for it."""
+    plain = {
+        name: type(default)(raw[name])
+        for name, default in vars(kind).items()
+        if isinstance(default, str | int | float) and name not in given and raw.get(name)
+    }
+    return kind(**plain, **given)
+
+
 def read_worker(raw: Json, own_name: str, cards: Mapping[str, str], own: Collection[str]) -> Worker:
     """Return a worker. `own_name`: this machine's node, or ""; `cards`: by node name.
 
-    `own`: ids of the workers that take the artist's jobs for their own person's.
+    `own`: ids of the workers that belong to the artist.
     """
     task, presence = raw.get("task") or {}, raw.get("presence") or {}
-    return Worker(
-        name=str(raw.get("name") or ""),
-        status=str(raw.get("status") or "offline"),
+    return _read(
+        Worker,
+        raw,
         here=bool(own_name) and raw.get("name") == own_name,
         busy=presence["state"] == "rendering" if presence else task.get("status") == "active",
         state=str(presence.get("state") or ""),
         text=str(presence.get("text") or ""),
         takes_own=presence.get("state") == "in use" and raw.get("id") in own,
-        software=str(raw.get("version") or ""),
         card=cards.get(str(raw.get("name")), ""),
     )
 
@@ -245,25 +240,14 @@ def read_cards(machines: Json, cluster: Json) -> dict[str, str]:
 
 
 def read_tags(raw: Json) -> tuple[Tag, ...]:
-    """Return the tags, sorted by name."""
-    tags = [
-        Tag(str(row["id"]), str(row.get("name") or ""), str(row.get("description") or ""))
-        for row in raw.get("tags") or ()
-        if row.get("id")
-    ]
+    tags = [_read(Tag, row) for row in raw.get("tags") or () if row.get("id")]
     return tuple(sorted(tags, key=lambda tag: tag.name.casefold()))
 
 
 def read_tasks(raw: Json) -> tuple[Task, ...]:
     """Return a job's tasks without those that only render test frames."""
     return tuple(
-        Task(
-            name=str(row.get("name")),
-            kind=str(row.get("task_type")),
-            status=str(row.get("status")),
-            done=int(row.get("steps_completed") or 0),
-            total=int(row.get("steps_total") or 0),
-        )
+        _read(Task, row)
         for row in raw.get("tasks") or ()
         if row.get("task_type") != PAUSE_TASK_TYPE
         and not str(row.get("name")).startswith(TEST_TASK_PREFIX)
@@ -278,16 +262,16 @@ def read_job(raw: Json) -> Job:
     steps, status = int(raw.get("steps_completed") or 0), str(raw.get("status") or "")
     summary = raw.get("summary") or {}  # nodes of version 0.1.0 have none
     dismissed = status == "failed" and "failure" in summary and not summary.get("needs_attention")
-    return Job(
+    return _read(
+        Job,
+        summary,
         id=str(raw["id"]),
         name=str(raw.get("name") or ""),
         type=str(raw.get("type") or ""),
         status=status,
         state=str(summary.get("state") or _state_in_0_1_0(raw)),
-        activity=str(raw.get("activity") or ""),
         done=int(summary.get("done", steps)),
         total=int(summary.get("total") or raw.get("steps_total") or 0),
-        noun=str(summary.get("noun") or "frame"),
         steps=steps,
         failed=int(tally.get("failed") or 0),
         settings=raw.get("settings") or {},
@@ -295,18 +279,10 @@ def read_job(raw: Json) -> Job:
         at_work=tuple(str(row.get("name")) for row in raw.get("at_work") or ()),
         left_s=eta.get("likely_s"),
         needs_card=bool(device.get("gpu")) and not device.get("cpu_allowed"),
-        failures=str(summary.get("failures") or ""),
-        reason=str(summary.get("reason") or ""),
-        can_retry=bool(summary.get("can_retry")),
         why="" if dismissed else str(summary.get("failure") or summary.get("waits_for") or ""),
         repair=None if dismissed else read_repair(summary),
         dismissed=dismissed,
-        waits_for=str(summary.get("waits_for") or ""),
-        is_held_up=bool(summary.get("is_held_up")),
-        holds_up=str(summary.get("holds_up") or ""),
         speed_up=float((summary.get("speed_up") or {}).get("factor") or 0),
-        version=int(summary.get("version") or 0),
-        is_test=bool(summary.get("is_test")),
         is_failing=bool(eta.get("is_failing")),
         warnings=tuple(map(str, raw.get("remarks") or ())),
     )
@@ -325,49 +301,39 @@ def read_repair(raw: Json) -> Repair | None:
     return Repair(str(repair["kind"]), str(repair.get("label"))) if repair.get("kind") else None
 
 
-def read_problems(raw: Json) -> tuple[Problem, ...]:
-    """Return the problems of a preflight or a submission."""
-    return tuple(
-        Problem(
-            kind=str(row.get("kind") or ""),
-            sentence=str(row.get("sentence") or ""),
-            remedy=str(row.get("remedy") or ""),
-            path=str(row.get("path") or ""),
-            used_by=str(row.get("used_by") or ""),
-            blocks=bool(row.get("blocks")),
-            found_at=str(row.get("found_at") or ""),
-        )
-        for row in raw.get("problems") or ()
-    )
-
-
 def read_preflight(raw: Json) -> Preflight:
-    """Return the node's report about a scene."""
-    return Preflight(
-        way=str(raw.get("way") or ""),
-        why=str(raw.get("why") or ""),
-        files=int(raw.get("files") or 0),
-        size_bytes=int(raw.get("size_bytes") or 0),
-        problems=read_problems(raw),
-    )
+    return _read(Preflight, raw, problems=_read_problems(raw))
 
 
 def read_submission(raw: Json) -> Submission:
-    """Return the progress of a submission."""
     error = raw.get("error") or {}
-    return Submission(
-        id=str(raw.get("id") or ""),
-        state=str(raw.get("state") or ""),
-        way=str(raw.get("way") or ""),
-        files_done=int(raw.get("files_done") or 0),
-        files_total=int(raw.get("files_total") or 0),
-        bytes_done=int(raw.get("bytes_done") or 0),
-        bytes_total=int(raw.get("bytes_total") or 0),
-        bytes_per_s=float(raw.get("bytes_per_s") or 0),
+    return _read(
+        Submission,
+        raw,
         left_s=raw.get("eta_s"),
-        problems=read_problems(raw),
-        notice=str(raw.get("notice") or ""),
-        job_id=str(raw.get("job_id") or ""),
+        problems=_read_problems(raw),
         error=str(error.get("message") or ""),
         remedy=str(error.get("remedy") or ""),
     )
+
+
+def _read_problems(raw: Json) -> tuple[Problem, ...]:
+    return tuple(_read(Problem, row) for row in raw.get("problems") or ())
+
+
+def read_picture(pixmap: bytes, after: int) -> Picture | None:
+    """Return a picture from PPM data; None if it is invalid."""
+    try:
+        kind, size, _, pixels = pixmap.split(b"\n", 3)
+        width, height = map(int, size.split())
+    except ValueError:
+        return None
+    if kind != b"P6" or len(pixels) != 3 * width * height:
+        return None
+    rows = [pixels[at : at + 3 * width] for at in range(0, len(pixels), 3 * width)]
+    colours, opaque = b"".join(reversed(rows)), b"\xff" * (width * height)
+    found = bytearray(4 * width * height)
+    for channel in range(3):
+        found[channel::4] = colours[channel::3]
+    found[3::4] = opaque
+    return Picture(width, height, bytes(found), after)

@@ -34,63 +34,52 @@ def start_thread(work: Callable[[], None], name: str) -> None:
 
 
 class ProgressReporter(Generic[Progress]):
-    """Passed to the work, to report its progress and to notice that it should stop."""
+    """Passed to the work. Its methods raise `Stopped` as soon as the work should stop."""
 
     def __init__(self, initial: Progress) -> None:
         self.progress = initial
         self.stop_requested = threading.Event()
 
     def report(self, progress: Progress) -> None:
-        """Report progress. Raises `Stopped` if the work should stop."""
         self.progress = progress
         self.check_stopped()
 
     def check_stopped(self) -> None:
-        """Raise `Stopped` if the work should stop."""
         if self.stop_requested.is_set():
             raise Stopped
 
     def sleep(self, seconds: float) -> None:
-        """Sleep. Raises `Stopped` as soon as the work should stop."""
         self.stop_requested.wait(seconds)
         self.check_stopped()
 
 
-class Background(Generic[Progress, Result]):
+class Background(ProgressReporter[Progress], Generic[Progress, Result]):
     """Starts at once. When `done`, there is a `result` or an `error`."""
 
     def __init__(
         self, name: str, work: Callable[[ProgressReporter[Progress]], Result], initial: Progress
     ) -> None:
-        """`initial`: the progress before the work reports any."""
-        self._reporter = ProgressReporter(initial)
-        self._work = work
+        super().__init__(initial)
         self._ended = threading.Event()
         self.result: Result | None = None
         self.error: FarmError | None = None
-        start_thread(self._run, name)
-
-    @property
-    def progress(self) -> Progress:
-        """Return the last reported progress."""
-        return self._reporter.progress
+        start_thread(lambda: self._run(work), name)
 
     @property
     def done(self) -> bool:
-        """Whether the work has ended."""
         return self._ended.is_set()
 
     def stop(self) -> None:
         """Ask the work to stop; it ends soon, with `Stopped` as its error."""
-        self._reporter.stop_requested.set()
+        self.stop_requested.set()
 
     def wait(self, seconds: float | None = None) -> bool:
         """Wait until the work has ended, or for this long; return whether it has ended."""
         return self._ended.wait(seconds)
 
-    def _run(self) -> None:
+    def _run(self, work: Callable[[ProgressReporter[Progress]], Result]) -> None:
         try:
-            self.result = self._work(self._reporter)
+            self.result = work(self)
         except FarmError as error:
             self.error = error
         except Exception as error:  # show bugs of the add-on instead of hiding them

@@ -35,7 +35,7 @@ class RequestRefused(FarmError):
 
 
 class Stopped(FarmError):
-    """People have stopped the work."""
+    """The artist has canceled the work."""
 
     def __init__(self) -> None:
         super().__init__("Canceled.")

@@ -12,6 +12,8 @@ import os
 import shutil
 import socket
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 from urllib.parse import quote, urlencode, urlsplit
@@ -19,7 +21,6 @@ from urllib.parse import quote, urlencode, urlsplit
 from . import answers
 from .errors import NodeUnreachable, RequestRefused
 from .find_node import Node, own_node
-from .job_types import JobType, read_job_types
 
 TIMEOUT_S = 15.0  # longer than the 10 s for which a node holds requests while there is no manager
 MAX_BYTES = 64 * 1024 * 1024
@@ -27,22 +28,19 @@ _V3 = "/api/v3"
 _P2P = "/api/p2p/v1"
 
 
+@dataclass(eq=False)
 class FarmClient:
     """Sends requests to one node. A `timeout_s` of None: no limit while the connection lasts."""
 
-    def __init__(self, node: Node, software: str = "flamenco-p2p add-on") -> None:
-        """`software`: how the add-on introduces itself."""
-        self.node = node
-        self._software = software
+    node: Node
+    software: str = "flamenco-p2p add-on"
 
-    def rediscover(self) -> FarmClient:
-        """Return a client for this machine's node, which may have another port now."""
-        return FarmClient(own_node() or self.node, self._software)
-
-    # --- the farm
+    def rediscover(self) -> None:
+        """Look up this machine's node again: it may have another port after a restart."""
+        if self.node.is_here:
+            self.node = own_node() or self.node
 
     def cluster(self) -> Mapping[str, Any]:
-        """Return the farm's name and nodes."""
         return self._json("GET", f"{_P2P}/cluster", timeout_s=5)
 
     def cards(self, cluster: Mapping[str, Any]) -> dict[str, str]:
@@ -61,13 +59,10 @@ class FarmClient:
         found = [answers.read_worker(worker, own_name, cards, own) for worker in workers]
         return tuple(sorted(found, key=lambda one: (not one.here, one.name.casefold())))
 
-    def job_types(self) -> tuple[Mapping[str, Any], tuple[JobType, ...]]:
-        """Return the job types, as received and as records."""
-        raw = self._json("GET", f"{_V3}/jobs/types")
-        return raw, read_job_types(raw)
+    def job_types(self) -> Mapping[str, Any]:
+        return self._json("GET", f"{_V3}/jobs/types")
 
     def tags(self) -> tuple[answers.Tag, ...]:
-        """Return the tags that jobs can require."""
         return answers.read_tags(self._json("GET", f"{_V3}/worker-mgt/tags"))
 
     def shared_folders(self, platform: str) -> tuple[str, ...]:
@@ -78,10 +73,7 @@ class FarmClient:
         two_way = [one["value"] for one in variables.values() if one.get("is_twoway")]
         return tuple(str(folder) for folder in (*storage, *two_way) if folder)
 
-    # --- jobs
-
     def newest_jobs(self, submitter: str, limit: int) -> tuple[answers.Job, ...]:
-        """Return a submitter's newest jobs."""
         query = urlencode({"search": submitter, "order": "newest", "limit": limit})
         raw = self._json("GET", f"{_V3}/jobs?{query}").get("jobs") or ()
         return tuple(
@@ -89,15 +81,12 @@ class FarmClient:
         )
 
     def job(self, job_id: str) -> answers.Job:
-        """Return a job with its details."""
         return answers.read_job(self._json("GET", f"{_P2P}/jobs/{job_id}"))
 
     def tasks(self, job_id: str, limit: int) -> tuple[answers.Task, ...]:
-        """Return a job's first tasks."""
         return answers.read_tasks(self._json("GET", f"{_V3}/jobs/{job_id}/tasks?limit={limit}"))
 
     def files(self, job_id: str) -> Mapping[str, Any]:
-        """Return the state of a job's files."""
         return self._json("GET", f"{_P2P}/jobs/{job_id}/files")
 
     def why(self, job_id: str) -> str:
@@ -132,18 +121,13 @@ class FarmClient:
         headers = {"Accept": "image/x-portable-pixmap"} if pixels else None
         return self._call("GET", f"{info['base']}/{names[-1 if pixels else 0]}", headers=headers)
 
-    def continue_anyway(self, job_id: str) -> None:
-        """Let a job no longer wait for the jobs that hold it up."""
-        self._json("POST", f"{_P2P}/jobs/{job_id}/continue")
+    def act(self, job_id: str, action: str, **body: str) -> None:
+        """Request "allow-cpu", "continue", "dismiss", or a "repair" of some `kind`."""
+        self._json("POST", f"{_P2P}/jobs/{job_id}/{action}", body or None)
 
     def set_status(self, job_id: str, status: str, reason: str) -> None:
-        """Pause, resume, cancel or requeue a job."""
         body = {"status": status, "reason": reason}
         self._json("POST", f"{_V3}/jobs/{job_id}/setstatus", body)
-
-    def allow_cpu(self, job_id: str) -> None:
-        """Let machines without a suitable graphics card render a job with their processor."""
-        self._json("POST", f"{_P2P}/jobs/{job_id}/allow-cpu")
 
     def use_persistent_data(self, job_id: str) -> None:
         """Render what is left of a job with Persistent Data, and with its other overrides."""
@@ -151,19 +135,8 @@ class FarmClient:
         overrides = {**before, "render.use_persistent_data": True}
         self._json("PUT", f"{_P2P}/jobs/{job_id}/overrides", {"overrides": overrides})
 
-    def repair(self, job_id: str, kind: str) -> None:
-        """Remove the cause of a job's failure, and render what is missing."""
-        self._json("POST", f"{_P2P}/jobs/{job_id}/repair", {"kind": kind})
-
-    def dismiss(self, job_id: str) -> None:
-        """Let a job's failure need no attention any more."""
-        self._json("POST", f"{_P2P}/jobs/{job_id}/dismiss")
-
     def delete_job(self, job_id: str) -> None:
-        """Delete a job."""
         self._json("DELETE", f"{_V3}/jobs/{job_id}")
-
-    # --- submitting
 
     def submit(self, job: Mapping[str, Any], key: str) -> answers.Job:
         """Submit a job whose files all machines can access. `key`: a UUID, the same for retries."""
@@ -192,31 +165,13 @@ class FarmClient:
         raw = self._json("POST", f"{_P2P}/preflight", body, timeout_s=None)
         return answers.read_preflight(raw)
 
-    def existing_output(
-        self,
-        blendfile: str,
-        folder: str,
-        names: Sequence[str],
-        *,
-        replace: bool,
-        overwrites: bool,
-        passes: Sequence[str] = (),
-    ) -> tuple[list[str], list[str]]:
+    def existing_output(self, **wanted: Any) -> tuple[list[str], list[str]]:
         """Return which files exist in an output folder, and which of them the farm did not write.
 
         If there are none of these, or with `replace`, the next job replaces what exists.
-        `passes`: the files of File Output nodes.
         """
-        body = {
-            "blendfile": blendfile,
-            "folder": folder,
-            "names": names,
-            "replace": replace,
-            "overwrites": overwrites,
-            "passes": passes,
-        }
         try:  # without a time limit, as files may have to be read
-            found = self._json("POST", f"{_P2P}/existing-output", body, timeout_s=None)
+            found = self._json("POST", f"{_P2P}/existing-output", wanted, timeout_s=None)
         except RequestRefused as refusal:
             if refusal.status != 404:
                 raise
@@ -239,10 +194,7 @@ class FarmClient:
         return answers.read_submission(raw)
 
     def abort_submission(self, id_: str) -> None:
-        """Abort a submission."""
         self._json("DELETE", f"{_P2P}/submissions/{id_}")
-
-    # --- files, without a node on this machine
 
     def upload(self, path: str, sha: str, size: int) -> None:
         """Upload a file that a job needs, unless the node has it."""
@@ -267,22 +219,10 @@ class FarmClient:
             after = page.get("next")
 
     def download(self, url: str, target: IO[bytes]) -> None:
-        """Save a result."""
         self._call("GET", url, target=target, timeout_s=None)
 
-    # --- HTTP
-
-    def _json(
-        self,
-        method: str,
-        path: str,
-        body: Mapping[str, Any] | None = None,
-        *,
-        headers: Mapping[str, str] | None = None,
-        timeout_s: float | None = TIMEOUT_S,
-    ) -> Mapping[str, Any]:
-        answer = self._call(method, path, body, headers=headers, timeout_s=timeout_s)
-        if not answer:
+    def _json(self, method: str, path: str, body: Any = None, **options: Any) -> Mapping[str, Any]:
+        if not (answer := self._call(method, path, body, **options)):
             return {}
         try:
             read = json.loads(answer)
@@ -308,7 +248,7 @@ class FarmClient:
 
         Raises `NodeUnreachable` or `RequestRefused`.
         """
-        all_headers = {"User-Agent": self._software, **(headers or {})}
+        all_headers = {"User-Agent": self.software, **(headers or {})}
         if self.node.token:
             all_headers["Authorization"] = f"Bearer {self.node.token}"
         content: bytes | IO[bytes] | None = None
@@ -320,16 +260,13 @@ class FarmClient:
             all_headers["Content-Type"] = "application/json"
             content = json.dumps(body).encode()
         try:
-            connection = self._connection(timeout_s)
-            try:
+            with closing(self._connection(timeout_s)) as connection:
                 path = urlsplit(self.node.url).path.rstrip("/") + path  # a locked farm's link
                 connection.request(method, quote(path, safe="/?=&%,:@+"), content, all_headers)
                 response = connection.getresponse()
                 if target is not None and response.status < 300:
                     shutil.copyfileobj(response, target)
                 answer = response.read(MAX_BYTES)
-            finally:
-                connection.close()
         except (OSError, http.client.HTTPException, ValueError) as error:
             raise NodeUnreachable(
                 f"The node at {self.node.url} does not answer: {_describe(error)}."

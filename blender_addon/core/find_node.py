@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from .node_search import read_address, read_token, usual_folders
+from flamenco_p2p.system.node_search import read_address, read_token, usual_folders
 
 PROGRAM = "flamenco-p2p"
 ORIGIN = Path(__file__).with_name("origin.json")  # in the add-on that a node has handed out

@@ -1,14 +1,19 @@
-"""Numbers and names as short texts for narrow panels."""
+"""Jobs, machines and numbers as short texts for narrow panels, and progress as a strip of cells."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
-from .answers import NO_CONNECTION, Job, Submission, Worker
+from .answers import NO_CONNECTION, Job, Submission, Task, Worker
 
 MAX_NAMES = 3
 MAX_WITH_CARDS = 2  # more names leave no room for graphics cards
-_MINUTE, _HOUR = 60, 3600
+_MINUTE = 60
+
+DONE, BUSY, FAILED, WAITING, PARTLY = "done", "busy", "failed", "waiting", "partly"
+_STATES = {"completed": DONE, "active": BUSY, "failed": FAILED, "soft-failed": FAILED}
+MIN_CELLS_FOR_GAP = 3  # a gap follows only tasks with at least this many cells
 
 
 def workers_text(workers: Sequence[Worker]) -> str:
@@ -20,8 +25,6 @@ def workers_text(workers: Sequence[Worker]) -> str:
             f"{name} ({one.card})" if one.card and not one.here else name
             for name, one in zip(names, awake, strict=True)
         ]
-    if len(names) > MAX_NAMES + 1:
-        names = [*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} more"]
     return join_names(names) if names else "No machine is ready to render"
 
 
@@ -32,9 +35,11 @@ def absence_lines(workers: Sequence[Worker]) -> list[str]:
     return [f"{one.name} is {one.text}." for one in away[:MAX_NAMES]]
 
 
-def join_names(words: Sequence[str]) -> str:
-    """Return "a, b and c"."""
-    return " and ".join(filter(None, (", ".join(words[:-1]), *words[-1:])))
+def join_names(names: Sequence[str]) -> str:
+    """Return "a, b and c", or "a, b, c and 2 more"."""
+    if len(names) > MAX_NAMES + 1:
+        names = [*names[:MAX_NAMES], f"{len(names) - MAX_NAMES:,} more"]
+    return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
 
 
 def counted(number: int, one: str) -> str:
@@ -93,7 +98,7 @@ def ended_text(job: Job) -> str:
 def current_job(jobs: Sequence[Job], submitted: str) -> Job | None:
     """Return the job to show wherever the artist is: one that renders, or else the newest one.
 
-    After its end, only the job stays that was `submitted` last in this Blender.
+    An ended job is shown only if it was `submitted` last in this Blender.
     """
     rendering = [job for job in jobs if job.state in ("rendering", NO_CONNECTION)]
     job = next(iter((*rendering, *jobs)), None)
@@ -102,16 +107,11 @@ def current_job(jobs: Sequence[Job], submitted: str) -> Job | None:
     return job
 
 
-def current_job_text(job: Job) -> str:
-    """Return "Shot: Rendering, 102 of 120 frames. About 4 min left"."""
-    return ". ".join(filter(None, (f"{job.title}: {job_text(job)}", time_left_text(job))))
-
-
 def status_bar_text(job: Job) -> str:
-    """Return `current_job_text`; for a job that waits, the beginning of its reason instead."""
-    if job.state != "waiting" or not job.why:
-        return current_job_text(job)
-    return ". ".join((f"{job.title}: Waiting", *job.why.split(". ")[:2])).removesuffix(".")
+    """Return "Shot: Rendering, 102 of 120 frames. About 4 min left", or why the job waits."""
+    if job.state == "waiting" and job.why:
+        return ". ".join((f"{job.title}: Waiting", *job.why.split(". ")[:2])).removesuffix(".")
+    return ". ".join(filter(None, (f"{job.title}: {job_text(job)}", time_left_text(job))))
 
 
 def short_job_text(job: Job) -> str:
@@ -138,10 +138,42 @@ def time_left_text(job: Job) -> str:
 
 
 def submission_text(submission: Submission) -> str:
-    """Return a submission's progress in a line."""
     if submission.notice:
         return submission.notice
     if submission.state == "storing" and submission.bytes_total:
         text = f"{size_text(submission.bytes_done)} of {size_text(submission.bytes_total)}"
         return text if submission.left_s is None else f"{text}, {time_text(submission.left_s)} left"
     return {"submitting": "Submitting the job"}.get(submission.state, "Checking the files")
+
+
+class Cell(NamedTuple):
+    """The state of a cell, and whether a gap follows it."""
+
+    state: str
+    gap: bool = False
+
+
+def job_strip(job: Job, count: int) -> tuple[Cell, ...]:
+    """Return a job's cells; without its tasks, they show its steps."""
+    if not job.tasks:
+        return share_strip(job.done / job.total if job.total else 0.0, count)
+    task_count, cells = len(job.tasks), []
+    for index in range(count):
+        first, after = index * task_count // count, (index + 1) * task_count // count
+        ends = after > first and count >= MIN_CELLS_FOR_GAP * task_count
+        cells.append(Cell(_state(job.tasks[first : max(after, first + 1)]), ends))
+    return tuple(cells)
+
+
+def share_strip(share: float, count: int) -> tuple[Cell, ...]:
+    """Return cells of which this share is done."""
+    done = round(count * share)
+    return (Cell(DONE),) * done + (Cell(WAITING),) * (count - done)
+
+
+def _state(tasks: Sequence[Task]) -> str:
+    """Return the most important state of some tasks."""
+    found = {_STATES.get(task.status, WAITING) for task in tasks}
+    if len(found) == 1:
+        return found.pop()
+    return next((one for one in (FAILED, BUSY) if one in found), PARTLY)

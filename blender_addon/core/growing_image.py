@@ -62,7 +62,7 @@ def follow_image(
             if job.has_ended:
                 return job
         except NodeUnreachable as error:
-            client = client.rediscover() if client.node.is_here else client
+            client.rediscover()
             reporter.report(replace(growth, text=error.problem))
         except RequestRefused as error:
             if error.status < 500:

@@ -1,13 +1,21 @@
-"""Job types as described by the farm. Invalid parts of a description are ignored."""
+"""Job types as described by the farm. Invalid parts of a description are ignored.
+
+They are cached in a file, so that the panel has them before the farm answers.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import json
+import os
+from collections.abc import Mapping
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 KINDS = ("string", "int32", "float", "bool")
 _SHOWN_IN_BLENDER = ("visible", "submission")
+
+CACHE_FORMAT = 1
 
 
 @dataclass(frozen=True)
@@ -44,13 +52,7 @@ class JobType:
     settings: tuple[Setting, ...]
 
     def setting(self, key: str) -> Setting | None:
-        """Return a setting by its key."""
         return next((one for one in self.settings if one.key == key), None)
-
-    @property
-    def described(self) -> list[Mapping[str, Any]]:
-        """The settings as received."""
-        return [one.raw for one in self.settings]
 
 
 def read_job_types(answer: Mapping[str, Any]) -> tuple[JobType, ...]:
@@ -61,17 +63,16 @@ def read_job_types(answer: Mapping[str, Any]) -> tuple[JobType, ...]:
 
 def _job_type(raw: Mapping[str, Any]) -> JobType:
     name = str(raw["name"])
+    usable = (
+        one for one in raw.get("settings") or () if one.get("key") and one.get("type") in KINDS
+    )
     return JobType(
         name=name,
         label=str(raw.get("label") or name),
         description=str(raw.get("description") or ""),
         etag=str(raw.get("etag") or ""),
-        settings=tuple(_setting(one) for one in _usable(raw.get("settings") or ())),
+        settings=tuple(map(_setting, usable)),
     )
-
-
-def _usable(settings: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
-    return [one for one in settings if one.get("key") and one.get("type") in KINDS]
 
 
 def _setting(raw: Mapping[str, Any]) -> Setting:
@@ -94,3 +95,25 @@ def _setting(raw: Mapping[str, Any]) -> Setting:
         editable=raw.get("editable") is not False,
         raw=raw,
     )
+
+
+def load_job_types(path: Path) -> tuple[JobType, ...]:
+    """Return the cached job types; none if there are none."""
+    try:
+        known = json.loads(path.read_text(encoding="utf-8"))
+        return read_job_types(known["job_types"]) if known["format"] == CACHE_FORMAT else ()
+    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        return ()
+
+
+def save_job_types(path: Path, raw: Mapping[str, Any]) -> None:
+    """Cache the farm's answer, if the file can be written."""
+    temporary = path.with_name(f"{path.name}.{os.getpid()}")
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        temporary.write_text(
+            json.dumps({"format": CACHE_FORMAT, "job_types": raw}), encoding="utf-8"
+        )
+        temporary.replace(path)
+    except OSError:
+        temporary.unlink(missing_ok=True)

@@ -1,4 +1,4 @@
-"""The one button of a job that has failed or waits: it removes the cause and renders the rest."""
+"""The button that fixes a failed or waiting job, and which jobs get one."""
 
 from __future__ import annotations
 

@@ -10,22 +10,32 @@ import os
 import platform
 import socket
 import uuid
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Container, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import datetime, time, timedelta
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
+
+from flamenco_p2p.files.output_mark import has_output_mark
+from flamenco_p2p.submit.new_job import NewJob
 
 from . import answers
 from .background import ProgressReporter
 from .errors import FarmError, NodeUnreachable, RequestRefused, Stopped
 from .farm_client import FarmClient
-from .remote_submission import packed_job
+from .formatting import counted, join_names
+from .frames import frames_of, frames_text
+from .remote_node import packed_job
 from .scene_output import SceneOutput
 
 POLL_S = 1  # a click on Cancel takes effect within this time
 PAUSE_S = 0.5
 RETRY_FOR_S = 20.0
-_TEMPORARY = frozenset({502, 503, 504})
+FRAMES, OVERWRITE, SKIPPED = "frames", "overwrite", "skipped_frames"
+T = TypeVar("T")
+Reporter = ProgressReporter[answers.Submission]
 
 
 class FilesMoved(FarmError):
@@ -37,181 +47,134 @@ class FilesMoved(FarmError):
         self.problems = tuple(problems)
 
 
-@dataclass(frozen=True)
-class JobRequest:
-    """The job to submit. `settings` are complete, with paths on this machine.
+class FramesExist(FarmError):
+    """The job would replace files that the farm did not make. The artist has to agree."""
 
-    `blendfile`: the saved file. `saved_by`: the Blender series that saved it. `tag`: the id of
-    the required tag, or "". `missing_ok`: continue without missing files. `allow_cpu`: machines
-    without a suitable graphics card may render a scene that is set to GPU. `profile`: what the
-    scene needs of this Blender. `whole_folders`: those to copy with everything in them.
-    `output`: where the frames are saved, if Blender would save them there. `replace`: the artist
-    agrees that frames there are replaced. `blender`: the program that is running.
-    """
+    def __init__(self, names: Sequence[str], output: SceneOutput, frames: Container[str]) -> None:
+        noun = "frame" if not output.video and all(one in frames for one in names) else "file"
+        paths = (os.path.dirname(os.path.join(output.folder, one)) for one in names)  # noqa: PTH118, PTH120
+        super().__init__(
+            f"{counted(len(names), noun)} in {os.path.commonpath([*paths])} would be replaced."
+        )
+
+
+@dataclass(frozen=True, kw_only=True)
+class JobRequest(NewJob):
+    """The job to submit. Its settings are complete, with paths on this machine."""
 
     blendfile: str
-    saved_by: tuple[int, int]
-    name: str
-    job_type: str
-    etag: str
-    settings: Mapping[str, Any]
-    priority: int = 50
-    paused: bool = False
-    comment: str = ""
-    tag: str = ""
-    metadata: Mapping[str, str] = field(default_factory=dict)
-    conditions: Mapping[str, Any] = field(default_factory=dict)
-    missing_ok: bool = False
-    allow_cpu: bool = False
-    profile: Mapping[str, Any] = field(default_factory=dict)
-    whole_folders: tuple[str, ...] = ()
-    output: SceneOutput | None = None
-    replace: bool = False
-    blender: str = ""
-
-    def as_job(self) -> dict[str, Any]:
-        """Return the job in the API's format."""
-        job: dict[str, Any] = {
-            "name": self.name,
-            "type": self.job_type,
-            "type_etag": self.etag,
-            "priority": self.priority,
-            "submitter_platform": platform.system().lower(),
-            "submitter": submitter(),
-            "comment": self.comment,
-            "time_zone": time_zone(),
-            "metadata": {"user.name": user_name(), **self.metadata},
-            "settings": dict(self.settings),
-            "blender": {"version": "{}.{}".format(*self.saved_by), "newer_allowed": True},
-        }
-        if self.tag:
-            job["worker_tag"] = self.tag
-        if self.conditions:
-            job["conditions"] = dict(self.conditions)
-        if self.allow_cpu:
-            job["device"] = {"cpu_allowed": True}
-        if self.paused:
-            job["initial_status"] = "paused"
-        return job
+    missing_ok: bool = False  # submit it without missing files
+    profile: Mapping[str, Any] = field(default_factory=dict)  # what it needs of this Blender
+    whole_folders: tuple[str, ...] = ()  # to copy with everything in them
+    output: SceneOutput | None = None  # if the frames are saved where Blender would save them
+    replace: bool = False  # the artist agrees that frames there are replaced
+    blender: str = ""  # the running program
 
 
-def submit_scene(
-    client: FarmClient, request: JobRequest, reporter: ProgressReporter[answers.Submission]
-) -> str:
+def submitter() -> str:
+    try:
+        user = getpass.getuser()
+    except (OSError, KeyError, ImportError):  # the user id has no name, as in some containers
+        user = "somebody"
+    return f"{user}@{socket.gethostname()}"
+
+
+def submit_scene(client: FarmClient, request: JobRequest, reporter: Reporter) -> str:
     """Submit a job and return its id. Raises `FarmError`; after `Stopped` there is no job.
 
-    Requests to a node that restarts are repeated with the same key, so that there is only one
-    job.
+    Requests are repeated with the same key, so that there is only one job.
     """
-    key = str(uuid.uuid4())
-    if not client.node.is_here:
-        return _submit_elsewhere(client, request, key, reporter)
+    submit = _submit_here if client.node.is_here else _submit_elsewhere
+    return submit(client, request, str(uuid.uuid4()), reporter)
+
+
+def _submit_here(client: FarmClient, request: JobRequest, key: str, reporter: Reporter) -> str:
     body = {
         "blendfile": request.blendfile,
-        "job": request.as_job(),
+        "job": request.body(submitter()),
         "missing_ok": request.missing_ok,
         "profile": dict(request.profile),
         "whole_folders": list(request.whole_folders),
         "blender_path": request.blender,
     }
-    return _SubmissionRun(client, body, key, reporter).run()
-
-
-def default_output(blendfile: str) -> str:
-    """Return the default output folder: `render`, beside the scene."""
-    return str(Path(blendfile).parent / "render") if blendfile else ""
-
-
-def submitter() -> str:
-    """Return the submitter's name for the farm."""
-    return f"{user_name()}@{socket.gethostname()}"
-
-
-def user_name() -> str:
-    """Return this user's name."""
+    submission = answers.Submission()
     try:
-        return getpass.getuser()
-    except (OSError, KeyError, ImportError):  # the user id has no name, as in some containers
-        return "somebody"
+        while True:
+            submission = _retry(partial(_poll, client, submission.id, body, key), client, reporter)
+            if submission.state == "done":
+                return submission.job_id
+            if submission.state in ("failed", "aborted"):
+                raise _failure(submission)
+            reporter.report(submission)
+    except NodeUnreachable as error:
+        raise FarmError(
+            "The node on this machine has stopped.",
+            "Start it and submit again. Files that it has read are not read again.",
+        ) from error
+    except Stopped:
+        if submission.id:
+            _revoke(client, submission.id)
+        raise
 
 
-def time_zone() -> str:
-    """Return this machine's time zone; "" for that of the manager."""
-    if name := os.environ.get("TZ", "").lstrip(":"):
-        return name if "/" in name and not name.startswith("/") else ""
-    return os.path.realpath("/etc/localtime").partition("/zoneinfo/")[2]  # noqa: TID251
-
-
-class _SubmissionRun:
-    """One submission through this machine's node."""
-
-    def __init__(
-        self,
-        client: FarmClient,
-        body: Mapping[str, Any],
-        key: str,
-        reporter: ProgressReporter[answers.Submission],
-    ) -> None:
-        self._client = client
-        self._body = body
-        self._key = key
-        self._reporter = reporter
-        self._id = ""
-        self._unanswered_s = 0.0
-
-    def run(self) -> str:
-        try:
-            while True:
-                submission = self._poll()
-                if submission is None:
-                    self._reporter.sleep(PAUSE_S)
-                    continue
-                self._id, self._unanswered_s = submission.id, 0.0
-                if submission.state == "done":
-                    return submission.job_id
-                if submission.state in ("failed", "aborted"):
-                    raise _failure(submission)
-                self._reporter.report(submission)
-        except Stopped:
-            self._revoke()
+def _poll(client: FarmClient, id_: str, body: Mapping[str, Any], key: str) -> answers.Submission:
+    """Return a submission's progress. Begin it if it has no id yet, or the node has restarted."""
+    try:
+        if id_:
+            return client.submission(id_, POLL_S)
+    except RequestRefused as refusal:
+        if refusal.status != 404:
             raise
+    return client.begin_submission(body, key)
 
-    def _poll(self) -> answers.Submission | None:
-        """Return the progress; None to retry. Raises `FarmError` if retrying is useless."""
+
+def _revoke(client: FarmClient, id_: str) -> None:
+    """Abort a submission, and delete its job if that was created meanwhile."""
+    try:
+        client.abort_submission(id_)
+    except RequestRefused as refusal:
+        if refusal.status != 404 and (job := client.submission(id_, 0).job_id):
+            client.delete_job(job)
+    except NodeUnreachable:
+        return
+
+
+def _submit_elsewhere(client: FarmClient, request: JobRequest, key: str, reporter: Reporter) -> str:
+    """Submit without a node on this machine; the scene is uploaded if it is in no shared folder."""
+    folders = client.shared_folders(platform.system().lower())
+    is_shared = any(_is_below(request.blendfile, folder) for folder in folders)
+    job = request.body(submitter())
+    if not is_shared:
+        job = packed_job(client, job, request.blender, reporter)
+    reporter.check_stopped()
+    try:
+        job_id = _retry(lambda: client.submit(job, key).id, client, reporter)
+        if not is_shared:
+            _retry(lambda: client.confirm_upload(job_id), client, reporter)
+    except FarmError as error:
+        if _is_temporary(error):
+            raise NodeUnreachable("The farm does not answer.", "Try again in a moment.") from error
+        raise
+    return job_id
+
+
+def _retry(send: Callable[[], T], client: FarmClient, reporter: Reporter) -> T:
+    """Repeat a request while the node restarts or the farm elects a manager."""
+    for _ in range(int(RETRY_FOR_S / PAUSE_S)):
         try:
-            if self._id:
-                return self._client.submission(self._id, POLL_S)
-            return self._client.begin_submission(self._body, self._key)
-        except RequestRefused as refusal:
-            if self._id and refusal.status == 404:
-                self._id = ""  # the node has restarted: begin again
-                return None
-            if refusal.status not in _TEMPORARY:
+            return send()
+        except FarmError as error:
+            if not _is_temporary(error):
                 raise
-            error: FarmError = refusal
-        except NodeUnreachable as failure:
-            error = FarmError(
-                "The node on this machine has stopped.",
-                "Start it and submit again. Files that it has read are not read again.",
-            )
-            error.__cause__ = failure
-            self._client = self._client.rediscover()
-        self._unanswered_s += PAUSE_S
-        if self._unanswered_s > RETRY_FOR_S:
-            raise error
-        return None
+        reporter.sleep(PAUSE_S)
+        client.rediscover()
+    return send()
 
-    def _revoke(self) -> None:
-        """Abort the submission, and delete the job if it was created meanwhile."""
-        if not self._id:
-            return
-        try:
-            self._client.abort_submission(self._id)
-        except RequestRefused:
-            if job := self._client.submission(self._id, 0).job_id:
-                self._client.delete_job(job)
-        except NodeUnreachable:
-            return
+
+def _is_temporary(error: FarmError) -> bool:
+    if isinstance(error, RequestRefused):
+        return error.status in (502, 503, 504)
+    return isinstance(error, NodeUnreachable)
 
 
 def _failure(submission: answers.Submission) -> FarmError:
@@ -224,34 +187,96 @@ def _failure(submission: answers.Submission) -> FarmError:
     return FarmError(sentence, submission.remedy)
 
 
-def _submit_elsewhere(
-    client: FarmClient,
-    request: JobRequest,
-    key: str,
-    reporter: ProgressReporter[answers.Submission],
-) -> str:
-    """Submit without a node on this machine; the scene is uploaded if it is in no shared folder."""
-    folders = client.shared_folders(platform.system().lower())
-    is_shared = any(_is_below(request.blendfile, folder) for folder in folders)
-    job = request.as_job()
-    if not is_shared:
-        job = packed_job(client, job, request.blender, reporter)
-    for _ in range(int(RETRY_FOR_S / PAUSE_S)):
-        reporter.check_stopped()
-        try:
-            job_id = client.submit(job, key).id
-            if not is_shared:
-                client.confirm_upload(job_id)
-            return job_id
-        except NodeUnreachable:
-            reporter.sleep(PAUSE_S)
-        except RequestRefused as refusal:
-            if refusal.status not in _TEMPORARY:
-                raise
-            reporter.sleep(PAUSE_S)
-    raise NodeUnreachable("The farm does not answer.", "Try again in a moment.")
-
-
 def _is_below(path: str, folder: str) -> bool:
     below, above = (os.path.normcase(os.path.abspath(one)) for one in (path, folder))  # noqa: PTH100
     return below.startswith(above.rstrip(os.sep) + os.sep)
+
+
+def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
+    """Return the request for the frames to render, with what exists ready to be replaced.
+
+    As in Blender, frames that exist are not rendered without *Overwrite*. Raises `FramesExist`.
+    """
+    output = request.output
+    if output is None:
+        return request
+    frames = set(frames_of(str(request.settings.get(FRAMES, ""))))
+    files = output.file_names(sorted(frames))
+    look = partial(
+        client.existing_output if client.node.is_here else _look_here,
+        blendfile=request.blendfile,
+        folder=output.folder,
+        passes=[],
+        overwrites=bool(request.settings.get(OVERWRITE)),
+    )
+    if not output.overwrite:
+        skipped = {files[name] for name in look(names=[*files], replace=False)[0]}
+        frames, files = frames - skipped, {}
+        if not frames:
+            if placeholders := placeholders_text(request):
+                raise FarmError("No frame is left to render.", placeholders)
+            raise FarmError(
+                "All frames are there already.", "Enable Overwrite to render them again."
+            )
+        if skipped:
+            changed = {FRAMES: frames_text(frames)}
+            changed |= {SKIPPED: frames_text(skipped)} if SKIPPED in request.settings else {}
+            request = replace(request, settings={**request.settings, **changed})
+    _, others = look(names=[*files], replace=request.replace, passes=output.pass_names(frames))
+    if others and not request.replace:
+        raise FramesExist(others, output, files)
+    return request
+
+
+def placeholders_text(request: JobRequest) -> str:
+    """Name the empty files that count as frames, and the way out; "" if there are none. Blocks."""
+    output, empty = request.output, []
+    if output is None or output.overwrite:
+        return ""
+    for name in output.file_names(frames_of(str(request.settings.get(FRAMES, "")))):
+        with suppress(OSError):  # it is missing, and is rendered
+            if not (path := Path(output.folder, name)).stat().st_size:
+                empty.append(f"“{path.name}”")
+    verb, them = ("are", "them") if empty[1:] else ("is", "it")
+    why = f"{join_names(empty)} {verb} empty, but skipped, as Overwrite is off."
+    return f"{why} Delete {them}, and render again." if empty else ""
+
+
+def _look_here(
+    *, folder: str, names: list[str], passes: list[str], replace: bool, overwrites: bool, **_: str
+) -> tuple[list[str], list[str]]:
+    """Stand in for `FarmClient.existing_output`. Frames that machines would skip are renamed."""
+    paths = {name: os.path.join(folder, name) for name in (*names, *passes)}  # noqa: PTH118
+    existing = [name for name, path in paths.items() if os.path.lexists(path)]
+    if overwrites or not names:
+        return existing, [name for name in existing if not has_output_mark(paths[name])]
+    for name in existing if replace else ():
+        os.replace(paths[name], f"{paths[name]}.old")  # noqa: PTH105, TID251 -- no `disk` here
+    return existing, existing
+
+
+def job_conditions(
+    *, after: str, by_frame: bool, not_before: str, max_machines: int, limits: str, now: datetime
+) -> dict[str, Any]:
+    """Return the conditions that were chosen. `now`: local, without a zone. Raises `FarmError`."""
+    conditions = {
+        "after": [{"job_id": after, "by_frame": by_frame}] if after else [],
+        "not_before": not_before.strip() and _start_time(not_before.strip(), now),
+        "max_machines": max_machines,
+        "limits": [name for name in limits.split(",") if name.strip()],
+    }
+    return {name: value for name, value in conditions.items() if value}
+
+
+def _start_time(text: str, now: datetime) -> str:
+    try:
+        if "-" in text:
+            start = datetime.fromisoformat(text)
+        else:
+            start = datetime.combine(now.date(), time.fromisoformat(text.zfill(5)))
+            start += timedelta(days=start + timedelta(minutes=1) <= now)
+        return start.astimezone().isoformat()
+    except (ValueError, TypeError, OverflowError, OSError):
+        raise FarmError(
+            f"“{text}” is not a time to start. In Not Before, write 20:00 or 2030-12-24 20:00."
+        ) from None

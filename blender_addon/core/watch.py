@@ -11,20 +11,19 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
-from .answers import NO_CONNECTION, Job, Tag, Worker
+from .answers import NO_CONNECTION, Job, Picture, Tag, Worker, read_picture
 from .background import start_thread
-from .errors import FarmError, NodeNotResponding, NodeUnreachable
+from .connecting import Farm, find_farms, find_programs
+from .errors import FarmError, NodeNotResponding, NodeUnreachable, RequestRefused
 from .farm_client import FarmClient
 from .find_node import Node, origin, own_node
-from .job_type_cache import load_job_types, save_job_types
-from .job_types import JobType
-from .job_watch import JobWatch
-from .network_search import Farm, find_farms
-from .results import Results
-from .start_node import find_programs
+from .job_types import JobType, load_job_types, read_job_types, save_job_types
+from .open_folder import frames_folder
+from .remote_node import RESULTS_FOLDER, Results
 
 VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
 BUSY_PAUSE_S, QUIET_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 3.0, 5.0
@@ -35,6 +34,9 @@ INCOMPATIBLE = FarmError(
     "The add-on does not match the farm's version.",
     "Run “flamenco-p2p addon install” and restart Blender.",
 )
+
+MAX_JOBS = 5
+MAX_TASKS = 600
 
 
 @dataclass(frozen=True)
@@ -64,36 +66,32 @@ class View:
     disconnected: str = ""
 
     def job_type(self, name: str) -> JobType | None:
-        """Return a job type by its name."""
         return next((one for one in self.job_types if one.name == name), None)
 
+    def job(self, job_id: str) -> Job | None:
+        return next((one for one in self.jobs if one.id == job_id), None)
 
+
+@dataclass(eq=False, kw_only=True)
 class Watch:
     """Keeps `view` up to date while the panel is visible or a job is running.
 
-    `version` changes with `view`. No method blocks, except for `refresh`.
+    `version` changes with `view`. No method blocks, except for `refresh` and `wait_closed`.
     """
 
-    def __init__(
-        self,
-        *,
-        submitter: str,
-        cache_file: Path,
-        software: str,
-        find: Callable[[], Node | None] = own_node,
-        search: Callable[[], tuple[Farm, ...]] = find_farms,
-    ) -> None:
-        """`cache_file`: the file for job types."""
+    submitter: str
+    cache_file: Path  # for job types
+    software: str
+    find: Callable[[], Node | None] = own_node
+    search: Callable[[], tuple[Farm, ...]] = find_farms
+
+    def __post_init__(self) -> None:
         self.view = View()
         self.version = 0
         self.ended_jobs: deque[Job] = deque(maxlen=20)  # jobs that have ended since the start
         self.fallback_address = ""  # the address from the preferences, used if no node runs here
-        self._cache_file = cache_file
-        self._software = software
-        self._find = find
-        self._search = search
-        self._submitter = submitter
-        self._jobs = JobWatch(submitter)
+        self._submitted: set[str] = set()
+        self._announced: set[str] = set()  # jobs whose end was in `ended_jobs`
         self._results = Results()
         self._viewed_s = float("-inf")
         self._slow_refreshed_s = self._searched_s = float("-inf")
@@ -102,8 +100,6 @@ class Watch:
         self._closed = threading.Event()
         self._ended = threading.Event()
         self._started = False
-
-    # --- for Blender's main thread
 
     def keep_fresh(self) -> None:
         """Keep the view up to date for now. The first call starts the thread."""
@@ -122,7 +118,7 @@ class Watch:
 
     def expect_end_of(self, job_id: str) -> None:
         """Add a job that was just submitted to `ended_jobs` when it ends, however soon that is."""
-        self._jobs.submitted.add(job_id)
+        self._submitted.add(job_id)
         self._wake.set()
 
     def close(self) -> None:
@@ -135,13 +131,11 @@ class Watch:
         if self._started:
             self._ended.wait(seconds)
 
-    # --- for threads that may block
-
     def refresh(self) -> View:
         """Request the farm's state now and return it."""
         with self._lock:
             if not self.view.job_types:
-                self._show(replace(self.view, job_types=load_job_types(self._cache_file)))
+                self._show(replace(self.view, job_types=load_job_types(self.cache_file)))
             try:
                 self._show(self._load_view())
             except FarmError as error:
@@ -177,20 +171,19 @@ class Watch:
         own_name = _own_name(client.node, cluster)
         job_types, tags, cards = known.job_types, known.tags, known.cards
         if time.monotonic() - self._slow_refreshed_s > SLOW_REFRESH_EVERY_S or not job_types:
-            raw, job_types = client.job_types()
+            job_types = read_job_types(raw := client.job_types())
             if job_types != known.job_types:
-                save_job_types(self._cache_file, raw)
+                save_job_types(self.cache_file, raw)
             tags, cards = client.tags(), client.cards(cluster)
             self._slow_refreshed_s = time.monotonic()
-        jobs, ended = self._jobs.refresh(client, known.jobs)
-        self.ended_jobs.extend(ended)
+        jobs = self._load_jobs(client, known)
         self._results.update(client, jobs)
         return View(
             node=client.node,
             looking=False,
             farm=str(cluster.get("farm") or ""),
             own_name=own_name,
-            workers=client.workers(own_name, MAX_DETAILED_WORKERS, cards, self._submitter),
+            workers=client.workers(own_name, MAX_DETAILED_WORKERS, cards, self.submitter),
             job_types=job_types,
             tags=tags,
             jobs=jobs,
@@ -199,6 +192,21 @@ class Watch:
             disconnected=str(cluster.get("disconnected") or ""),
         )
 
+    def _load_jobs(self, client: FarmClient, before: View) -> tuple[Job, ...]:
+        """Return the artist's jobs, newest first; note those that ended or got stuck meanwhile."""
+        jobs = tuple(
+            _with_details(client, job, before.job(job.id), newest=at == 0)
+            for at, job in enumerate(client.newest_jobs(self.submitter, MAX_JOBS))
+        )
+        for job in jobs:
+            # A job of this Blender may end before it was ever listed as running.
+            is_news = job.has_ended and job.id in self._submitted and job.id not in self._announced
+            if is_news or has_stopped(job, before.job(job.id)):
+                self.ended_jobs.append(job)
+                if job.has_ended:
+                    self._announced.add(job.id)
+        return jobs
+
     def _connect(self) -> tuple[FarmClient, Mapping[str, Any]]:
         """Return a client for the node here, or else for the address from the preferences.
 
@@ -206,10 +214,10 @@ class Watch:
         """
         failure: NodeUnreachable | None = None
         elsewhere = self.fallback_address or origin().get("url")
-        for node in (self._find(), Node(elsewhere) if elsewhere else None):
+        for node in (self.find(), Node(elsewhere) if elsewhere else None):
             if node is None:
                 continue
-            client = FarmClient(node, self._software)
+            client = FarmClient(node, self.software)
             try:
                 return client, client.cluster()
             except NodeUnreachable as error:
@@ -220,11 +228,10 @@ class Watch:
         raise failure or NodeUnreachable("No node is running on this machine.")
 
     def _offline_view(self, error: FarmError) -> View:
-        """Return the view for when no node answers."""
         nearby_farms = self.view.nearby_farms
         if time.monotonic() - self._searched_s > SEARCH_EVERY_S:
             self._searched_s = time.monotonic()
-            nearby_farms = self._search()
+            nearby_farms = self.search()
         return View(
             looking=False,
             problem=error.problem,
@@ -246,3 +253,70 @@ def _own_name(node: Node, cluster: Mapping[str, Any]) -> str:
     here = node.url.partition("://")[2]
     nodes = cluster.get("nodes") or () if node.is_here else ()
     return next((str(one.get("name")) for one in nodes if here in str(one.get("url"))), "")
+
+
+def has_stopped(job: Job, known_job: Job | None) -> bool:
+    """Return whether a job has ended or got stuck since it was last seen."""
+    if known_job is None:
+        return job.is_stuck
+    return (job.has_ended and not known_job.has_ended) or (job.is_stuck and not known_job.is_stuck)
+
+
+def _with_details(client: FarmClient, job: Job, known_job: Job | None, *, newest: bool) -> Job:
+    """Return a listed job with its details, which are requested only once after it has ended."""
+    state_of = attrgetter("status", "steps", "total", "speed_up", "holds_up", "dismissed")
+    if (
+        known_job is not None
+        and job.has_ended
+        and state_of(job) == state_of(known_job)
+        and not known_job.missing
+        and (not newest or known_job.picture is not None)  # it arrives later than its frame
+    ):
+        return replace(known_job, version=job.version)
+    try:
+        full = client.job(job.id)
+        if full.total <= MAX_TASKS:
+            full = replace(full, tasks=client.tasks(job.id, MAX_TASKS))
+        has_failure = (full.failed or full.status == "failed") and not full.dismissed
+        if full.status in ("queued", "paused"):
+            full = replace(full, why=full.why or client.why(job.id))
+        elif full.repair is None and has_failure:
+            why, repair = client.first_error(job.id)
+            full = replace(full, why=full.reason or why, repair=repair)
+        elif full.is_failing and not full.why:
+            full = replace(full, why=client.first_error(job.id)[0])
+        elif full.state == "waiting" and not full.why:  # it has begun, and lost its machines
+            full = replace(full, why=client.why(job.id))
+        full = _with_files(client, replace(full, why=f"{full.why} {full.holds_up}".strip()))
+    except RequestRefused:  # the job has just been deleted
+        return job
+    return replace(full, picture=_picture(client, full, known_job)) if newest else full
+
+
+def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | None:
+    """Return the newest picture; it is only requested again after another step."""
+    known = None if known_job is None else known_job.picture
+    if not job.steps or (known is not None and known.after == job.steps):
+        return known
+    try:
+        return read_picture(client.newest_picture(job.id, pixels=True), job.steps) or known
+    except FarmError:
+        return known
+
+
+def _with_files(client: FarmClient, job: Job) -> Job:
+    try:
+        files = client.files(job.id)
+    except RequestRefused:  # an older node
+        files = {}
+    if folder := job.metadata.get(RESULTS_FOLDER):  # the add-on fetches them
+        return replace(job, folder=frames_folder(job.settings, folder))
+    outputs = files.get("outputs") or {}
+    missing = int(outputs.get("files") or 0) - int(outputs.get("delivered") or 0)
+    return replace(
+        job,
+        folder=str(files.get("scripted_folder") or "")
+        or frames_folder(job.settings, str(files.get("folder") or "")),
+        missing=missing if files.get("way") == "peer" else 0,
+        why=job.why or str(files.get("trouble") or ""),
+    )

@@ -2,65 +2,88 @@
 
 Operators and panels read Blender's data only on the main thread, and never wait for the network or
 a disk. `session` keeps the connection to the farm and the work in threads; `timer` brings their
-results to the screen. `scene_properties` and `setting_properties` are what an artist chooses,
-`values` evaluates the settings, and `checks` finds problems in the scene.
+results to the screen. The docstrings of operators and menus are their tooltips.
 """
 
-from __future__ import annotations
+from contextlib import ExitStack
+
+import bpy
+from bpy.props import PointerProperty, StringProperty
 
 from . import (
     checks,
-    conditions,
     farm,
-    files,
     frame_choices,
-    icons,
+    job_settings,
     jobs,
-    moved_files,
     panels,
-    preferences,
-    quick_access,
     render_image,
     saved_file,
     scene_properties,
     session,
-    setting_properties,
-    status_bar,
     submitting,
     timer,
+    widgets,
 )
 
-# Registered in this order, and unregistered in the reverse order.
-PARTS = (
-    session,
-    icons,
-    preferences,
-    scene_properties,
-    conditions,
-    setting_properties,
-    status_bar,
-    farm,
-    files,
-    checks,
-    saved_file,
-    frame_choices,
-    jobs,
-    submitting,
-    moved_files,
-    render_image,
-    panels,
-    quick_access,
-    timer,
-)
+_undo = ExitStack()
 
 
-def register() -> None:
-    """Register all parts."""
-    for part in PARTS:
-        part.register()
+def register():
+    _undo.enter_context(session.running())
+    _undo.enter_context(widgets.icons())
+    _register_classes(widgets, farm, scene_properties, checks, saved_file, frame_choices)
+    _register_classes(jobs, submitting, render_image, panels)
+    _register_properties()
+    _register_callbacks()
+    _undo.callback(job_settings.unregister_properties)  # they are registered for a job type
+    _undo.callback(render_image.stop_following)
+    if (stored := session.preferences()) is not None:
+        farm.apply_address(stored, None)
+    _undo.enter_context(timer.running())
 
 
-def unregister() -> None:
-    """Unregister all parts."""
-    for part in reversed(PARTS):
-        part.unregister()
+def unregister():
+    """Undo `register`; the values of properties stay in the files."""
+    _undo.close()
+
+
+def _register_classes(*modules):
+    """Register the classes that are named after the add-on, in the order of their definition."""
+    for module in modules:
+        for name, cls in vars(module).items():
+            if name.startswith(("FLAMENCO_P2P_", "FlamencoP2P")):
+                bpy.utils.register_class(cls)
+                _undo.callback(bpy.utils.unregister_class, cls)
+
+
+def _register_properties():
+    scene, manager = bpy.types.Scene, bpy.types.WindowManager
+    options = PointerProperty(type=scene_properties.FlamencoP2PScene)
+    conditions = PointerProperty(type=scene_properties.FlamencoP2PConditions)
+    job = StringProperty(name="Newest Job", description="ID of the last submitted job")
+    # The status bar is no area. Blender redraws it after a change of a property with `update`.
+    progress = StringProperty(options={"HIDDEN", "SKIP_SAVE"}, update=lambda _self, _context: None)
+    for owner, name, value in (
+        (scene, "flamenco_p2p", options),
+        (scene, "flamenco_p2p_conditions", conditions),
+        (manager, "flamenco_p2p_job", job),  # for scripts
+        (manager, "flamenco_p2p_progress", progress),
+    ):
+        setattr(owner, name, value)
+        _undo.callback(delattr, owner, name)
+
+
+def _register_callbacks():
+    on = bpy.app.handlers
+    changes = (on.depsgraph_update_post, on.load_post, on.save_post, on.undo_post, on.redo_post)
+    for place, function in (
+        *((change, checks.check_again) for change in changes),
+        (on.load_post, checks.forget_findings),
+        (on.load_post, saved_file.mark_changed),
+        (on.save_post, saved_file.mark_changed),
+        (bpy.types.TOPBAR_MT_render, panels.draw_in_menu),
+        (bpy.types.STATUSBAR_HT_header, panels.draw_in_status_bar),
+    ):
+        place.append(function)
+        _undo.callback(place.remove, function)

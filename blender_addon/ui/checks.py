@@ -14,7 +14,7 @@ from .session import session
 
 SLICE_S = 0.002
 PAUSE_S = 1.0  # between two checks of the same scene
-BATCH = 200  # objects between two checks of the time
+CHUNK = 200  # objects between two checks of the time
 
 ENGINES = {"CYCLES", "BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH"}
 NODE_TREES = {"ShaderNodeTree", "CompositorNodeTree", "TextureNodeTree", "GeometryNodeTree"}
@@ -57,7 +57,7 @@ def _check_camera(scene):
     if scene not in shown:
         return
     if _lacks_camera(scene):
-        there = any(one.type == "CAMERA" for one in scene.objects[:BATCH])
+        there = any(one.type == "CAMERA" for one in scene.objects[:CHUNK])
         button = "Use the First" if there else ""
         yield Finding("The scene has no camera", button, arguments={"what": "CAMERA"}, blocks=True)
     if not any(layer.use for layer in scene.view_layers):
@@ -104,7 +104,6 @@ def _check_engine(scene):
 
 
 def uses_gpu(scene):
-    """Return whether Cycles renders the scene with graphics cards."""
     return scene.render.engine == "CYCLES" and scene.cycles.device == "GPU"
 
 
@@ -113,7 +112,7 @@ def _has_other_workers():
 
 
 def _check_nodes(_scene):
-    kinds = {tree.bl_idname for tree in bpy.data.node_groups[:BATCH]} - NODE_TREES
+    kinds = {tree.bl_idname for tree in bpy.data.node_groups[:CHUNK]} - NODE_TREES
     for kind in sorted(kinds):
         yield Finding(f"Every machine needs the add-on for {kind}", hint=True)
 
@@ -129,8 +128,8 @@ def _check_simulations(scene):
     if scene.flamenco_p2p.job_type == "bake-then-render":
         return
     count = 0
-    for start in range(0, len(scene.objects), BATCH):
-        count += sum(1 for _ in unbaked(scene.objects[start : start + BATCH]))
+    for start in range(0, len(scene.objects), CHUNK):
+        count += sum(1 for _ in unbaked(scene.objects[start : start + CHUNK]))
         yield None  # check the time
     world = scene.rigidbody_world
     moves = world is not None and world.enabled and world.collection is not None
@@ -267,11 +266,9 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
 
     @classmethod
     def description(cls, _context, properties):
-        """Return what the button does."""
         return cls.bl_rna.properties["what"].enum_items[properties.what].description
 
     def execute(self, context):
-        """Fix the problem."""
         scene = context.scene
         if self.what == "CAMERA":
             scene.camera = next(one for one in scene.objects if one.type == "CAMERA")
@@ -295,29 +292,10 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
 
 
 @bpy.app.handlers.persistent
-def _mark_stale(*_):
+def check_again(*_):
     checks.stale = True
 
 
 @bpy.app.handlers.persistent
-def _forget_findings(*_):
+def forget_findings(*_):
     checks.findings = ()  # they were about another file
-
-
-HANDLERS = ("depsgraph_update_post", "load_post", "save_post", "undo_post", "redo_post")
-
-
-def register():
-    """Register the operator, and follow changes of the scene."""
-    bpy.utils.register_class(FLAMENCO_P2P_OT_mend)
-    for name in HANDLERS:
-        getattr(bpy.app.handlers, name).append(_mark_stale)
-    bpy.app.handlers.load_post.append(_forget_findings)
-
-
-def unregister():
-    """Undo `register`."""
-    bpy.app.handlers.load_post.remove(_forget_findings)
-    for name in HANDLERS:
-        getattr(bpy.app.handlers, name).remove(_mark_stale)
-    bpy.utils.unregister_class(FLAMENCO_P2P_OT_mend)

@@ -1,13 +1,14 @@
-"""The farm's status in the panel and in the preferences, and buttons to connect to one."""
+"""The farm's status, the buttons that connect to one, and the add-on's preferences."""
 
 import bpy
-from bpy.props import StringProperty
+from bpy.props import BoolProperty, StringProperty
 
+from ..core.background import Background
+from ..core.connecting import INSTALL_HINT, start_node
 from ..core.formatting import absence_lines, workers_text
-from ..core.start_node import INSTALL_HINT, start_node
-from . import setting_properties
-from .session import preferences, session
-from .wrapped_text import draw_text
+from . import job_settings
+from .session import PACKAGE, preferences, session
+from .widgets import draw_text
 
 BUTTON = 26  # pixels
 
@@ -53,7 +54,8 @@ class FLAMENCO_P2P_OT_start_node(bpy.types.Operator):
 
     def execute(self, _context):
         """Start the node in the background; the panel shows the progress."""
-        session().start_node(start_node)
+        if (current := session()).starting is None:
+            current.starting, current.stale = Background("start of the node", start_node, ""), True
         return {"FINISHED"}
 
 
@@ -66,7 +68,6 @@ class FLAMENCO_P2P_OT_use_farm(bpy.types.Operator):
     url: StringProperty(options={"HIDDEN"})
 
     def execute(self, _context):
-        """Store the address in the preferences."""
         if (stored := preferences()) is not None:
             stored.address = self.url
         return {"FINISHED"}
@@ -81,7 +82,7 @@ class FLAMENCO_P2P_OT_refresh(bpy.types.Operator):
     def invoke(self, context, _event):
         """Update in the background."""
         session().watch.refresh_soon()
-        setting_properties.apply_job_type(context.scene)
+        job_settings.apply_job_type(context.scene)
         return {"FINISHED"}
 
     def execute(self, context):
@@ -90,20 +91,46 @@ class FLAMENCO_P2P_OT_refresh(bpy.types.Operator):
         if view.node is None:
             self.report({"ERROR"}, f"{view.problem} {view.remedy}".strip())
             return {"CANCELLED"}
-        setting_properties.apply_job_type(context.scene)
+        job_settings.apply_job_type(context.scene)
         return {"FINISHED"}
 
 
-CLASSES = (FLAMENCO_P2P_OT_start_node, FLAMENCO_P2P_OT_use_farm, FLAMENCO_P2P_OT_refresh)
+def apply_address(stored, _context):
+    address, watch = stored.address.strip().rstrip("/"), session().watch
+    watch.fallback_address = f"http://{address}" if address and "://" not in address else address
+    watch.refresh_soon()
 
 
-def register():
-    """Register the operators."""
-    for one in CLASSES:
-        bpy.utils.register_class(one)
+class FlamencoP2PPreferences(bpy.types.AddonPreferences):
+    """The preferences below the add-on in Blender's list."""
 
+    bl_idname = PACKAGE
 
-def unregister():
-    """Unregister the operators."""
-    for one in reversed(CLASSES):
-        bpy.utils.unregister_class(one)
+    address: StringProperty(
+        name="Other Machine",
+        description="Address of a machine of the farm, used if no node runs on this one; such as "
+        "10.0.0.7:8080. For a locked farm: a link",
+        update=apply_address,
+    )
+    tell_when_done: BoolProperty(
+        name="Notify When a Job Ends",
+        description="Show finished and failed jobs in the status bar",
+        default=True,
+    )
+
+    output: StringProperty()  # the choice for scenes without one: the last that was made
+
+    copied_addons: StringProperty(
+        name="Copied Add-ons",
+        description="Modules of the add-ons that the farm may copy to other machines",
+    )
+
+    def draw(self, context):
+        layout = self.layout
+        layout.use_property_split = True
+        session().watch.keep_fresh()
+        width = context.region.width / context.preferences.system.ui_scale
+        draw(layout, width, session().watch.view)
+        layout.prop(self, "address")
+        layout.prop(self, "tell_when_done")
+        layout.prop(self, "copied_addons")

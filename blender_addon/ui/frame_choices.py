@@ -4,16 +4,10 @@ import bpy
 from bpy.props import EnumProperty
 
 from ..core.frames import frames_text
-from .setting_properties import LINK, NAME
+from .job_settings import FRAMES, LINK, NAME
 
-KEY = "frames"
 SOURCES = (
-    (
-        "SCENE",
-        "Scene Range",
-        "Follow the scene's frame range and frame step",
-        "SCENE_DATA",
-    ),
+    ("SCENE", "Scene Range", "Follow the scene's frame range and frame step", "SCENE_DATA"),
     ("ALL", "Every Frame", "The scene's range without its frame step", "TRACKING_FORWARDS"),
     (
         "STEP",
@@ -29,7 +23,6 @@ SOURCES = (
 
 
 def frames_from(context, source):
-    """Return the frames of a source."""
     scene = context.scene
     if source == "ALL":
         return range(scene.frame_start, scene.frame_end + 1)
@@ -76,23 +69,21 @@ class FLAMENCO_P2P_OT_choose_frames(bpy.types.Operator):
 
     @classmethod
     def description(cls, _context, properties):
-        """Return the description of the source."""
         return next(item[2] for item in SOURCES if item[0] == properties.source)
 
     def execute(self, context):
-        """Fill the setting."""
         group = getattr(context.scene, NAME)
-        linkable = hasattr(group, LINK + KEY)
+        linkable = hasattr(group, LINK + FRAMES)
         if self.source == "SCENE" and linkable:
-            setattr(group, LINK + KEY, True)
+            setattr(group, LINK + FRAMES, True)
             return {"FINISHED"}
         text = frames_text(frames_from(context, self.source))
         if not text:
             self.report({"WARNING"}, "There are no such frames")
             return {"CANCELLED"}
         if linkable:
-            setattr(group, LINK + KEY, False)
-        setattr(group, KEY, text)
+            setattr(group, LINK + FRAMES, False)
+        setattr(group, FRAMES, text)
         return {"FINISHED"}
 
 
@@ -115,15 +106,3 @@ class FLAMENCO_P2P_MT_frames(bpy.types.Menu):
             if is_available.get(source, True):
                 shown = self.layout.operator("flamenco_p2p.choose_frames", text=label, icon=icon)
                 shown.source = source
-
-
-def register():
-    """Register the operator and the menu."""
-    bpy.utils.register_class(FLAMENCO_P2P_OT_choose_frames)
-    bpy.utils.register_class(FLAMENCO_P2P_MT_frames)
-
-
-def unregister():
-    """Unregister the operator and the menu."""
-    bpy.utils.unregister_class(FLAMENCO_P2P_MT_frames)
-    bpy.utils.unregister_class(FLAMENCO_P2P_OT_choose_frames)

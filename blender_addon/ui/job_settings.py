@@ -1,21 +1,309 @@
-"""Draws the settings of the chosen job type in the options."""
+"""The settings of the chosen job type as Blender properties of every scene.
 
-from . import setting_properties, values
-from .frame_choices import KEY as FRAMES
-from .scene_output import OUTPUT_PATH, OUTPUT_ROOT, has_scene_output
+Values are stored in the .blend by key, so they are kept when the job type changes, and shared by
+all types with such a setting.
 
-SHARE_OF_LABELS = 0.4  # as in Blender
+A setting may have two more properties: `autoeval_KEY`, whether it follows the scene, and
+`shown_KEY`, the resulting value. Expressions may do anything, so they never run while Blender
+draws: the panel shows their last values.
+"""
+
+from pathlib import Path
+from zlib import crc32
+
+import bpy
+from bpy.props import (
+    BoolProperty,
+    EnumProperty,
+    FloatProperty,
+    IntProperty,
+    PointerProperty,
+    StringProperty,
+)
+
+from flamenco_p2p.submit.new_job import default_output_root
+
+from ..core.growing_image import IMAGE_JOB_TYPE
+from ..core.scene_output import NODE_FOLDERS, output_of
+from ..core.setting_values import names_for, worked_out
+from .session import session
+
+NAME = "flamenco_p2p_settings"
+LINK = "autoeval_"
+SHOWN = "shown_"
+FRAMES, OUTPUT_ROOT, OUTPUT_PATH = "frames", "render_output_root", "render_output_path"
+VIDEO_FOLDER = "video_folder"
 PATH_PARTS = "add_path_components"
+OUTPUT, DISTANT_PASSES = "/output", "/distant passes"  # no setting has such a key
+SKIPS = "/skips"  # not empty if frames that exist are not rendered
+SHARE_OF_LABELS = 0.4  # as in Blender
+_SUBTYPES = {
+    "file_path": "FILE_PATH",
+    "dir_path": "DIR_PATH",
+    "file_name": "FILE_NAME",
+    "hashed_file_path": "FILE_PATH",
+}
+_PATHS = ("file_path", "dir_path", "hashed_file_path")
+_NUMBERS = {"int32": (IntProperty, int), "float": (FloatProperty, float)}
+_LIMITS = ("min", "max", "soft_min", "soft_max")
+_WHOLE_NUMBERS = ("step", "precision")  # other arguments for numbers
+
+_group = None  # the registered class
+_type = None  # its job type
+
+
+_shown: dict[str, dict[str, str]] = {}  # by scene
+_errors: dict[str, dict[str, str]] = {}
+stale = True
+
+
+def apply_job_type(scene):
+    """Create the settings of a scene's job type; return the type, None if it is unknown.
+
+    Only after a click or in a script, or if there are no settings yet: Blender crashes if a
+    property is removed while people edit it.
+    """
+    wanted = session().watch.view.job_type(scene.flamenco_p2p.job_type)
+    if wanted is None:
+        return None
+    if wanted != _type:
+        _register_properties(wanted)
+        _fill_from_scene(scene, wanted)
+    mark_stale()
+    return wanted
+
+
+def choices(scene):
+    """Return what the artist changes when a submission complains about frames or their place."""
+    render, chosen = scene.render, scene.flamenco_p2p
+    job_type = current_job_type(scene)
+    return (
+        (bpy.data.filepath, scene.name, scene.frame_start, scene.frame_end, scene.frame_step),
+        (render.filepath, render.use_overwrite, render.image_settings.file_format),
+        (chosen.output, chosen.job_type, chosen.job_name, chosen.worker_tag),
+        job_type and chosen_values(scene, job_type),
+    )
+
+
+def current_job_type(scene):
+    """Return the job type of the present settings, if it is the scene's."""
+    return _type if _type is not None and _type.name == scene.flamenco_p2p.job_type else None
+
+
+def outdated():
+    """Return whether the farm's description of the job type has changed."""
+    now = None if _type is None else session().watch.view.job_type(_type.name)
+    return now is not None and now != _type
+
+
+def chosen_values(scene, job_type):
+    """Return the values that the artist has chosen, without those that follow the scene."""
+    group = getattr(scene, NAME)
+    chosen = {
+        one.key: getattr(group, one.key)
+        for one in job_type.settings
+        if one.shown and one.editable and not (one.linkable and getattr(group, LINK + one.key))
+    }
+    if scene.flamenco_p2p.output == "SCENE" and has_scene_output(job_type):
+        chosen.pop(OUTPUT_ROOT, None)  # only for new folders
+    return chosen
+
+
+def _register_properties(job_type):
+    """Register the properties, without arguments that Blender rejects."""
+    global _group, _type
+    unregister_properties()
+    for limited in (True, False):
+        members = {"__annotations__": _properties(job_type, limited=limited)}
+        group = type("FlamencoP2PSettings", (bpy.types.PropertyGroup,), members)
+        try:
+            bpy.utils.register_class(group)
+        except ValueError:
+            if not limited:
+                raise
+            continue  # the limits are invalid
+        break
+    setattr(bpy.types.Scene, NAME, PointerProperty(type=group))
+    _group, _type = group, job_type
+
+
+def _properties(job_type, *, limited):
+    properties = {}
+    for setting in job_type.settings:
+        if not setting.shown:
+            continue
+        if setting.editable:
+            properties[setting.key] = _property(setting, limited=limited)
+        if setting.linkable:
+            properties[LINK + setting.key] = BoolProperty(
+                name=f"{setting.label}: {setting.link_description or 'from the scene'}",
+                description="Follow the scene, or enter a value",
+                default=True,
+                update=mark_stale,
+                options=set(),
+            )
+        if setting.linkable or not setting.editable:
+            properties[SHOWN + setting.key] = StringProperty(
+                name=setting.label,
+                description=setting.link_description or setting.description,
+                get=_shown_getter(setting.key),
+                options=set(),
+            )
+    return properties
+
+
+def _fill_from_scene(scene, job_type):
+    """Initialize unset settings with the values of their expressions."""
+    group = getattr(scene, NAME)
+    empty = [
+        one.key
+        for one in job_type.settings
+        if one.shown and one.editable and one.expression and not one.linkable and not one.default
+        if not group.is_property_set(one.key)
+    ]
+    if empty:
+        found, _ = evaluate_settings(scene, job_type, {})
+        for key in empty:
+            if key in found:
+                setattr(group, key, found[key])
+
+
+def _property(setting, *, limited):
+    arguments = {
+        "name": setting.label,
+        "description": setting.description,
+        "options": set(),
+        "update": mark_stale,
+    }
+    if setting.choices:
+        # Blender stores this number in the file, so it must always stand for the same text.
+        items = [(one, one, "", crc32(one.encode()) >> 1) for one in setting.choices]
+        if setting.default in setting.choices:
+            arguments["default"] = setting.default
+        return EnumProperty(items=items, **arguments)
+    if setting.kind in _NUMBERS:
+        make, number = _NUMBERS[setting.kind]
+        limits = setting.limits if limited else {}
+        limits_given = {name: number(limits[name]) for name in _LIMITS if name in limits}
+        if setting.kind == "float":
+            limits_given |= {name: int(limits[name]) for name in _WHOLE_NUMBERS if name in limits}
+        return make(default=number(setting.default or 0), **limits_given, **arguments)
+    if subtype := _SUBTYPES.get(setting.subtype):
+        arguments["subtype"] = subtype
+    default = setting.default
+    if setting.kind == "string":
+        return StringProperty(default="" if default is None else str(default), **arguments)
+    return BoolProperty(default=bool(default), **arguments)
+
+
+def _shown_getter(key):  # Blender checks the number of a getter's parameters
+    return lambda group: shown_value(group.id_data, key)
+
+
+def unregister_properties():
+    global _group, _type
+    if _group is not None:
+        delattr(bpy.types.Scene, NAME)
+        bpy.utils.unregister_class(_group)
+    _group = _type = None
+
+
+def has_scene_output(job_type):
+    """Return whether jobs of this type can save their frames where Blender would."""
+    # An image must not replace a frame of the animation.
+    path = None if job_type.name == IMAGE_JOB_TYPE else job_type.setting(OUTPUT_PATH)
+    return path is not None and not path.editable and job_type.setting(FRAMES) is not None
+
+
+def scene_output(scene, job_type, given):
+    """Return where Blender would save the frames; None if the job gets a folder of its own.
+
+    `given`: the chosen values of the job's settings.
+    """
+    is_chosen = scene.flamenco_p2p.output == "SCENE" and has_scene_output(job_type)
+    if not is_chosen or given.get(OUTPUT_ROOT) or given.get(OUTPUT_PATH):
+        return None
+    return output_of(bpy, scene, with_nodes=job_type.setting(NODE_FOLDERS) is not None)
+
+
+class Context:
+    """Blender's context with another scene."""
+
+    def __init__(self, scene):
+        self.scene = scene
+
+    def __getattr__(self, name):
+        return getattr(bpy.context, name)
+
+
+def file_name():
+    return Path(bpy.data.filepath).stem or "untitled"
+
+
+def evaluate_settings(scene, job_type, given, job_name=""):
+    """Return the values of all settings, and an error message for each one without a value.
+
+    `job_name`: for expressions; by default, the scene's.
+    """
+    blendfile = bpy.data.filepath
+    given = dict(given)
+    if job_type.setting("blendfile") is not None:
+        given["blendfile"] = blendfile
+    if (output := scene_output(scene, job_type, given)) is not None:
+        given |= {key: one for key, one in output.settings.items() if job_type.setting(key)}
+    elif job_type.setting(OUTPUT_ROOT) is not None and not given.get(OUTPUT_ROOT):
+        given[OUTPUT_ROOT] = default_output_root(blendfile)
+    for setting in job_type.settings:
+        if setting.subtype in _PATHS and str(given.get(setting.key, "")).startswith("//"):
+            given[setting.key] = bpy.path.abspath(given[setting.key])
+    names = names_for(bpy, blendfile, job_name or scene.flamenco_p2p.job_name)
+    names["C"] = Context(scene)
+    return worked_out([one.raw for one in job_type.settings], given, names)
+
+
+def update_shown(scene, job_type, given):
+    """Update the texts for the panel; return whether they have changed."""
+    global stale
+    stale = False
+    found, errors = evaluate_settings(scene, job_type, given)
+    texts = {key: str(value) for key, value in found.items()}
+    output = scene_output(scene, job_type, given)
+    # A new folder's name is not known yet, so only the place where it will be is shown.
+    new_folder = texts.get(OUTPUT_PATH, "").partition("{timestamp}")[0]
+    texts[OUTPUT] = new_folder if output is None else output.shown_path
+    texts[SKIPS] = "" if output is None or output.overwrite else "yes"
+    places = {} if output is None else output.node_folders
+    texts[DISTANT_PASSES] = ", ".join(named for named, place in places.items() if not place)
+    if (texts, errors) == (_shown.get(scene.name), _errors.get(scene.name)):
+        return False
+    _shown[scene.name], _errors[scene.name] = texts, errors
+    return True
+
+
+def are_known(scene):
+    """Return whether a scene's settings were evaluated since `mark_stale`."""
+    return scene.name in _shown and not stale
+
+
+def shown_value(scene, key):
+    """Return a setting's last evaluated value as text."""
+    return _shown.get(scene.name, {}).get(key, "")
+
+
+def mark_stale(_properties=None, _context=None):
+    """Evaluate the settings again soon."""
+    global stale
+    stale = True
 
 
 def draw(layout, scene):
     """Draw the settings; those for new folders only if the job gets one."""
-    job_type = setting_properties.current_job_type(scene)
+    job_type = current_job_type(scene)
     if job_type is None:
         return
-    if setting_properties.outdated():
+    if outdated():
         layout.operator("flamenco_p2p.refresh", text="Update the Settings", icon="FILE_REFRESH")
-    group = getattr(scene, setting_properties.NAME)
+    group = getattr(scene, NAME)
     hidden = {OUTPUT_PATH} if has_scene_output(job_type) else set()
     if hidden and scene.flamenco_p2p.output == "SCENE":
         hidden |= {OUTPUT_ROOT, PATH_PARTS}
@@ -27,7 +315,7 @@ def draw(layout, scene):
 def _draw_setting(layout, scene, group, setting):
     """Draw a setting; if it follows the scene, it cannot be edited."""
     key = setting.key
-    linked = setting.linkable and getattr(group, setting_properties.LINK + key)
+    linked = setting.linkable and getattr(group, LINK + key)
     can_edit = setting.editable and not linked
     if can_edit and not setting.linkable and key != FRAMES:
         layout.prop(group, key)
@@ -38,13 +326,13 @@ def _draw_setting(layout, scene, group, setting):
     else:
         shown = row.row(align=True)
         shown.enabled = False
-        shown.prop(group, setting_properties.SHOWN + key, text="")
+        shown.prop(group, SHOWN + key, text="")
     if setting.editable and key == FRAMES:
         row.menu("FLAMENCO_P2P_MT_frames", text="", icon="DOWNARROW_HLT")
     if setting.linkable:
         icon = "LINKED" if linked else "UNLINKED"
-        row.prop(group, setting_properties.LINK + key, text="", icon=icon)
-    if error := values.value_error(scene, key):
+        row.prop(group, LINK + key, text="", icon=icon)
+    if error := _errors.get(scene.name, {}).get(key):
         wrong = value_row(layout, "")
         wrong.alert = True
         wrong.label(text=error, icon="ERROR")

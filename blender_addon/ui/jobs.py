@@ -1,17 +1,55 @@
-"""Buttons to change a job, and to open the farm's page."""
+"""Jobs in the panel, and their buttons. Disk, network and file manager are used only in threads."""
 
 import webbrowser
+from functools import partial
+from pathlib import Path
 
 import bpy
 from bpy.props import EnumProperty, StringProperty
 
 from ..core.errors import FarmError
-from ..core.formatting import ended_text
-from .job_rows import draw_remedy
+from ..core.farm_client import FarmClient
+from ..core.formatting import ended_text, job_strip, job_text, short_job_text, time_left_text
+from ..core.growing_image import is_one_image
+from ..core.open_folder import newest_frame, open_folder
+from ..core.remedies import DISMISS, REQUEUE, remedy_for
+from .job_settings import OUTPUT_PATH, VIDEO_FOLDER
 from .session import session
-from .wrapped_text import draw_text
+from .widgets import (
+    DIALOG_WIDTH,
+    PER_ICON,
+    draw_button,
+    draw_strip,
+    draw_text,
+    icons_that_fit,
+    picture_icon,
+    show_message,
+)
 
-MESSAGE_WIDTH = 400  # pixels
+STATUS_ICONS = {
+    "active": "RENDER_ANIMATION",
+    "queued": "SORTTIME",
+    "paused": "PAUSE",
+    "completed": "CHECKMARK",
+    "failed": "ERROR",
+    "canceled": "X",
+}
+PICTURE = 4.5  # height in rows
+MAX_WARNINGS = 3
+WIDE = 260  # pixels; then there is room for text beside the picture
+CHANGE = "flamenco_p2p.change_job"
+PAUSE, RESUME, CANCEL = "paused", "queued", "cancel-requested"
+ACTIONS_BY_STATUS = {
+    "active": (PAUSE, CANCEL),
+    "queued": (PAUSE, CANCEL),
+    "paused": (RESUME, CANCEL),
+    "failed": (REQUEUE,),
+    "canceled": (REQUEUE,),
+}
+ACTION_ICONS = {
+    **{PAUSE: "PAUSE", RESUME: "PLAY", REQUEUE: "FILE_REFRESH", CANCEL: "CANCEL"},
+    DISMISS: "PANEL_CLOSE",
+}
 
 ACTIONS = (
     ("paused", "Pause", "Finish running frames first"),
@@ -23,25 +61,97 @@ ACTIONS = (
         "Render on CPUs",
         "Let machines without a suitable graphics card use their processor",
     ),
-    ("dismiss", "Dismiss", "The failure needs no attention any more"),
+    ("dismiss", "Dismiss", "Dismiss the job's failure"),
     ("continue", "Continue Anyway", "Do not wait for the job that holds this one up"),
 )
 
 
-def _change_in_background(operator, what, change):
-    """Change something on the farm in a thread, then update the panel; return the result."""
-    current = session()
+def draw_newest(layout, width, job):
+    """Draw a job with all details."""
+    row = layout.row()
+    picture, taken = picture_icon() if width >= WIDE else None, 0
+    if picture:
+        row.template_icon(icon_value=picture, scale=PICTURE)
+        taken = PICTURE * 20 + 10
+    column = row.column(align=True)
+    _draw_name(column, job)
+    draw_strip(column, job_strip(job, icons_that_fit(width - taken) * PER_ICON))
+    draw_text(column, width - taken, job_text(job))
+    draw_text(column, width - taken, time_left_text(job))
+    draw_results(column, job)
+    if job.why:
+        draw_text(layout.column(align=True), width, job.why, "INFO")
+    draw_remedy(layout, job)
+    for warning in job.warnings[:MAX_WARNINGS]:
+        draw_text(layout.column(align=True), width, warning, "ERROR")
+
+
+def draw_row(layout, width, job, *, needs_help):
+    """Draw a job in one line; also why it waits or needs help, and the button that helps."""
+    right = _draw_name(layout, job, short_job_text(job))
+    if job.folder and job.steps:
+        draw_button(right, "flamenco_p2p.open_folder", "", "FILE_FOLDER", folder=job.folder)
+    if needs_help or job.state == "waiting":
+        draw_text(layout.column(align=True), width, job.why, "INFO")
+    if needs_help:
+        draw_remedy(layout, job)
+
+
+def draw_remedy(layout, job):
+    """Draw the button that fixes a failed or waiting job, if there is one."""
+    fix = remedy_for(job)
+    if fix and fix.repair:
+        draw_button(layout, "flamenco_p2p.repair_job", fix.label, job=job.id, repair=fix.repair)
+    elif fix:
+        draw_button(layout, CHANGE, fix.label, job=job.id, wish=fix.change)
+
+
+def draw_results(layout, job):
+    """Draw the buttons that show the frames, and that approve test frames."""
+    button = partial(draw_button, layout.row(align=True))
+    folder, frame = ("", "") if job.awaits_approval else ("Folder", "Frame")  # if there is room
+    if job.folder and job.steps:
+        button("flamenco_p2p.open_folder", folder, "FILE_FOLDER", folder=job.folder)
+    if is_one_image(job.type, job.settings) and not job.has_ended:
+        button("flamenco_p2p.show_image", "Show", "RENDER_STILL", job=job.id)
+    elif job.steps:
+        button("flamenco_p2p.show_frame", frame, "IMAGE_DATA", job=job.id, folder=job.folder)
+    if job.awaits_approval:
+        button(CHANGE, "Render All", "RENDER_ANIMATION", job=job.id, wish=RESUME)
+
+
+def _draw_name(layout, job, progress=""):
+    """Draw a job's name and the buttons for its status; return their row."""
+    row = layout.row()
+    row.label(text=job.title, icon=STATUS_ICONS.get(job.status, "SORTTIME"))
+    right = row.row(align=True)
+    right.alignment = "RIGHT"
+    if progress:
+        right.label(text=progress)
+    actions = ACTIONS_BY_STATUS.get(job.status, ())
+    if job.failed and not job.has_ended:
+        actions = (REQUEUE, *actions)
+    if job.status == "failed" and not job.dismissed:
+        actions = (*actions, DISMISS)
+    for action in actions:
+        draw_button(right, CHANGE, "", ACTION_ICONS[action], emboss=False, job=job.id, wish=action)
+    return right
+
+
+def _change_job(operator, request, *arguments, **body):
+    """Call a method of `FarmClient` for the operator's job in a thread, then update the panel."""
+    current, job = session(), operator.job
     try:
         client = current.client
     except FarmError as error:
         operator.report({"ERROR"}, str(error))
         return {"CANCELLED"}
 
-    def change_and_look():
-        change(client)
+    def change():
+        request(client, job, *arguments, **body)
         current.watch.refresh_soon()
 
-    current.run_in_background(what, change_and_look)
+    current.run_in_background("changes a job", change)
     return {"FINISHED"}
 
 
@@ -56,28 +166,16 @@ class FLAMENCO_P2P_OT_change_job(bpy.types.Operator):
 
     @classmethod
     def description(cls, _context, properties):
-        """Return the description of the action."""
         return next(one[2] for one in ACTIONS if one[0] == properties.wish)
 
     def execute(self, _context):
-        """Send the change in a thread, then update the panel."""
-        job, wish = self.job, self.wish
-
-        def change(client):
-            if wish == "allow-cpu":
-                client.allow_cpu(job)
-            elif wish == "continue":
-                client.continue_anyway(job)
-            elif wish == "dismiss":
-                client.dismiss(job)
-            else:
-                client.set_status(job, wish, "changed in Blender")
-
-        return _change_in_background(self, "changes a job", change)
+        if self.wish in ("allow-cpu", "continue", "dismiss"):
+            return _change_job(self, FarmClient.act, self.wish)
+        return _change_job(self, FarmClient.set_status, self.wish, "changed in Blender")
 
 
 class FLAMENCO_P2P_OT_repair_job(bpy.types.Operator):
-    """Remove the cause, and render only what is missing"""
+    """Fix the cause, and render only what is missing"""
 
     bl_idname = "flamenco_p2p.repair_job"
     bl_label = "Repair Job"
@@ -86,11 +184,7 @@ class FLAMENCO_P2P_OT_repair_job(bpy.types.Operator):
     repair: StringProperty(options={"HIDDEN"})
 
     def execute(self, _context):
-        """Repair the job in a thread, then update the panel."""
-        job, repair = self.job, self.repair
-        return _change_in_background(
-            self, "repairs a job", lambda client: client.repair(job, repair)
-        )
+        return _change_job(self, FarmClient.act, "repair", kind=self.repair)
 
 
 class FLAMENCO_P2P_OT_use_persistent_data(bpy.types.Operator):
@@ -107,18 +201,15 @@ class FLAMENCO_P2P_OT_use_persistent_data(bpy.types.Operator):
     job: StringProperty(options={"HIDDEN"})
 
     def execute(self, context):
-        """Change the scene, and the job in a thread."""
         context.scene.render.use_persistent_data = True
-        job = next((one for one in session().watch.view.jobs if one.id == self.job), None)
+        job = session().watch.view.job(self.job)
         if job is not None and not job.has_ended:
-            _change_in_background(
-                self, "changes a job", lambda client: client.use_persistent_data(job.id)
-            )
+            _change_job(self, FarmClient.use_persistent_data)
         return {"FINISHED"}
 
 
 class FLAMENCO_P2P_OT_job_failed(bpy.types.Operator):
-    """Say why a job has failed or waits, with the button that removes the cause"""
+    """Say why a job has failed or waits, with the button that fixes the cause"""
 
     bl_idname = "flamenco_p2p.job_failed"
     bl_label = "Job Failed"
@@ -127,14 +218,12 @@ class FLAMENCO_P2P_OT_job_failed(bpy.types.Operator):
     job: StringProperty(options={"HIDDEN"})
 
     def invoke(self, context, _event):
-        """Show the message."""
-        return context.window_manager.invoke_popup(self, width=MESSAGE_WIDTH)
+        return context.window_manager.invoke_popup(self, width=DIALOG_WIDTH)
 
     def draw(self, _context):
-        """Draw the message and the button."""
-        job = next((one for one in session().watch.view.jobs if one.id == self.job), None)
+        job = session().watch.view.job(self.job)
         if job is not None:
-            draw_text(self.layout.column(align=True), MESSAGE_WIDTH, ended_text(job), "ERROR")
+            draw_text(self.layout.column(align=True), DIALOG_WIDTH, ended_text(job), "ERROR")
             draw_remedy(self.layout, job)
 
     def execute(self, _context):
@@ -149,7 +238,6 @@ class FLAMENCO_P2P_OT_open_page(bpy.types.Operator):
     bl_label = "Open the Farm's Page"
 
     def execute(self, _context):
-        """Open the page in a thread."""
         current = session()
         if (node := current.watch.view.node) is None:
             self.report({"ERROR"}, "There is no connection to the farm")
@@ -158,22 +246,85 @@ class FLAMENCO_P2P_OT_open_page(bpy.types.Operator):
         return {"FINISHED"}
 
 
-CLASSES = (
-    FLAMENCO_P2P_OT_change_job,
-    FLAMENCO_P2P_OT_repair_job,
-    FLAMENCO_P2P_OT_use_persistent_data,
-    FLAMENCO_P2P_OT_job_failed,
-    FLAMENCO_P2P_OT_open_page,
-)
+class FLAMENCO_P2P_OT_open_folder(bpy.types.Operator):
+    """Open the output folder in your file manager"""
+
+    bl_idname = "flamenco_p2p.open_folder"
+    bl_label = "Open Folder"
+
+    folder: StringProperty(options={"HIDDEN"})
+
+    def execute(self, _context):
+        folder = self.folder
+        session().run_in_background("opens a folder", lambda: open_folder(folder))
+        return {"FINISHED"}
 
 
-def register():
-    """Register the operators."""
-    for one in CLASSES:
-        bpy.utils.register_class(one)
+class FLAMENCO_P2P_OT_copy_path(bpy.types.Operator):
+    """Copy the path of the frames"""
+
+    bl_idname = "flamenco_p2p.copy_path"
+    bl_label = "Copy Path"
+
+    path: StringProperty(options={"HIDDEN"})
+
+    def execute(self, context):
+        context.window_manager.clipboard = self.path
+        self.report({"INFO"}, f"Copied {self.path}")
+        return {"FINISHED"}
 
 
-def unregister():
-    """Unregister the operators."""
-    for one in reversed(CLASSES):
-        bpy.utils.unregister_class(one)
+class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
+    """Open the newest rendered frame in an Image Editor"""
+
+    bl_idname = "flamenco_p2p.show_frame"
+    bl_label = "Show Newest Frame"
+
+    job: StringProperty(options={"HIDDEN"})
+    folder: StringProperty(options={"HIDDEN"})
+
+    def execute(self, _context):
+        """Find the frame in the output folder, or else load the farm's picture of it."""
+        current, job, folder = session(), self.job, self.folder
+        pictures = Path(bpy.app.tempdir)
+        known = next((one.settings for one in current.watch.view.jobs if one.id == job), {})
+        pattern = str(known.get(OUTPUT_PATH, ""))
+
+        def find():
+            if folder and not known.get(VIDEO_FOLDER) and (newest := newest_frame(folder, pattern)):
+                return newest
+            path = pictures / f"newest-{job}.jpg"
+            path.write_bytes(current.client.newest_picture(job))
+            return str(path) if path.stat().st_size else ""
+
+        current.run_in_background("looks for a frame", find, _show_image)
+        return {"FINISHED"}
+
+
+def _show_image(path):
+    """Show a picture in an Image Editor, or in a new window."""
+    if not path:
+        show_message("No frame is finished yet")
+        return
+    editor = _find_image_editor() or _open_image_editor()
+    if editor is None:
+        show_message("Open an Image Editor to see the frame", "WARNING")
+        return
+    editor.image = bpy.data.images.load(path, check_existing=True)
+    editor.image.reload()
+
+
+def _find_image_editor():
+    windows = bpy.context.window_manager.windows
+    areas = (area for window in windows for area in window.screen.areas)
+    return next((one.spaces.active for one in areas if one.type == "IMAGE_EDITOR"), None)
+
+
+def _open_image_editor():
+    """Open an Image Editor in a new window; None if Blender does not allow it."""
+    if not bpy.ops.wm.window_new.poll():
+        return None
+    bpy.ops.wm.window_new()
+    area = bpy.context.window_manager.windows[-1].screen.areas[0]
+    area.type = "IMAGE_EDITOR"
+    return area.spaces.active

@@ -1,34 +1,45 @@
-"""The panels in the Output Properties. They only draw known values and never wait."""
+"""The panels, the Render menu and the status bar. They only draw known values and never wait."""
+
+import time
 
 import bpy
+from bpy.props import StringProperty
 
-from ..core.existing_frames import FramesExist
-from ..core.formatting import counted, current_job, submission_text
+from ..core.formatting import counted, current_job, share_strip, submission_text
 from ..core.frames import count_frames
-from ..core.progress_strip import share_strip
 from ..core.remedies import earlier_versions, job_to_speed_up, jobs_to_help
-from ..core.submission import FilesMoved
-from . import conditions, farm, icons, job_rows, job_settings, setting_properties, values
+from ..core.submission import FilesMoved, FramesExist
+from . import farm, job_settings
 from .checks import Finding, checks, uses_gpu
-from .frame_choices import KEY as FRAMES
-from .moved_files import moved_files
-from .saved_file import saved_file
-from .scene_output import VIDEO_FOLDER, has_scene_output
-from .scene_properties import OUTPUTS
+from .job_settings import FRAMES, VIDEO_FOLDER, has_scene_output
+from .jobs import draw_newest, draw_row
+from .saved_file import moved_files, saved_file
+from .scene_properties import OUTPUTS, draw_conditions
 from .session import session
 from .submitting import TEST_FIRST
 from .timer import panel_drawn
-from .wrapped_text import POPOVER_UNITS, draw_text, panel_width
+from .widgets import (
+    PER_ICON,
+    POPOVER_UNITS,
+    draw_button,
+    draw_strip,
+    draw_text,
+    icons_that_fit,
+    panel_width,
+)
 
 SHARE_OF_TEXTS = 0.66  # beside the button that fixes the problem
 NARROW = 215  # pixels; then buttons are below each other
 WIDE = 300  # pixels; then the button that fixes a problem is beside it
 MAX_WITHOUT_TEST = 4  # jobs with so few frames need no test frames
 
+PATIENCE_S = 10.0  # a node that has just started compiles its job types first
+CHECKS_S = 3.0  # a large scene is not checked to its end
+FILES_S = 1.0  # submitting finds missing files, too
+LOOK_S = 0.05
+
 
 class OutputProperties:
-    """The place of all panels."""
-
     bl_space_type = "PROPERTIES"
     bl_region_type = "WINDOW"
     bl_context = "output"
@@ -54,11 +65,11 @@ class FLAMENCO_P2P_PT_farm(OutputProperties, bpy.types.Panel):
             elif current.waiting_text:
                 draw_text(layout.column(align=True), width, current.waiting_text, "SORTTIME")
             else:
-                _draw_button(layout, width, scene)
+                _draw_render_button(layout, width, scene)
             _draw_findings(layout, width, current)
             _draw_speed_up(layout, width, scene, view.jobs)
             if not self.is_popover and (job := _job_below_button()) is not None:
-                job_rows.draw_newest(layout, width, job)
+                draw_newest(layout, width, job)
             _draw_output(layout, width, scene, in_popover=self.is_popover)
         farm.draw(layout, width, view)
 
@@ -73,10 +84,9 @@ class FLAMENCO_P2P_PT_popover(bpy.types.Panel):
     bl_ui_units_x = POPOVER_UNITS
 
     def draw(self, context):
-        """Draw both."""
         FLAMENCO_P2P_PT_farm.draw(self, context)
         for job in session().watch.view.jobs[:1]:
-            job_rows.draw_newest(self.layout, panel_width(self, context), job)
+            draw_newest(self.layout, panel_width(self, context), job)
 
 
 def _draw_findings(layout, width, current):
@@ -115,9 +125,7 @@ def _draw_finding(layout, width, finding, icon):
     share = SHARE_OF_TEXTS if is_beside else 1.0
     draw_text(row.column(align=True), width, finding.sentence, icon, share)
     if finding.button:
-        operator = row.column().operator(finding.operator, text=finding.button)
-        for name, value in finding.arguments.items():
-            setattr(operator, name, value)
+        draw_button(row.column(), finding.operator, finding.button, **finding.arguments)
 
 
 def _side_by_side(layout, width):
@@ -125,20 +133,14 @@ def _side_by_side(layout, width):
     return (layout.row if width >= NARROW else layout.column)(align=True)
 
 
-def _draw_button(layout, width, scene):
-    count = count_frames(values.shown_value(scene, FRAMES))
+def _draw_render_button(layout, width, scene):
+    count = count_frames(job_settings.shown_value(scene, FRAMES))
     row = _side_by_side(layout, width)
     row.scale_y = 1.4
-    frames = (
-        "Missing Frames" if values.shown_value(scene, values.SKIPS) else counted(count, "Frame")
-    )
-    submit = row.operator(
-        "flamenco_p2p.submit_job",
-        text=f"Render {frames}" if count else "Submit",
-        icon="RENDER_ANIMATION",
-    )
-    submit.missing_ok = False
-    job_type = setting_properties.current_job_type(scene)
+    skips = job_settings.shown_value(scene, job_settings.SKIPS)
+    text = f"Render {'Missing Frames' if skips else counted(count, 'Frame')}" if count else "Submit"
+    draw_button(row, "flamenco_p2p.submit_job", text, "RENDER_ANIMATION", missing_ok=False)
+    job_type = job_settings.current_job_type(scene)
     if count > MAX_WITHOUT_TEST and job_type is not None and job_type.setting(TEST_FIRST):
         test = row.row(align=True)
         test.scale_x, test.scale_y = (0.5, 1) if width >= NARROW else (1, 0.7)
@@ -160,9 +162,9 @@ def _listed_jobs():
 
 def _draw_output(layout, width, scene, *, in_popover):
     """Draw where the frames will be, and the choice between both places."""
-    path = values.shown_value(scene, values.OUTPUT)
+    path = job_settings.shown_value(scene, job_settings.OUTPUT)
     column = layout.column(align=True)
-    job_type = setting_properties.current_job_type(scene)
+    job_type = job_settings.current_job_type(scene)
     if job_type is not None and has_scene_output(job_type):
         row = _side_by_side(column, width)
         if in_popover:
@@ -180,7 +182,7 @@ def _draw_output(layout, width, scene, *, in_popover):
         if makes_video and not scene.render.is_movie_format:
             draw_text(column, width, "With a preview video beside the frames", "FILE_MOVIE")
     is_shared = saved_file.preflight is not None and saved_file.preflight.way == "shared"
-    if not is_shared and (distant := values.shown_value(scene, values.DISTANT_PASSES)):
+    if not is_shared and (distant := job_settings.shown_value(scene, job_settings.DISTANT_PASSES)):
         sentence = (
             f"File Output nodes save to {distant}, too far from the frames: their files arrive in "
             "a folder beside them instead"
@@ -192,8 +194,8 @@ def _draw_submitting(layout, width, current):
     progress = current.submitting.progress
     layout.label(text=submission_text(progress))  # where the button was that started it
     row = layout.row(align=True)
-    cells = (job_rows.icons_that_fit(width) - 2) * icons.PER_ICON
-    job_rows.draw_strip(row, share_strip(progress.share, cells))
+    cells = (icons_that_fit(width) - 2) * PER_ICON
+    draw_strip(row, share_strip(progress.share, cells))
     row.operator("flamenco_p2p.stop_submitting", text="", icon="CANCEL", emboss=False)
 
 
@@ -206,11 +208,9 @@ class FLAMENCO_P2P_PT_options(OutputProperties, bpy.types.Panel):
 
     @classmethod
     def poll(cls, _context):
-        """Show the panel once there are job types."""
         return bool(session().watch.view.job_types)
 
     def draw(self, context):
-        """Draw the options."""
         layout, scene = self.layout, context.scene
         chosen = scene.flamenco_p2p
         layout.use_property_split = True
@@ -222,7 +222,7 @@ class FLAMENCO_P2P_PT_options(OutputProperties, bpy.types.Panel):
         column.prop(chosen, "job_name")
         column.prop(chosen, "priority")
         column.prop(chosen, "worker_tag_menu")
-        conditions.draw(column, scene)
+        draw_conditions(column, scene)
         column.prop(chosen, "comment")
         column.prop(chosen, "test_percentage")
         column.prop(chosen, "paused")
@@ -240,7 +240,6 @@ class FLAMENCO_P2P_PT_jobs(OutputProperties, bpy.types.Panel):
 
     @classmethod
     def poll(cls, _context):
-        """Show the panel only if it has jobs."""
         return bool(_listed_jobs())
 
     def draw(self, context):
@@ -249,9 +248,9 @@ class FLAMENCO_P2P_PT_jobs(OutputProperties, bpy.types.Panel):
         need_help = jobs_to_help(jobs)
         for job in _listed_jobs():
             if job in jobs[:1]:
-                job_rows.draw_newest(self.layout, width, job)
+                draw_newest(self.layout, width, job)
             else:
-                job_rows.draw_row(self.layout, width, job, needs_help=job in need_help)
+                draw_row(self.layout, width, job, needs_help=job in need_help)
 
 
 class FLAMENCO_P2P_PT_versions(OutputProperties, bpy.types.Panel):
@@ -263,31 +262,66 @@ class FLAMENCO_P2P_PT_versions(OutputProperties, bpy.types.Panel):
 
     @classmethod
     def poll(cls, _context):
-        """Show the panel only if it has jobs."""
         return bool(earlier_versions(session().watch.view.jobs))
 
     def draw(self, context):
-        """Draw a line for each job."""
         for job in earlier_versions(session().watch.view.jobs):
-            job_rows.draw_row(self.layout, panel_width(self, context), job, needs_help=False)
+            draw_row(self.layout, panel_width(self, context), job, needs_help=False)
 
 
-CLASSES = (
-    FLAMENCO_P2P_PT_farm,
-    FLAMENCO_P2P_PT_popover,
-    FLAMENCO_P2P_PT_options,
-    FLAMENCO_P2P_PT_jobs,
-    FLAMENCO_P2P_PT_versions,
-)
+class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
+    """Render this scene on all your machines, and see your jobs"""
+
+    bl_idname = "flamenco_p2p.open_panel"
+    bl_label = "Render Farm"
+
+    # A click closes the popover, so its choice of the output opens it again.
+    output: StringProperty(options={"HIDDEN", "SKIP_SAVE"})
+
+    @classmethod
+    def description(cls, _context, properties):
+        return next((text for key, _, text in OUTPUTS if key == properties.output), cls.__doc__)
+
+    def invoke(self, context, _event):
+        if self.output:
+            context.scene.flamenco_p2p.output = self.output
+        job_settings.mark_stale()  # nothing is evaluated while no panel is visible
+        self._began_s = time.monotonic()
+        self._timer = context.window_manager.event_timer_add(LOOK_S, window=context.window)
+        context.window_manager.modal_handler_add(self)
+        panel_drawn()
+        return {"RUNNING_MODAL"}
+
+    def modal(self, context, event):
+        """Open the popover once everything in it is known: Blender does not redraw it."""
+        if event.type != "TIMER":
+            return {"PASS_THROUGH"}
+        panel_drawn()
+        waited_s = time.monotonic() - self._began_s
+        if not _is_complete(context.scene, waited_s) and waited_s < PATIENCE_S:
+            return {"RUNNING_MODAL"}
+        context.window_manager.event_timer_remove(self._timer)
+        bpy.ops.wm.call_panel(name="FLAMENCO_P2P_PT_popover", keep_open=False)
+        return {"FINISHED"}
 
 
-def register():
-    """Register the panels."""
-    for one in CLASSES:
-        bpy.utils.register_class(one)
+def _is_complete(scene, waited_s):
+    view = session().watch.view
+    if view.looking:
+        return False
+    has_files = not saved_file.is_due or waited_s > FILES_S
+    is_checked = (checks.is_done and has_files) or waited_s > CHECKS_S
+    return view.node is None or (job_settings.are_known(scene) and is_checked)
 
 
-def unregister():
-    """Unregister the panels."""
-    for one in reversed(CLASSES):
-        bpy.utils.unregister_class(one)
+def draw_in_menu(self, _context):
+    self.layout.separator()
+    self.layout.operator_context = "INVOKE_DEFAULT"
+    self.layout.operator("flamenco_p2p.render_image", icon="NETWORK_DRIVE")
+    self.layout.operator("flamenco_p2p.submit_job", icon="NETWORK_DRIVE")
+
+
+def draw_in_status_bar(self, context):
+    if text := context.window_manager.flamenco_p2p_progress:
+        self.layout.label(text=text)
+    self.layout.operator("flamenco_p2p.open_panel", icon="NETWORK_DRIVE", emboss=False)

@@ -2,6 +2,9 @@
 
 Only Escape cancels the job. Blender also ends a render when it quits or opens another file, but
 then it drops the timer that would cancel.
+
+Two render engines show the image, in Blender's render thread. A scene has one of them only until
+its render has begun.
 """
 
 import shutil
@@ -13,15 +16,18 @@ from pathlib import Path
 import bpy
 from bpy.props import StringProperty
 
+from flamenco_p2p.worker.blender.scripts import range_merging as merging
+
 from ..core.background import Background
 from ..core.errors import FarmError
 from ..core.growing_image import IMAGE_JOB_TYPE, Growth, follow_image
-from .image_engines import Finished, Growing, whole_image
 from .session import session
-from .status_bar import click, show_message
+from .widgets import click, show_message
 
-LOOK_S = 0.05
+POLL_S = 0.05
 BEGINS_WITHIN_S = 5.0
+
+REDRAW_S = 0.1
 
 
 class FLAMENCO_P2P_OT_render_image(bpy.types.Operator):
@@ -32,7 +38,6 @@ class FLAMENCO_P2P_OT_render_image(bpy.types.Operator):
 
     @classmethod
     def poll(cls, _context):
-        """Allow what a submission allows."""
         return bpy.ops.flamenco_p2p.submit_job.poll()
 
     def invoke(self, _context, _event):
@@ -61,7 +66,6 @@ class FLAMENCO_P2P_OT_show_image(bpy.types.Operator):
     job: StringProperty(options={"HIDDEN"})
 
     def execute(self, context):
-        """Begin to follow the job."""
         if _is_rendering():
             self.report({"WARNING"}, "Blender shows another render. The farm goes on")
             return {"CANCELLED"}
@@ -76,7 +80,7 @@ class FLAMENCO_P2P_OT_show_image(bpy.types.Operator):
 
 def _show(scene, client, job):
     """Yield the time until the next step, from the first picture to the last."""
-    _forget_last_image()
+    stop_following()
     folder = Path(tempfile.mkdtemp(prefix="image-", dir=bpy.app.tempdir))
     work = Background("follows an image", partial(follow_image, client, job, folder), Growth())
     Growing.work, Growing.was_stopped = work, False
@@ -107,22 +111,22 @@ def _render(scene, engine):
         click(bpy.ops.render.render, scene=scene.name)
         # If an engine begins while the script of a panel draws, Blender stays read-only for all
         # scripts after the render. So the window waits, but not for long.
-        for _ in _looks_until_begun(engine):
-            time.sleep(LOOK_S)
-        yield from _looks_until_begun(engine)
+        for _ in _pauses_until_begun(engine):
+            time.sleep(POLL_S)
+        yield from _pauses_until_begun(engine)
     except RuntimeError as error:  # for instance, it has no camera
         show_message(f"The farm goes on, but Blender cannot show the image: {error}", "WARNING")
     scene.render.engine = own
     while _is_rendering(unknown=engine is Growing and not (engine.work.done or engine.was_stopped)):
-        yield LOOK_S
+        yield POLL_S
     if hasattr(bpy.app, "is_job_running"):
         bpy.utils.unregister_class(engine)  # else people could choose it
 
 
-def _looks_until_begun(engine):
-    for _ in range(round(BEGINS_WITHIN_S / LOOK_S)):
+def _pauses_until_begun(engine):
+    for _ in range(round(BEGINS_WITHIN_S / POLL_S)):
         if not engine.has_begun and _is_rendering(unknown=True):
-            yield LOOK_S
+            yield POLL_S
 
 
 def _is_rendering(*, unknown=False):
@@ -133,30 +137,103 @@ def _is_rendering(*, unknown=False):
 def _show_file(job_id):
     """Show the file of an image that was not made of ranges, once it is in its folder."""
     watch = session().watch
-    while (job := next((one for one in watch.view.jobs if one.id == job_id), None)) is not None:
+    while (job := watch.view.job(job_id)) is not None:
         if job.has_ended and not job.missing:
             click(bpy.ops.flamenco_p2p.show_frame, job=job.id, folder=job.folder)
             return
         watch.keep_fresh()
-        yield 4 * LOOK_S
+        yield 4 * POLL_S
 
 
-def _forget_last_image():
+def stop_following():
     if Growing.work is not None:
         Growing.work.stop()
 
 
-CLASSES = (FLAMENCO_P2P_OT_render_image, FLAMENCO_P2P_OT_show_image)
+class Growing(bpy.types.RenderEngine):
+    """Shows the ranges so far. Blender runs no compositor after it.
+
+    `work`: follows the job. `has_begun`, `was_stopped`: for the main thread.
+    """
+
+    bl_idname = "FLAMENCO_P2P_GROWING"
+    bl_label = "Render Farm"
+    work = None
+    has_begun = was_stopped = False
+
+    def render(self, depsgraph):
+        """Show the first view layer until the job has ended."""
+        if Growing.has_begun:
+            return
+        Growing.has_begun, work = True, Growing.work
+        picture, shown = _Picture(self, depsgraph.view_layer.name), Growth(text="")
+        while not self.test_break():
+            is_done, growth = work.done, work.progress
+            for file in growth.files[len(shown.files) :]:
+                picture.add(file)
+            if growth != shown:  # each call draws the window again
+                self.update_progress(growth.share)
+                self.update_stats("", growth.text)
+            shown = growth
+            if is_done:
+                return
+            time.sleep(REDRAW_S)
+        Growing.was_stopped = True
 
 
-def register():
-    """Register the operators."""
-    for one in CLASSES:
-        bpy.utils.register_class(one)
+class _Picture:
+    """The mean of the samples so far, or the finished rows above the sketch."""
+
+    def __init__(self, engine, layer):
+        self._engine, self._layer = engine, layer
+        self._mean, self._samples, self._has_ranges = None, 0, False
+
+    def add(self, file):
+        one = merging.read_name(file.name)
+        if one is None or (one.kind == merging.SKETCH and self._has_ranges):
+            return
+        try:
+            new = merging.read_range(self._engine, self._layer, file.parent, one, ["Combined"])
+        except ValueError:  # the scene has another size by now
+            return
+        self._has_ranges = one.kind != merging.SKETCH
+        if one.kind == merging.SAMPLES:
+            self._samples += one.end - one.first
+            if self._mean is not None:
+                share = (one.end - one.first) / self._samples
+                new["Combined"] = merging.mixed(self._mean, new["Combined"], share)
+            self._mean = new["Combined"]
+        first = one.first if one.kind == merging.ROWS else 0
+        merging.write_rows(self._engine, self._layer, first, new)
 
 
-def unregister():
-    """Unregister the operators."""
-    _forget_last_image()
-    for one in reversed(CLASSES):
-        bpy.utils.unregister_class(one)
+class Finished(bpy.types.RenderEngine):
+    """Passes all layers to Blender, which does the rest as after Cycles. `files`: of the image."""
+
+    bl_idname = "FLAMENCO_P2P_FINISHED"
+    bl_label = "Render Farm"
+    bl_use_postprocess = True
+    files = ()
+    has_begun = False
+
+    def update_render_passes(self, scene=None, renderlayer=None):
+        """Keep the sockets of Render Layers nodes."""
+        merging.register_passes(self, scene, renderlayer)
+
+    def render(self, depsgraph):
+        Finished.has_begun = True
+        folder, ranges = Finished.files[-1].parent, whole_image(Finished.files)
+        try:
+            merging.hand_in_layer(self, depsgraph.scene, depsgraph.view_layer, folder, ranges)
+        except (OSError, ValueError) as error:
+            self.report({"ERROR"}, f"The image is in its folder, but cannot be shown: {error}")
+
+
+def whole_image(files):
+    """Return the ranges that make the newest image among files; none if this Blender lacks any."""
+    found = [merging.read_name(one.name) for one in files if one.parent == files[-1].parent]
+    found = [one for one in found if one is not None and one.kind != merging.SKETCH]
+    if not found or found[-1].blender != merging.BLENDER:
+        return []
+    ranges = merging.cover(found[-1]._replace(first=0, end=found[-1].total), found)
+    return ranges if all(one in found for one in ranges) else []

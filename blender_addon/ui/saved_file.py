@@ -1,14 +1,18 @@
-"""The node's report about the saved file and all files it uses, updated when the file changes."""
+"""The node's report on the files that the saved scene uses, and buttons that fix its problems."""
+
+import os
 
 import bpy
-from bpy.props import StringProperty
+from bpy.props import BoolProperty, StringProperty
 
 from ..core.background import Background
 from ..core.formatting import counted, size_text
-from .artist_profile import allow_copying, current_profile
+from ..core.submission import FilesMoved
+from ..core.used_addons import used_addons
 from .checks import Finding
-from .conditions import awaited_job
-from .session import session
+from .scene_properties import awaited_job
+from .session import preferences, session
+from .widgets import DIALOG_WIDTH, draw_text
 
 MAX_SHOWN = 4
 # `checks` finds these problems in the open scene.
@@ -80,11 +84,8 @@ class SavedFile:
         problems.sort(key=lambda one: not one.blocks)
         found = [_finding(one) for one in problems[:MAX_SHOWN]]
         if len(problems) > MAX_SHOWN:
-            found.append(
-                Finding(
-                    f"There are {len(problems) - MAX_SHOWN} more problems with files", hint=True
-                )
-            )
+            more = f"There are {len(problems) - MAX_SHOWN} more problems with files"
+            found.append(Finding(more, hint=True))
         return tuple(found)
 
     def text(self):
@@ -107,6 +108,36 @@ def _finding(problem):
 saved_file = SavedFile()
 
 
+@bpy.app.handlers.persistent
+def mark_changed(*_):
+    saved_file.changed = True
+    session().submission_error = None  # it was about the file as it was before
+    session().stale = True
+
+
+def current_profile():
+    """Return what the scene needs of this Blender, in the node's format: add-ons and colours."""
+    allowed = _allowed()
+    addons = [one | {"copy": one["module"] in allowed} for one in used_addons(bpy)]
+    return {"colours": os.environ.get("OCIO", ""), "addons": addons}
+
+
+def _allowed():
+    stored = preferences()
+    return set() if stored is None else set(stored.copied_addons.split())
+
+
+def whole_folders():
+    """Return the folders that the artist wants to be copied completely."""
+    return tuple(bpy.context.scene.flamenco_p2p.whole_folders.splitlines())
+
+
+def moved_files():
+    """Return the missing files that the node has found elsewhere, by its newest report."""
+    error = session().submission_error
+    return error.problems if isinstance(error, FilesMoved) else saved_file.moved
+
+
 class FLAMENCO_P2P_OT_copy_addon(bpy.types.Operator):
     """Copy this add-on to the machines that render your jobs, now and later"""
 
@@ -117,8 +148,8 @@ class FLAMENCO_P2P_OT_copy_addon(bpy.types.Operator):
     path: StringProperty()
 
     def execute(self, _context):
-        """Store the artist's consent."""
-        allow_copying(self.path)
+        found = {one["module"] for one in used_addons(bpy) if one["path"] == self.path}
+        preferences().copied_addons = " ".join(sorted(_allowed() | found))
         saved_file.changed = True
         return {"FINISHED"}
 
@@ -133,38 +164,39 @@ class FLAMENCO_P2P_OT_copy_folder(bpy.types.Operator):
     path: StringProperty()
 
     def execute(self, context):
-        """Store the folder in the scene's options."""
         context.scene.flamenco_p2p.whole_folders = "\n".join((*whole_folders(), self.path))
         saved_file.changed = True
         return {"FINISHED"}
 
 
-def whole_folders():
-    """Return the folders that the artist wants to be copied completely."""
-    return tuple(bpy.context.scene.flamenco_p2p.whole_folders.splitlines())
+class FLAMENCO_P2P_OT_use_moved_files(bpy.types.Operator):
+    """Point the scene to the files where they are now, save it, and render it"""
 
+    bl_idname = "flamenco_p2p.use_moved_files"
+    bl_label = "Use Moved Files and Render?"
+    bl_options = {"INTERNAL", "UNDO"}
 
-CLASSES = (FLAMENCO_P2P_OT_copy_addon, FLAMENCO_P2P_OT_copy_folder)
+    asks: BoolProperty(options={"HIDDEN", "SKIP_SAVE"})
 
+    def invoke(self, context, _event):
+        """Ask, unless the button beside the problem was clicked."""
+        if not self.asks:
+            return self.execute(context)
+        return context.window_manager.invoke_props_dialog(self, width=DIALOG_WIDTH)
 
-@bpy.app.handlers.persistent
-def _mark_changed(*_):
-    saved_file.changed = True
-    session().submission_error = None  # it was about the file as it was before
-    session().stale = True
+    def draw(self, _context):
+        draw_text(self.layout.column(align=True), DIALOG_WIDTH, str(session().submission_error))
 
-
-def register():
-    """Register the operators, and follow saved and opened files."""
-    for one in CLASSES:
-        bpy.utils.register_class(one)
-    bpy.app.handlers.save_post.append(_mark_changed)
-    bpy.app.handlers.load_post.append(_mark_changed)
-
-
-def unregister():
-    """Undo `register`."""
-    bpy.app.handlers.load_post.remove(_mark_changed)
-    bpy.app.handlers.save_post.remove(_mark_changed)
-    for one in reversed(CLASSES):
-        bpy.utils.unregister_class(one)
+    def execute(self, _context):
+        """Change the paths, and submit; as before, if that has failed."""
+        current = session()
+        arguments = current.submitted_with if current.submission_error else {}
+        # Blender takes the first file of that name in a folder or below it.
+        for folder in sorted({one.folder_now for one in moved_files()}, key=len, reverse=True):
+            bpy.ops.file.find_missing_files(directory=f"{folder}/")
+        for image in bpy.data.images:
+            if image.source == "FILE" and not image.has_data:
+                image.reload()
+        saved_file.preflight = None
+        bpy.ops.flamenco_p2p.submit_job("INVOKE_DEFAULT", **arguments)
+        return {"FINISHED"}

@@ -4,72 +4,19 @@ They are stored as names and ids, since lists of job types and tags may change.
 """
 
 from contextlib import contextmanager
+from datetime import datetime
 
 import bpy
-from bpy.props import BoolProperty, EnumProperty, IntProperty, PointerProperty, StringProperty
+from bpy.props import BoolProperty, EnumProperty, IntProperty, StringProperty
 
-from . import setting_properties, values
-from .scene_output import OUTPUT_ROOT
+from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
+
+from ..core.submission import job_conditions
+from . import job_settings
+from .job_settings import OUTPUT_ROOT
 from .session import preferences, session
 
-DEFAULT_TYPE = "simple-blender-render"
 ANY = "ANY"  # in Blender, an item without an id is a heading
-_items: dict = {}  # Blender does not keep references to a menu's texts
-
-
-def _menu_items(kind, known, chosen, missing_label):
-    """Return the items of a menu, with the chosen one even if it does not exist any more."""
-    found = [(one[0], one[1], one[2], number) for number, one in enumerate(known)]
-    if chosen not in [one[0] for one in known]:
-        found.append((chosen, missing_label, "It does not exist on this farm", len(found)))
-    _items[kind] = found
-    return found
-
-
-def _job_types(self, _context):
-    types = [(one.name, one.label, one.description) for one in session().watch.view.job_types]
-    return _menu_items("types", types, self.job_type, f"{self.job_type} (missing)")
-
-
-def _tags(self, _context):
-    tags = [(ANY, "All", "Any machine")]
-    tags += [(one.id, one.name, one.description) for one in session().watch.view.tags]
-    return _menu_items("tags", tags, self.worker_tag or ANY, "Missing tag")
-
-
-def _index_of(items, chosen):
-    return next((item[3] for item in items if item[0] == chosen), 0)
-
-
-def _type_index(self):
-    return _index_of(_job_types(self, None), self.job_type)
-
-
-def _set_type(self, number):
-    self.job_type = _items["types"][number][0]
-
-
-def _tag_index(self):
-    return _index_of(_tags(self, None), self.worker_tag or ANY)
-
-
-def _set_tag(self, number):
-    chosen = _items["tags"][number][0]
-    self.worker_tag = "" if chosen == ANY else chosen
-
-
-def _job_type_changed(self, _context):
-    setting_properties.apply_job_type(self.id_data)
-
-
-def _name(self):
-    return self.own_name or values.file_name()
-
-
-def _set_name(self, name):
-    name = " ".join(name.split())
-    self.own_name = "" if name == values.file_name() else name
-
 
 OUTPUTS = (
     ("SCENE", "Scene Output", "Save the frames where Render Animation does"),
@@ -77,10 +24,66 @@ OUTPUTS = (
 )
 DEFAULT_OUTPUTS = ("/tmp", "C:\\tmp")  # noqa: S108 -- only compared
 
+NO_JOB = "NONE"
+
+
+def _menu(stored_in, known, missing_label=""):
+    """Return the arguments of an `EnumProperty` that stores its choice in a text property.
+
+    `known` returns the items. `missing_label`: for a choice that is not among them any more;
+    without it, the menu shows the first item.
+    """
+    items = []  # Blender does not keep references to a menu's texts
+
+    def update_items(self, _context):
+        found, chosen = known(session().watch.view), getattr(self, stored_in)
+        if missing_label and chosen and all(one[0] != chosen for one in found):
+            found.append((chosen, missing_label.format(chosen), "It does not exist on this farm"))
+        items[:] = [(*one, number) for number, one in enumerate(found)]
+        return items
+
+    def get_index(self):
+        chosen = getattr(self, stored_in)
+        return next((item[3] for item in update_items(self, None) if item[0] == chosen), 0)
+
+    def set_index(self, number):
+        setattr(self, stored_in, "" if items[number][0] == ANY else items[number][0])
+
+    return {"items": update_items, "get": get_index, "set": set_index}
+
+
+def _job_types(view):
+    return [(one.name, one.label, one.description) for one in view.job_types]
+
+
+def _tags(view):
+    return [(ANY, "All", "Any machine")] + [(t.id, t.name, t.description) for t in view.tags]
+
+
+def _jobs(view):
+    return [(NO_JOB, "No Job", "Do not wait for another job")] + [
+        (job.id, job.title, f"Wait until this job is completed; it is {job.state}")
+        for job in view.jobs
+        if job.status != "completed"
+    ]
+
+
+def _job_type_changed(self, _context):
+    job_settings.apply_job_type(self.id_data)
+
+
+def _name(self):
+    return self.own_name or job_settings.file_name()
+
+
+def _set_name(self, name):
+    name = " ".join(name.split())
+    self.own_name = "" if name == job_settings.file_name() else name
+
 
 def _chosen_output(self, unless_chosen=""):
     # Before there was a choice, people chose a folder for new folders.
-    settings = getattr(self.id_data, setting_properties.NAME, None)
+    settings = getattr(self.id_data, job_settings.NAME, None)
     by_root = "NEW" if getattr(settings, OUTPUT_ROOT, "") else ""
     remembered = getattr(preferences(), "output", "")
     return self.own_output or by_root or unless_chosen or remembered or "SCENE"
@@ -108,19 +111,17 @@ def _set_output(self, number):
     if (stored := preferences()) is not None:
         stored.output = self.own_output
         bpy.context.preferences.is_dirty = True  # Blender saves them when it quits
-    values.mark_stale()
+    job_settings.mark_stale()
 
 
 class FlamencoP2PScene(bpy.types.PropertyGroup):
     """The options for all job types."""
 
-    job_type: StringProperty(name="Job Type", default=DEFAULT_TYPE, update=_job_type_changed)
+    job_type: StringProperty(name="Job Type", default=DEFAULT_JOB_TYPE, update=_job_type_changed)
     job_type_menu: EnumProperty(
         name="Job Type",
         description="The kind of job to submit",
-        items=_job_types,
-        get=_type_index,
-        set=_set_type,
+        **_menu("job_type", _job_types, "{} (missing)"),
     )
     own_output: StringProperty()
     output: EnumProperty(
@@ -156,9 +157,7 @@ class FlamencoP2PScene(bpy.types.PropertyGroup):
     worker_tag_menu: EnumProperty(
         name="Machines",
         description="Only machines with this tag render the job",
-        items=_tags,
-        get=_tag_index,
-        set=_set_tag,
+        **_menu("worker_tag", _tags, "Missing tag"),
     )
     test_percentage: IntProperty(
         name="Test Size",
@@ -170,18 +169,56 @@ class FlamencoP2PScene(bpy.types.PropertyGroup):
     )
 
 
-def register():
-    """Add the options to all scenes."""
-    bpy.utils.register_class(FlamencoP2PScene)
-    bpy.types.Scene.flamenco_p2p = PointerProperty(type=FlamencoP2PScene)
-    # For scripts: the job that they have submitted.
-    bpy.types.WindowManager.flamenco_p2p_job = StringProperty(
-        name="Newest Job", description="ID of the last submitted job"
+class FlamencoP2PConditions(bpy.types.PropertyGroup):
+    """When and where a scene's next job may run."""
+
+    after: StringProperty()
+    after_menu: EnumProperty(
+        name="After",
+        description="The job starts when this one of yours is completed",
+        **_menu("after", _jobs),
+    )
+    by_frame: BoolProperty(
+        name="Frame by Frame", description="Each frame only waits for the same frame of that job"
+    )
+    not_before: StringProperty(
+        name="Not Before", description="The job does not start before this time, such as 20:00"
+    )
+    max_machines: IntProperty(
+        name="Machines at Most",
+        description="How many machines may render the job at a time; 0: all",
+        min=0,
+        max=1_000_000,
+    )
+    limits: StringProperty(
+        name="Shared Limits",
+        description="Names of limits in the farm's settings, such as for the licences of an add-on",
     )
 
 
-def unregister():
-    """Remove the options; their values stay in the files."""
-    del bpy.types.WindowManager.flamenco_p2p_job
-    del bpy.types.Scene.flamenco_p2p
-    bpy.utils.unregister_class(FlamencoP2PScene)
+def awaited_job(scene):
+    """Return the id of the job that the menu shows; the file may name one that is long done."""
+    chosen = scene.flamenco_p2p_conditions
+    return "" if chosen.after_menu == NO_JOB else chosen.after_menu
+
+
+def chosen_conditions(scene):
+    """Return the conditions as the farm takes them. Raises `FarmError`."""
+    chosen = scene.flamenco_p2p_conditions
+    return job_conditions(
+        after=awaited_job(scene),
+        by_frame=chosen.by_frame,
+        not_before=chosen.not_before,
+        max_machines=chosen.max_machines,
+        limits=chosen.limits,
+        now=datetime.now(),  # noqa: DTZ005, TID251 -- people type local times
+    )
+
+
+def draw_conditions(layout, scene):
+    chosen = scene.flamenco_p2p_conditions
+    layout.prop(chosen, "after_menu")
+    if awaited_job(scene):
+        layout.prop(chosen, "by_frame")
+    for name in ("not_before", "max_machines", "limits"):
+        layout.prop(chosen, name)

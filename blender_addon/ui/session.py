@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 from collections.abc import Callable
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -18,21 +19,10 @@ from ..core.submission import submitter
 from ..core.watch import Watch
 
 PACKAGE = __package__.rpartition(".")[0]
-
-
-class BackgroundCall:
-    """A short piece of work in a thread, and what to do with its result on the main thread."""
-
-    def __init__(
-        self, name: str, work: Callable[[], Any], then: Callable[[Any], None] | None
-    ) -> None:
-        self.work = Background(name, lambda _: work(), None)
-        self.then = then
+EXIT_WAIT_S = 0.5  # a request may take longer
 
 
 class Session:
-    """The state; there is one per Blender."""
-
     def __init__(self) -> None:
         software = f"flamenco-p2p add-on/{VERSION} Blender/{bpy.app.version_string}"
         self.watch = Watch(
@@ -40,8 +30,7 @@ class Session:
             cache_file=_config_folder() / "job-types.json",
             software=software,
         )
-        self.software = software
-        self.calls: list[BackgroundCall] = []
+        self.calls: list[tuple[Background, Callable | None]] = []
         self.submitting: Background[Submission, str] | None = None
         self.submitting_name = ""
         self.submits_image = False  # of the current frame, to be shown at once
@@ -52,7 +41,7 @@ class Session:
         self.submission_error: FarmError | None = None  # why the last submission failed
         self.placeholders = ""  # the empty files that the last submission skipped, in words
         self.submitted_file = ""
-        self.submitted_choices: object = None  # see `setting_properties.choices`
+        self.submitted_choices: object = None  # see `job_settings.choices`
         self.stale = True  # the panels have to be drawn again
 
     @property
@@ -63,7 +52,7 @@ class Session:
             raise NodeUnreachable(
                 "There is no connection to the farm.", "Start flamenco-p2p on this machine."
             )
-        return FarmClient(node, self.software)
+        return FarmClient(node, self.watch.software)
 
     @property
     def waiting_text(self) -> str:
@@ -82,7 +71,7 @@ class Session:
         self, name: str, work: Callable[[], Any], then: Callable[[Any], None] | None = None
     ) -> None:
         """Run a function in a thread, then `then` with its result on the main thread."""
-        self.calls.append(BackgroundCall(name, work, then))
+        self.calls.append((Background(name, lambda _: work(), None), then))
 
     def start_submission(
         self, name: str, work: Callable[[ProgressReporter[Submission]], str]
@@ -93,30 +82,11 @@ class Session:
         self.submitting = Background("submission", work, Submission())
         self.stale = True
 
-    def start_node(self, work: Callable[[ProgressReporter[str]], Any]) -> None:
-        """Start this machine's node."""
-        if self.starting is None:
-            self.starting = Background("start of the node", work, "")
-            self.stale = True
-
-    def close(self) -> None:
-        """Stop watching the farm. The node completes running submissions without Blender."""
-        self.watch.close()
-
 
 _session: Session | None = None
-EXIT_WAIT_S = 0.5  # a request may take longer
-
-
-def _close_at_exit() -> None:
-    """End the thread before Blender removes Python, which may crash while a thread uses it."""
-    if _session is not None:
-        _session.close()
-        _session.watch.wait_closed(EXIT_WAIT_S)
 
 
 def session() -> Session:
-    """Return the session."""
     if _session is None:
         raise RuntimeError("the add-on is disabled")
     return _session
@@ -135,17 +105,19 @@ def _config_folder() -> Path:
     return Path(bpy.utils.user_resource("CONFIG")) / "flamenco_p2p"
 
 
-def register() -> None:
-    """Start the session."""
+@contextmanager
+def running():
+    """Provide the session. After its end, the node completes running submissions by itself."""
     global _session
     _session = Session()
     atexit.register(_close_at_exit)
-
-
-def unregister() -> None:
-    """End the session."""
-    global _session
+    yield
     atexit.unregister(_close_at_exit)
-    if _session is not None:
-        _session.close()
+    _session.watch.close()
     _session = None
+
+
+def _close_at_exit() -> None:
+    """End the thread before Blender removes Python, which may crash while a thread uses it."""
+    _session.watch.close()
+    _session.watch.wait_closed(EXIT_WAIT_S)

@@ -15,26 +15,22 @@ import bpy
 from bpy.props import BoolProperty, IntProperty, StringProperty
 
 from ..core.errors import FarmError
-from ..core.existing_frames import placeholders_text, request_for_missing
 from ..core.formatting import submission_text
 from ..core.growing_image import is_one_image
-from ..core.submission import JobRequest, submit_scene
-from . import setting_properties, values
-from .artist_profile import current_profile
+from ..core.submission import JobRequest, placeholders_text, request_for_missing, submit_scene
+from . import job_settings
 from .checks import checks
-from .conditions import chosen_conditions
-from .scene_output import scene_output
-from .scene_properties import output_for_scripts
+from .job_settings import scene_output
+from .saved_file import current_profile
+from .scene_properties import chosen_conditions, output_for_scripts
 from .session import session
-from .status_bar import click, show_message
 from .timer import redraw_now
-from .wrapped_text import draw_text
+from .widgets import DIALOG_WIDTH, click, draw_text, show_message
 
 TEST_FIRST = "test_first"  # setting of job types that render test frames first
 TEST_SIZE = "test_percentage"
 PROGRESS_EVERY_S = 0.25
 DRAWN_S = 0.05  # until Blender shows that the click has arrived
-QUESTION_WIDTH = 400  # pixels
 ARGUMENTS = (
     *("job_name", "job_type", "settings", "comment", "worker_tag", "priority", "paused", "test"),
     "missing_ok",
@@ -51,21 +47,24 @@ def request_for(scene, *, name="", job_type="", settings=None, test=False):
         )
     chosen_values = {}
     if known.name == chosen.job_type:
-        setting_properties.apply_job_type(scene)
-        chosen_values = setting_properties.chosen_values(scene, known)
+        job_settings.apply_job_type(scene)
+        chosen_values = job_settings.chosen_values(scene, known)
     chosen_values |= settings or {}
     name = " ".join(name.split()) or chosen.job_name
     if test:
         chosen_values[TEST_FIRST] = True
         if known.setting(TEST_SIZE) is not None:
             chosen_values.setdefault(TEST_SIZE, chosen.test_percentage)
+    values, errors = job_settings.evaluate_settings(scene, known, chosen_values, name)
+    for key, why in errors.items():
+        raise FarmError(f"The setting “{known.setting(key).label}” has no value: {why}")
     return JobRequest(
         blendfile=bpy.data.filepath,
         saved_by=tuple(bpy.app.version[:2]),
         name=name,
         job_type=known.name,
         etag=known.etag,
-        settings=_settings_for(scene, known, chosen_values, name),
+        settings=values,
         priority=chosen.priority,
         paused=chosen.paused,
         allow_cpu=chosen.allow_cpu,
@@ -82,15 +81,6 @@ def request_for(scene, *, name="", job_type="", settings=None, test=False):
             "engine": scene.render.engine,
         },
     )
-
-
-def _settings_for(scene, job_type, chosen_values, name):
-    """Return the values of all settings. Raises `FarmError` if one has no value."""
-    found, errors = values.evaluate_settings(scene, job_type, chosen_values, name)
-    if errors:
-        key, why = next(iter(errors.items()))
-        raise FarmError(f"The setting “{job_type.setting(key).label}” has no value: {why}")
-    return found
 
 
 def save():
@@ -142,7 +132,6 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
 
     @classmethod
     def poll(cls, _context):
-        """Allow one submission at a time."""
         if session().submitting is not None:
             cls.poll_message_set("Another job is being submitted")
             return False
@@ -150,7 +139,6 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
 
     @classmethod
     def description(cls, _context, properties):
-        """Return the description of the button for a test or for all frames."""
         if properties.test:
             return (
                 "Render the first, the middle and the last frame, then wait for your approval. "
@@ -242,7 +230,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         current.submits_image = (
             is_one_image(request.job_type, request.settings) and not request.paused
         )
-        current.submitted_choices = setting_properties.choices(context.scene)
+        current.submitted_choices = job_settings.choices(context.scene)
         current.start_submission(request.name, submit)
 
     def _request(self, scene):
@@ -251,11 +239,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         except ValueError as error:
             raise FarmError(f"The settings are not valid JSON: {error}.") from None
         request = request_for(
-            scene,
-            name=self.job_name,
-            job_type=self.job_type,
-            settings=settings,
-            test=self.test,
+            scene, name=self.job_name, job_type=self.job_type, settings=settings, test=self.test
         )
         return replace(
             request,
@@ -295,13 +279,11 @@ class FLAMENCO_P2P_OT_save_and_submit(bpy.types.Operator):
     check_existing: BoolProperty(default=True, options={"HIDDEN"})
 
     def invoke(self, context, _event):
-        """Ask where to save."""
         self.filepath = "untitled.blend"
         context.window_manager.fileselect_add(self)
         return {"RUNNING_MODAL"}
 
     def execute(self, _context):
-        """Save, and submit as asked before."""
         path = bpy.path.ensure_ext(self.filepath, ".blend")
         try:
             bpy.ops.wm.save_as_mainfile(filepath=path)
@@ -320,16 +302,13 @@ class FLAMENCO_P2P_OT_replace_frames(bpy.types.Operator):
     bl_options = {"INTERNAL"}
 
     def invoke(self, context, _event):
-        """Ask."""
         wording = {"confirm_text": "Replace"} if bpy.app.version >= (4, 1) else {}
-        return context.window_manager.invoke_props_dialog(self, width=QUESTION_WIDTH, **wording)
+        return context.window_manager.invoke_props_dialog(self, width=DIALOG_WIDTH, **wording)
 
     def draw(self, _context):
-        """Draw what would be replaced."""
-        draw_text(self.layout.column(align=True), QUESTION_WIDTH, str(session().submission_error))
+        draw_text(self.layout.column(align=True), DIALOG_WIDTH, str(session().submission_error))
 
     def execute(self, _context):
-        """Submit as before."""
         return bpy.ops.flamenco_p2p.submit_job(
             "INVOKE_DEFAULT", **session().submitted_with, replace=True
         )
@@ -342,27 +321,6 @@ class FLAMENCO_P2P_OT_stop_submitting(bpy.types.Operator):
     bl_label = "Cancel"
 
     def execute(self, _context):
-        """Stop the submission."""
         if (work := session().submitting) is not None:
             work.stop()
         return {"FINISHED"}
-
-
-CLASSES = (
-    FLAMENCO_P2P_OT_submit_job,
-    FLAMENCO_P2P_OT_save_and_submit,
-    FLAMENCO_P2P_OT_replace_frames,
-    FLAMENCO_P2P_OT_stop_submitting,
-)
-
-
-def register():
-    """Register the operators."""
-    for one in CLASSES:
-        bpy.utils.register_class(one)
-
-
-def unregister():
-    """Unregister the operators."""
-    for one in reversed(CLASSES):
-        bpy.utils.unregister_class(one)

@@ -6,19 +6,18 @@ at most.
 
 import time
 import traceback
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 
 import bpy
 
 from ..core.errors import Stopped, unexpected
-from ..core.existing_frames import FramesExist
 from ..core.formatting import current_job, ended_text, status_bar_text, submission_text
-from ..core.submission import FilesMoved
-from . import icons, setting_properties, values
+from ..core.submission import FilesMoved, FramesExist
+from . import job_settings, widgets
 from .checks import checks
 from .saved_file import saved_file
 from .session import preferences, session
-from .status_bar import click, show_message
+from .widgets import click, show_message
 
 VIEWED_FOR_S = 1.0  # a panel that opens from a button is in no area
 BUSY_S, VISIBLE_S, HIDDEN_S, AFTER_ERROR_S = 0.1, 0.25, 1.0, 10.0
@@ -35,7 +34,6 @@ _shown_errors = set()
 
 
 def panel_drawn():
-    """Called when the panel is drawn."""
     global _is_drawn, _drawn_s
     _is_drawn, _drawn_s = True, time.monotonic()
     session().watch.keep_fresh()
@@ -75,7 +73,7 @@ def _update():
         current.watch.keep_fresh()
         _check_scene(current)
         jobs = current.watch.view.jobs
-        current.stale |= icons.set_picture(jobs[0].picture if jobs else None)
+        current.stale |= widgets.set_picture(jobs[0].picture if jobs else None)
     _redraw(current)
     return BUSY_S if busy else VISIBLE_S if is_visible else HIDDEN_S
 
@@ -85,18 +83,18 @@ def forget_outdated_messages(current):
     windows = bpy.context.window_manager.windows
     has_message = current.submission_error is not None or current.placeholders
     scenes = [window.scene for window in windows] if has_message else []
-    if scenes and current.submitted_choices not in map(setting_properties.choices, scenes):
+    if scenes and current.submitted_choices not in map(job_settings.choices, scenes):
         current.submission_error, current.placeholders, current.stale = None, "", True
 
 
 def _finish_calls(current):
-    for call in [one for one in current.calls if one.work.done]:
-        current.calls.remove(call)
-        if call.work.error is not None:
+    for work, then in [one for one in current.calls if one[0].done]:
+        current.calls.remove((work, then))
+        if work.error is not None:
             current.first_step = ""
-            show_message(str(call.work.error), "ERROR")
-        elif call.then is not None:
-            call.then(call.work.result)
+            show_message(str(work.error), "ERROR")
+        elif then is not None:
+            then(work.result)
     return bool(current.calls)
 
 
@@ -150,7 +148,6 @@ def _await_listing(current):
 
 
 def _announce_ended_jobs(current):
-    """Show messages about ended jobs."""
     while current.watch.ended_jobs:
         job = current.watch.ended_jobs.popleft()
         stored = preferences()
@@ -170,17 +167,17 @@ def _check_scene(current):
         return
     scene = windows[0].scene
     current.stale |= checks.run_slice(scene) | saved_file.update()
-    job_type = setting_properties.current_job_type(scene)
+    job_type = job_settings.current_job_type(scene)
     if job_type is None:
         # Do not use cached job types while the farm may still send newer ones.
         if not current.watch.view.looking:
-            current.stale |= setting_properties.apply_job_type(scene) is not None
+            current.stale |= job_settings.apply_job_type(scene) is not None
         return
     began_s = time.monotonic()
-    rest_s = max(_evaluation_s * SLOWNESS_FACTOR, 0 if values.stale else EVALUATE_EVERY_S)
+    rest_s = max(_evaluation_s * SLOWNESS_FACTOR, 0 if job_settings.stale else EVALUATE_EVERY_S)
     if began_s - _evaluated_s > rest_s:
-        current.stale |= values.update_shown(
-            scene, job_type, setting_properties.chosen_values(scene, job_type)
+        current.stale |= job_settings.update_shown(
+            scene, job_type, job_settings.chosen_values(scene, job_type)
         )
         _evaluated_s = time.monotonic()
         _evaluation_s = _evaluated_s - began_s
@@ -216,13 +213,10 @@ def _redraw(current):
                 area.tag_redraw()
 
 
-def register():
-    """Start the timer, unless there are no windows."""
+@contextmanager
+def running():
     if not bpy.app.background:
         bpy.app.timers.register(_tick, first_interval=BUSY_S, persistent=True)
-
-
-def unregister():
-    """Stop the timer."""
+    yield
     if bpy.app.timers.is_registered(_tick):
         bpy.app.timers.unregister(_tick)

@@ -10,8 +10,8 @@ import hashlib
 import io
 import json
 import os
+import re
 import tomllib
-from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
@@ -26,14 +26,7 @@ FOLDER: Final = "flamenco_p2p_addon"
 """The add-on's name in older Blenders. The program's own package may be installed beside `bpy`."""
 
 ORIGIN_FILE: Final = "core/origin.json"
-_SHARED: Final = {
-    "core/frame_grammar.py": "rules/frames/frame_grammar.py",
-    "core/node_search.py": "system/node_search.py",
-    "core/output_mark.py": "files/output_mark.py",
-    "core/windows_names.py": "rules/files/windows_names.py",
-    "ui/range_merging.py": "worker/blender/scripts/range_merging.py",
-}
-"""Files of the add-on that only import a module of the program, which replaces them."""
+_PROGRAM_IMPORT: Final = r"(?m)^from flamenco_p2p\.([\w.]+) import (\w+)"
 _MANIFEST: Final = "blender_manifest.toml"
 _SOURCE_VERSION_PLACEHOLDER: Final = "0.1.0"
 """The version in the source. The archive gets the program's, so that Blender offers updates."""
@@ -75,13 +68,11 @@ def addon_archive(data_dir: str = "", url: str = "") -> Archive:
     manifest = tomllib.loads(_with_version(source / _MANIFEST))
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
-        for path in _files(source):
-            name = path.relative_to(source).as_posix()
+        for name, text in sorted(_files(source).items()):
             entry = zipfile.ZipInfo(f"{FOLDER}/{name}", _DATE)
             entry.compress_type = zipfile.ZIP_DEFLATED
             entry.external_attr = 0o644 << 16
-            content = Path(__file__).parents[1] / _SHARED[name] if name in _SHARED else path
-            archive.writestr(entry, _with_version(content))
+            archive.writestr(entry, text)
         if data_dir or url:
             entry = zipfile.ZipInfo(f"{FOLDER}/{ORIGIN_FILE}", _DATE)
             entry.external_attr = 0o644 << 16
@@ -115,6 +106,20 @@ def _with_version(path: Path) -> str:
     return text.replace(old, new)
 
 
-def _files(source: Path) -> Iterator[Path]:
-    paths = (path for path in source.rglob("*") if path.suffix in (".py", ".toml"))
-    return iter(sorted(path for path in paths if "__pycache__" not in path.parts))
+def _files(source: Path) -> dict[str, str]:
+    """Return the texts of the add-on's files, by path.
+
+    Blender does not have this program, so a module of it is copied beside each file that imports
+    it. Such a module must import nothing else of the program.
+    """
+    files, program = {}, Path(__file__).parents[1]
+    for path in (*source.rglob("*.py"), source / _MANIFEST):
+        name, text = path.relative_to(source), _with_version(path)
+        for dotted, first in re.findall(_PROGRAM_IMPORT, text):
+            place = program.joinpath(*dotted.split("."))
+            module, relative = (place / first, "") if place.is_dir() else (place, place.name)
+            module = module.with_suffix(".py")
+            files[name.with_name(module.name).as_posix()] = module.read_text(encoding="utf-8")
+            text = text.replace(f"from flamenco_p2p.{dotted} ", f"from .{relative} ")
+        files[name.as_posix()] = text
+    return files

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 import bpy
-from flamenco_p2p_addon.ui.image_engines import Finished, Growing
+from flamenco_p2p_addon.ui.render_image import Finished, Growing
 from flamenco_p2p_addon.ui.session import session
 
 sys.path.append(str(Path(__file__).parent))

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import bpy
-from flamenco_p2p_addon.ui import jobs, moved_files, panels, submitting, timer, wrapped_text
+from flamenco_p2p_addon.ui import jobs, panels, saved_file, submitting, timer, widgets
 from flamenco_p2p_addon.ui.session import session
 
 sys.path.append(str(Path(__file__).parent))
@@ -115,14 +115,14 @@ def click_impatiently():
 
 def watch_the_words():
     """Remember the words that are divided between lines."""
-    wrap, divided = wrapped_text.wrap, seen.setdefault("divided", [])
+    wrap, divided = widgets.wrap, seen.setdefault("divided", [])
 
     def wrap_and_tell(text, *arguments, **options):
         lines = wrap(text, *arguments, **options)
         divided.extend({*filter(str.isalpha, text.split())} - {*" ".join(lines).split()})
         return lines
 
-    wrapped_text.wrap = wrap_and_tell
+    widgets.wrap = wrap_and_tell
 
 
 def watch_the_progress():
@@ -189,7 +189,7 @@ shown(submitting.FLAMENCO_P2P_OT_replace_frames)
 shown(jobs.FLAMENCO_P2P_OT_job_failed)
 shown(panels.FLAMENCO_P2P_PT_popover)
 shown(panels.FLAMENCO_P2P_PT_options)
-shown(moved_files.FLAMENCO_P2P_OT_use_moved_files)
+shown(saved_file.FLAMENCO_P2P_OT_use_moved_files)
 watch_the_progress()
 watch_the_words()
 run(steps(), PATIENCE_S)

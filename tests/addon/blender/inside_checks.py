@@ -42,7 +42,7 @@ def test_warnings_are_whole_sentences_at_any_width():
     """Measured with Blender's own font."""
     import blf
 
-    text = module("wrapped_text")
+    text = module("widgets")
     saved_scene()
     bpy.context.scene.camera = None
     bpy.data.objects["Cube"].modifiers.new("Cloth", "CLOTH")
@@ -61,7 +61,7 @@ def test_lines_fit_on_a_screen_with_a_scale():
 
     import blf
 
-    text = module("wrapped_text")
+    text = module("widgets")
     for scale in (75 / 72, 1.5, 2):
         with patch.object(text, "_scale", return_value=scale):  # there is no screen
             lines = text.wrap("Find what ends Blender: a person, a script. " * 20, 1000)
@@ -77,8 +77,8 @@ def test_labels_of_settings_fit_into_the_properties_at_their_usual_width():
     job_type = module("session").session().watch.view.job_type("simple-blender-render")
     labels = [one.label for one in job_type.settings if one.shown]
     assert len(labels) > 3
-    module("wrapped_text").wrap("", 333)  # sets the size of the font
-    room = (333 - module("wrapped_text").MARGINS) * module("job_settings").SHARE_OF_LABELS
+    module("widgets").wrap("", 333)  # sets the size of the font
+    room = (333 - module("widgets").MARGINS) * module("job_settings").SHARE_OF_LABELS
     for label in labels:
         assert blf.dimensions(0, label)[0] < room, label
 

@@ -20,7 +20,7 @@ def test_the_image_of_the_farm_ends_in_render_result_as_a_local_one():
     bpy.ops.flamenco_p2p.refresh()
     assert bpy.ops.flamenco_p2p.render_image() == {"FINISHED"}
     job, client = bpy.context.window_manager.flamenco_p2p_job, module("session").session().client
-    engines = module("image_engines")
+    engines = module("render_image")
     engines.Finished.has_begun = False
     for _ in module("render_image")._show(scene, client, job):
         pass

@@ -52,8 +52,8 @@ def test_passes_lie_where_render_animation_saves_them_and_others_are_named():
     job = submit(replace=True)
     assert output_of(job) == str(folder / "render/shot_####")
     assert job.settings["render_output_path"] == "{outputs}/render/shot_####"
-    scene, values = bpy.context.scene, module("values")
-    values.update_shown(scene, module("setting_properties").current_job_type(scene), {})
+    scene, values = bpy.context.scene, module("job_settings")
+    values.update_shown(scene, module("job_settings").current_job_type(scene), {})
     assert values.shown_value(scene, values.DISTANT_PASSES) == "/elsewhere/"
 
 
@@ -92,8 +92,8 @@ def test_with_blenders_default_output_clicks_get_a_new_folder_and_scripts_do_not
 
 def test_the_popover_waits_for_the_destination_of_a_new_choice():
     render_to("//shot_")
-    scene, values = bpy.context.scene, module("values")
-    values.update_shown(scene, module("setting_properties").current_job_type(scene), {})
+    scene, values = bpy.context.scene, module("job_settings")
+    values.update_shown(scene, module("job_settings").current_job_type(scene), {})
     assert values.are_known(scene)
     scene.flamenco_p2p.output = "SCENE"
     assert not values.are_known(scene)

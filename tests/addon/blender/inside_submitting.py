@@ -77,7 +77,7 @@ def test_a_missing_file_is_refused_unless_allowed():
 def test_drivers_with_functions_of_blender_need_no_addon():
     cube = bpy.data.objects["Cube"]
     cube.driver_add("location", 0).driver.expression = "sin(frame) + clamp(frame) + noise.random()"
-    assert module("artist_profile").current_profile()["addons"] == []
+    assert module("saved_file").current_profile()["addons"] == []
 
 
 def test_an_addon_that_the_scene_uses_is_copied_if_the_artist_agrees():
@@ -95,7 +95,7 @@ def test_an_addon_that_the_scene_uses_is_copied_if_the_artist_agrees():
     cube.driver_add("location", 0).driver.expression = "wave(frame)"
     path = saved_scene()
     choose("simple-blender-render")
-    client, profile = module("session").session().client, module("artist_profile")
+    client, profile = module("session").session().client, module("saved_file")
     (problem,) = client.preflight(str(path), profile.current_profile()).problems
     assert "drivers of “Cube” call it" in problem.sentence
     details = "/api/p2p/v1/jobs/{}"

@@ -16,19 +16,10 @@ import threading
 import time
 
 import bpy
-from flamenco_p2p_addon.ui import (
-    checks,
-    files,
-    icons,
-    saved_file,
-    setting_properties,
-    submitting,
-    timer,
-    values,
-)
+from flamenco_p2p_addon.ui import checks, job_settings, jobs, saved_file, submitting, timer, widgets
 
 CALLED = ("draw", "poll", "invoke", "execute", "modal", "description")
-BLENDERS_OWN = ("submitting.save", "files._show_image")
+BLENDERS_OWN = ("submitting.save", "jobs._show_image")
 
 times: dict[str, list[tuple[float, float, bool]]] = {}
 running: list[list[float]] = []  # for each running call, the excluded time
@@ -87,11 +78,11 @@ def time_everything():
                     setattr(one, called, method(f"{name}.{called}", found))
     for module, name in (
         (timer, "_update"),
-        (setting_properties, "apply_job_type"),
+        (job_settings, "apply_job_type"),
         (submitting, "save"),
-        (files, "_show_image"),
-        (icons, "set_picture"),
-        (values, "update_shown"),
+        (jobs, "_show_image"),
+        (widgets, "set_picture"),
+        (job_settings, "update_shown"),
         (checks.checks, "run_slice"),
         (saved_file.saved_file, "update"),
         (timer, "show_message"),

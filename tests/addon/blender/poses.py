@@ -8,8 +8,8 @@ from pathlib import Path
 import bpy
 from flamenco_p2p_addon.core.answers import Submission
 from flamenco_p2p_addon.core.background import Background
-from flamenco_p2p_addon.core.network_search import Farm
-from flamenco_p2p_addon.ui import values
+from flamenco_p2p_addon.core.connecting import Farm
+from flamenco_p2p_addon.ui import job_settings
 from flamenco_p2p_addon.ui.checks import checks
 from flamenco_p2p_addon.ui.saved_file import saved_file
 from flamenco_p2p_addon.ui.session import session
@@ -39,8 +39,8 @@ def picture(name, window=None):
 
 def show_usual_paths():
     """Show paths as on an artist's machine, not those of a temporary folder."""
-    shown_value, folder = values.shown_value, str(Path(bpy.data.filepath).parent)
-    values.shown_value = lambda *key: shown_value(*key).replace(folder, "/home/anna/film")
+    shown_value, folder = job_settings.shown_value, str(Path(bpy.data.filepath).parent)
+    job_settings.shown_value = lambda *key: shown_value(*key).replace(folder, "/home/anna/film")
 
 
 def newest():

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from blender_addon.core.answers import read_job
-from blender_addon.core.conditions import job_conditions
 from blender_addon.core.errors import FarmError
 from blender_addon.core.remedies import Remedy, remedy_for
+from blender_addon.core.submission import job_conditions
 
 NOON = datetime.fromisoformat("2030-06-01 12:00")
 

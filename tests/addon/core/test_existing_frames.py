@@ -8,12 +8,11 @@ from pathlib import Path
 import pytest
 
 from blender_addon.core.errors import FarmError
-from blender_addon.core.existing_frames import FramesExist, request_for_missing
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import Node
-from blender_addon.core.output_mark import set_output_mark
 from blender_addon.core.scene_output import SceneOutput
-from blender_addon.core.submission import JobRequest
+from blender_addon.core.submission import FramesExist, JobRequest, request_for_missing
+from flamenco_p2p.files.output_mark import set_output_mark
 
 ELSEWHERE = FarmClient(Node("http://10.0.0.7:8080"))  # no request is sent
 

@@ -7,8 +7,8 @@ from typing import Any
 
 from blender_addon.core.answers import Job, Repair, read_job
 from blender_addon.core.formatting import ended_text
-from blender_addon.core.job_watch import has_stopped
 from blender_addon.core.remedies import Remedy, jobs_to_help, remedy_for
+from blender_addon.core.watch import has_stopped
 
 FAILED = {
     "state": "failed", "failure": "The scene has no camera.", "can_retry": True,

@@ -16,7 +16,7 @@ from blender_addon.core.answers import Worker
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import Node
 from blender_addon.core.formatting import status_bar_text, workers_text
-from blender_addon.core.job_type_cache import load_job_types
+from blender_addon.core.job_types import load_job_types
 from blender_addon.core.watch import Watch
 from tests.integration.api.node_in_a_thread import NodeInAThread
 from tests.integration.api.requests import Farm, eventually
@@ -37,9 +37,7 @@ def test_the_farm_is_found_without_configuration(watch: Watch, farm: Farm) -> No
     assert workers_text(view.workers) == "No machine is ready to render"
     farm.workers.append(farm.worker("BOX-2"))
     view = watch.refresh()
-    assert view.workers == (
-        Worker("BOX-2", "awake", software=view.workers[0].software, state="ready", text="ready"),
-    )
+    assert view.workers == (Worker("BOX-2", "awake", state="ready", text="ready"),)
 
 
 def test_only_the_artists_own_jobs_are_shown_the_newest_first(watch: Watch, farm: Farm) -> None:
@@ -69,7 +67,7 @@ def test_a_job_that_needs_a_graphics_card_can_be_opened_to_processors(
 ) -> None:
     job = farm.submit(submitter=ME, device={"gpu": True})["id"]
     assert watch.refresh().jobs[0].needs_card
-    client.allow_cpu(job)
+    client.act(job, "allow-cpu")
     assert not client.job(job).needs_card
 
 
@@ -203,7 +201,7 @@ def test_without_its_node_the_panel_claims_no_progress(
     )  # fmt: skip
     assert "Rendering" in status_bar_text(watch.refresh().jobs[0])
     with socket.create_server(("127.0.0.1", 0)) as frozen, monkeypatch.context() as patch:
-        patch.setitem(FarmClient._json.__kwdefaults__, "timeout_s", 0.05)
+        patch.setitem(FarmClient._call.__kwdefaults__, "timeout_s", 0.05)
         url = f"http://127.0.0.1:{frozen.getsockname()[1]}"
         assert "is running, but does not respond" in watch.refresh().problem
         assert watch.view.is_frozen

@@ -15,7 +15,8 @@ from blender_asset_tracer.blendfile.exceptions import BlendFileError
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend import dependencies, file_finder
 from flamenco_p2p.submit.blend.data_blocks import FileReference, ReferenceKind, TextSlot
-from flamenco_p2p.submit.blend.dependencies import LARGE_BYTES, DependencyTracer, ResolvedReference
+from flamenco_p2p.submit.blend.dependencies import DependencyTracer, ResolvedReference
+from flamenco_p2p.submit.blend.file_finder import LARGE_BYTES
 from flamenco_p2p.submit.blend.file_references import READERS
 from flamenco_p2p.submit.blend.scan import ScanResult
 from flamenco_p2p.submit.blend.scan_child import PathRewriting, folder_problems

@@ -1,7 +1,7 @@
-"""Submits a scene through a node on another machine, if there is none on this one.
+"""Uploads a scene and downloads its results, if the farm's node is on another machine.
 
-The scene travels as one file with everything packed. The frames stay on the farm until the add-on
-fetches them; see `results`.
+The scene is sent as one file with everything packed. The frames stay on the farm until the add-on
+fetches them.
 """
 
 from __future__ import annotations
@@ -12,14 +12,19 @@ import os
 import re
 import subprocess
 import tempfile
-from collections.abc import Mapping
-from pathlib import Path
+from collections.abc import Mapping, Sequence
+from pathlib import Path, PurePosixPath
 from typing import Any
 
+from flamenco_p2p.files.output_mark import set_output_mark
+from flamenco_p2p.rules.files.windows_names import escaped
+
 from . import answers
-from .background import ProgressReporter
+from .answers import Job
+from .background import Background, ProgressReporter
 from .errors import FarmError
 from .farm_client import FarmClient
+from .scene_output import VIDEO_FRAMES
 
 RESULTS_FOLDER = "output.folder"  # in a job's metadata: where this machine saves its results
 PACKING_LIMIT_S = 1800.0
@@ -100,3 +105,51 @@ def _portable(settings: Mapping[str, Any], files: Mapping[str, str], output: str
         return value
 
     return {key: portable(value) for key, value in settings.items()}
+
+
+class Results:
+    """Fetches in a thread of its own, so that the panel stays up to date."""
+
+    def __init__(self) -> None:
+        self._work: Background[None, None] | None = None
+        self._fetched: dict[str, int] = {}  # by job: after how many steps
+
+    def update(self, client: FarmClient, jobs: Sequence[Job]) -> None:
+        """Fetch new results of these jobs, unless that is going on already."""
+        if client.node.is_here or (self._work is not None and not self._work.done):
+            return
+        due = [
+            job
+            for job in jobs
+            if job.metadata.get(RESULTS_FOLDER) and self._fetched.get(job.id, 0) < job.steps
+        ]
+        if due:
+            self._work = Background("fetches results", lambda _: self._fetch(client, due), None)
+
+    def _fetch(self, client: FarmClient, jobs: Sequence[Job]) -> None:
+        for job in jobs:
+            fetch_results(client, job.id, Path(job.metadata[RESULTS_FOLDER]))
+            self._fetched[job.id] = job.steps
+
+
+def fetch_results(client: FarmClient, job_id: str, folder: Path) -> None:
+    """Save a job's results in a folder, except for those that are there. Raises `FarmError`."""
+    for output in client.outputs(job_id):
+        path = PurePosixPath(output["path"])
+        if path.is_absolute() or ".." in path.parts:
+            continue  # never write outside of the folder
+        if path.parent.name.endswith(VIDEO_FRAMES):
+            continue  # Blender leaves only the video
+        target = folder / (escaped(str(path)) if os.name == "nt" else path)
+        if target.exists() and target.stat().st_mtime * 1000 >= output["at"]:
+            continue
+        target.parent.mkdir(parents=True, exist_ok=True)
+        number, part = tempfile.mkstemp(dir=target.parent, prefix=".", suffix=".part")
+        try:
+            with os.fdopen(number, "wb") as file:
+                client.download(output["url"], file)
+            os.replace(part, target)  # noqa: PTH105, TID251 -- no `disk` here
+            set_output_mark(str(target))
+        except BaseException:
+            Path(part).unlink(missing_ok=True)
+            raise

@@ -1,15 +1,22 @@
-"""Starts this machine's node, which keeps running when Blender is closed."""
+"""If no node runs on this machine: start one that outlives Blender, or find farms by SSDP.
+
+The artist has to choose among the farms, since expressions of their job types run inside Blender.
+"""
 
 from __future__ import annotations
 
 import os
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
+from urllib.parse import urlsplit
 
 from .background import ProgressReporter
 from .errors import FarmError, NodeUnreachable
@@ -22,6 +29,16 @@ INSTALL_HINT = "Download flamenco-p2p and start it once. Blender then finds it."
 TERMINAL_HINT = f"Run “{PROGRAM}” in a terminal to see more."
 # These variables are for Blender's own Python.
 _BLENDERS_OWN = ("PYTHONHOME", "PYTHONPATH", "PYTHONUSERBASE", "PYTHONNOUSERSITE")
+
+GROUP = ("239.255.255.250", 1900)
+SEARCH_S = 1.5
+_REQUEST = (
+    "M-SEARCH * HTTP/1.1\r\n"
+    f"HOST: {GROUP[0]}:{GROUP[1]}\r\n"
+    'MAN: "ssdp:discover"\r\n'
+    "MX: 1\r\n"
+    "ST: urn:flamenco:manager:0\r\n\r\n"
+).encode()
 
 
 def find_programs(environ: Mapping[str, str] = os.environ) -> list[tuple[str, ...]]:
@@ -77,7 +94,7 @@ def start_node(reporter: ProgressReporter[str], environ: Mapping[str, str] = os.
 
 
 def _start(
-    command: tuple[str, ...], problem: IO[bytes], environ: Mapping[str, str]
+    command: tuple[str, ...], output: IO[bytes], environ: Mapping[str, str]
 ) -> subprocess.Popen[bytes]:
     """Start the command in its own session, so that it keeps running when Blender is closed."""
     environment = {name: value for name, value in environ.items() if name not in _BLENDERS_OWN}
@@ -88,8 +105,8 @@ def _start(
         command,
         env=environment,
         stdin=subprocess.DEVNULL,
-        stdout=problem,
-        stderr=problem,
+        stdout=output,
+        stderr=output,
         cwd=Path.home(),
         start_new_session=True,
         creationflags=flags,
@@ -104,7 +121,51 @@ def _answers(node: Node) -> bool:
     return True
 
 
-def _last_line(problem: IO[bytes]) -> str:
-    problem.seek(0)
-    lines = problem.read().decode("utf-8", "replace").strip().splitlines()
+def _last_line(output: IO[bytes]) -> str:
+    output.seek(0)
+    lines = output.read().decode("utf-8", "replace").strip().splitlines()
     return lines[-1] if lines else ""
+
+
+@dataclass(frozen=True)
+class Farm:
+    url: str
+    name: str
+
+
+def find_farms() -> tuple[Farm, ...]:
+    """Return the farms that answer. Takes some seconds and never fails."""
+    return tuple(filter(None, map(_farm_at, sorted(_search()))))
+
+
+def _farm_at(url: str) -> Farm | None:
+    try:
+        return Farm(url, str(FarmClient(Node(url)).cluster().get("farm") or url))
+    except FarmError as error:  # Flamenco's own manager answers, too
+        is_locked = getattr(error, "status", None) == 401
+        return Farm(url, "Locked farm") if is_locked else None
+
+
+def _search() -> set[str]:
+    urls: set[str] = set()
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, 2)
+        until = time.monotonic() + SEARCH_S
+        try:
+            sock.sendto(_REQUEST, GROUP)
+            while (remaining := until - time.monotonic()) > 0:
+                sock.settimeout(remaining)
+                urls.update(filter(None, [_location(sock.recv(2048))]))
+        except OSError:  # a timeout, or no network
+            pass
+    return urls
+
+
+def _location(datagram: bytes) -> str:
+    """Return the node's address from an SSDP answer, or ""."""
+    for line in datagram.decode("utf-8", "replace").splitlines():
+        name, _, value = line.partition(":")
+        if name.strip().upper() == "LOCATION":
+            url = urlsplit(value.strip())
+            return f"{url.scheme}://{url.netloc}" if url.scheme and url.netloc else ""
+    return ""

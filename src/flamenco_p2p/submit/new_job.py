@@ -1,0 +1,76 @@
+"""The request body of a new job, for the command, the library and the add-on.
+
+The add-on contains a copy of this file, so it uses only the standard library of Python 3.10.
+"""
+
+from __future__ import annotations
+
+import os
+import platform
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+DEFAULT_JOB_TYPE = "simple-blender-render"
+
+
+@dataclass(frozen=True, kw_only=True)
+class NewJob:
+    job_type: str = DEFAULT_JOB_TYPE
+    etag: str = ""  # of the job type
+    name: str = ""
+    settings: Mapping[str, Any] = field(default_factory=dict)
+    overrides: Mapping[str, Any] = field(default_factory=dict)
+    metadata: Mapping[str, str] = field(default_factory=dict)
+    conditions: Mapping[str, Any] = field(default_factory=dict)
+    priority: int = 50
+    paused: bool = False
+    comment: str = ""
+    owner: str = ""
+    tag: str = ""  # the id of the tag that workers need
+    saved_by: tuple[int, int] | None = None  # the Blender series that saved the .blend
+    same_blender_only: bool = False
+    allow_cpu: bool = False  # machines without a suitable card may render a scene set to GPU
+
+    def body(self, submitter: str) -> dict[str, Any]:
+        """Return the job as the API takes it. `submitter`: USER@HOST. Blocks briefly."""
+        job: dict[str, Any] = {
+            "name": self.name,
+            "type": self.job_type,
+            "type_etag": self.etag,
+            "priority": self.priority,
+            "submitter_platform": platform.system().lower(),
+            "submitter": submitter,
+            "comment": self.comment,
+            "time_zone": local_time_zone(),
+            "metadata": {"user.name": submitter.rpartition("@")[0], **self.metadata},
+            "settings": dict(self.settings),
+        }
+        if self.saved_by:
+            version = "{}.{}".format(*self.saved_by)
+            job["blender"] = {"version": version, "newer_allowed": not self.same_blender_only}
+        optional = {
+            "worker_tag": self.tag,
+            "owner": self.owner,
+            "overrides": dict(self.overrides),
+            "conditions": dict(self.conditions),
+            "device": self.allow_cpu and {"cpu_allowed": True},
+            "initial_status": self.paused and "paused",
+        }
+        return job | {key: value for key, value in optional.items() if value}
+
+
+def default_output_root(blendfile: str | Path) -> str:
+    """Return the default folder for rendered frames; "" for a scene that was never saved."""
+    return str(Path(blendfile).parent / "render") if blendfile else ""
+
+
+def local_time_zone() -> str:
+    """Return the IANA name of this machine's time zone; "" selects that of the manager."""
+    if name := os.environ.get("TZ", "").lstrip(":"):
+        return name if "/" in name and not name.startswith("/") else ""
+    try:
+        return os.path.realpath("/etc/localtime").partition("/zoneinfo/")[2]  # noqa: TID251
+    except OSError:  # on some virtual drives of Windows
+        return ""
