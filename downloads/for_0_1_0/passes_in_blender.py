@@ -6,5 +6,5 @@ from pathlib import Path
 
 def save_beside_frames(outputs: str) -> None:
     """Save the files of File Output nodes next to the frames."""
-    script = Path(__file__).parent / "blender" / "scripts" / "file_output_nodes.py"
-    runpy.run_path(str(script))["redirect_file_outputs"](outputs)
+    script = Path(__file__).parent / "blender" / "scripts" / "render_outputs.py"
+    runpy.run_path(str(script))["follow_outputs"](outputs)

@@ -24,9 +24,8 @@ from aiohttp import web
 
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.files.blobs.blob_linker import delete_folder
-from flamenco_p2p.files.blobs.manifests import manifest_files
-from flamenco_p2p.files.blobs.workspaces import Workspaces
+from flamenco_p2p.files.blobs.workspaces import Workspaces, manifest_files
+from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.rules.files.placement import ExpectedJob
 from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.store.reads.files import FileReads

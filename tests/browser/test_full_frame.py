@@ -18,7 +18,7 @@ from PIL import Image, ImageChops
 from playwright.sync_api import expect
 
 from flamenco_p2p.api.files import pictures
-from flamenco_p2p.worker.blender.picture_conversion import Conversion, convert
+from flamenco_p2p.worker.blender.pictures import Conversion, convert
 from flamenco_p2p.worker.programs import Programs, find_blenders
 from tests.browser.accessibility import serious_violations
 from tests.browser.farm import eventually

@@ -17,7 +17,7 @@ from flamenco_p2p.api.app import route_of
 from flamenco_p2p.cluster.persistence import disk_reserve
 from flamenco_p2p.farm.patterns import _LazyPattern
 from flamenco_p2p.routes import ROUTES
-from flamenco_p2p.worker import memory_use, programs
+from flamenco_p2p.worker import capacity, programs
 from flamenco_p2p.worker.blender import output_parser
 from tests.forked_children import fork_children
 from tests.forked_nodes import EMBEDDED_SCRIPT
@@ -45,7 +45,7 @@ def prepare() -> None:
     fork_children()
     # As for nodes in a test's own process; the files `conftest.py` have the reasons.
     disk_reserve.SIZE_BYTES //= 8
-    memory_use._LAUNCHER_BYTES = 0
+    capacity._LAUNCHER_BYTES = 0
 
 
 def compile_patterns() -> None:

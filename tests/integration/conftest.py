@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from flamenco_p2p.distribution.installation import program_command
-from flamenco_p2p.worker import memory_use
+from flamenco_p2p.worker import capacity
 from flamenco_p2p.worker.blender.devices import ask_for_devices
 from flamenco_p2p.worker.programs import find_blenders
 from tests import forked_children
@@ -66,7 +66,7 @@ def forked_blender(installed_stand_in: Path | None) -> Iterator[None]:
     """
     with using_installed(installed_stand_in), pytest.MonkeyPatch.context() as patch:
         if installed_stand_in is not None:  # no search of all processes finds a child of a stand-in
-            patch.setattr(memory_use, "_LAUNCHER_BYTES", 0)
+            patch.setattr(capacity, "_LAUNCHER_BYTES", 0)
         yield
 
 

@@ -13,9 +13,9 @@ from images_in_ranges import FRAME, plain_scene, script
 
 def judge_settings():
     """Return the settings on neither list, and why scenes with unknown things are not shared."""
-    scene, settings = plain_scene(), script("shareable_settings")
+    scene, settings = plain_scene(), script("range_rendering")
     unlisted = {path for path, _, _ in settings.unlisted_settings(scene)}
-    why = functools.partial(script("range_rendering").why_in_one_piece, scene, script)
+    why = functools.partial(settings.why_in_one_piece, scene)
     found = {"unjudged": sorted(unlisted - settings.UNSAFE.keys())}
     type(scene.cycles).use_novelty = bpy.props.BoolProperty(default=True)
     found["new"] = why()

@@ -284,7 +284,7 @@ def render_frame(folder):
         scene.render.filepath = f"{folder}/{FRAME:06}"
         bpy.ops.render.render(write_still=True)
     else:
-        script("render_calls").render_frame(scene, FRAME)
+        script("render_calls").render_frames(scene, FRAME, FRAME)
 
 
 def compare(folder, name):
@@ -296,7 +296,7 @@ def compare(folder, name):
     # Two machines. Their ranges overlap, and nobody has rendered the last ones.
     for parts in ([(0, 0), (0, 1), (21, 40), (30, 33)], [(1, 21), (40, 57)]):
         bpy.ops.wm.open_mainfile(filepath=bpy.data.filepath)
-        session = script("image_session").ImageSession(script)
+        session = script("range_rendering").ImageSession()
         moment = FRAME, bpy.context.scene.frame_subframe
         session.open(bpy.context.scene, moment, folder / "parts", why_whole="")
         for first, end in parts:

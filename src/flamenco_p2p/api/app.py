@@ -31,9 +31,9 @@ from flamenco_p2p.api.streaming import RESPONSE_CACHE, ResponseCache
 from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.features.lock.middleware import Gate
-from flamenco_p2p.files.shared_folder import StorageChecks
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.system.networks import Networks
+from flamenco_p2p.transfers.shared_storage import StorageChecks
 from flamenco_p2p.wire.files.artifacts import URL_PREFIX
 from flamenco_p2p.wire.route import EventStream
 

@@ -26,18 +26,17 @@ from flamenco_p2p.features.lock.applicant import Applicant
 from flamenco_p2p.features.lock.records import Caller, Role
 from flamenco_p2p.features.lock.state import LockState
 from flamenco_p2p.features.software.service import SoftwareService
-from flamenco_p2p.files.artifacts.previews import MAX_BYTES, Previews
+from flamenco_p2p.files.artifacts.previews import MAX_BYTES, Previews, Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.shared_folder import StorageChecks
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.submit.submissions import Submissions
+from flamenco_p2p.transfers.shared_storage import StorageChecks
 from flamenco_p2p.transfers.transfer_service import TransferService
 from flamenco_p2p.wire.json import decode, encode
 from flamenco_p2p.wire.route import Picture

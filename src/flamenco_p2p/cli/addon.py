@@ -18,8 +18,13 @@ from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.distribution.addon_archive import FOLDER, addon_archive
 from flamenco_p2p.farm.errors import InternalError, Refused
 from flamenco_p2p.rules.errors.remedies import quote_error
-from flamenco_p2p.worker.blender.locations import STORE_PROBLEM, has_store_blender
-from flamenco_p2p.worker.programs import BlenderProgram, find_programs, format_version
+from flamenco_p2p.worker.programs import (
+    STORE_PROBLEM,
+    BlenderProgram,
+    find_programs,
+    format_version,
+    has_store_blender,
+)
 
 MIN_BLENDER_VERSION: Final = (3, 1, 0)
 INSTALL_TIMEOUT_S: Final = 120.0

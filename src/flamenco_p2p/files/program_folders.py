@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.errors import TooLarge
-from flamenco_p2p.files.blobs.blob_linker import delete_folder
 from flamenco_p2p.files.blobs.store import BlobStore
+from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.system import disk
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.wire.files.peers import FolderListing, is_inside

@@ -15,8 +15,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.files.existing_output import existing_output
-from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.files.output_folder import existing_output
 from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.results import download_history
 from flamenco_p2p.library.target import TargetNode

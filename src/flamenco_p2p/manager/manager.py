@@ -21,8 +21,8 @@ from flamenco_p2p.features.hooks.manager import Hooks
 from flamenco_p2p.features.lock.manager import AccessChanges, TemporaryKeys, WaitingRoom
 from flamenco_p2p.features.migration.manager import JobImports
 from flamenco_p2p.features.provider.manager import ProviderRequests, QueueDemand
+from flamenco_p2p.files.artifacts.previews import Thumbnails
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.manager.context import ManagerContext
 from flamenco_p2p.manager.ephemeral_state import EphemeralState
 from flamenco_p2p.manager.files.output_tracking import OutputTracking

@@ -16,7 +16,7 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.submit.job_settings import ADDON_CORE, running_blender
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.wire.jobs.submissions import BlenderProfile, UsedAddon

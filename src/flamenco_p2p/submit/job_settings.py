@@ -24,7 +24,7 @@ from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import OverrideValue
 from flamenco_p2p.files.blend_file import check_blend_file
-from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.errors.remedies import quote_error
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 from flamenco_p2p.rules.units import describe_duration

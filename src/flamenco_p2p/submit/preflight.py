@@ -11,7 +11,7 @@ import msgspec
 
 from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.files.blend_file import check_blend_file
-from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.files.transfer_mode import TransferChoice, choose_transfer_mode
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit import problems

@@ -28,7 +28,7 @@ from flamenco_p2p.farm.errors import (
 )
 from flamenco_p2p.farm.ids import TagId, parse_id
 from flamenco_p2p.files.blend_file import check_blend_file
-from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
 from flamenco_p2p.rules.files.placement import ExpectedJob
 from flamenco_p2p.rules.files.transfer_mode import (

@@ -17,7 +17,7 @@ from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED
 from flamenco_p2p.farm.errors import Conflict, FarmError, TemporarilyUnavailable, Unknown
 from flamenco_p2p.files.blend_file import check_blend_file
-from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.preflight import absolute_path
 from flamenco_p2p.submit.submission_run import EarlyScan, SubmissionRun, prepare

@@ -17,9 +17,9 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs.integrity_mark import sha256_of
-from flamenco_p2p.files.blobs.manifests import put_manifest
+from flamenco_p2p.files.blobs.staging import sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore, FileChanged
+from flamenco_p2p.files.blobs.workspaces import put_manifest
 from flamenco_p2p.system.disk import PIECE_BYTES
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile, encode_manifest
 from flamenco_p2p.wire.files.uploads import to_blobs

@@ -33,7 +33,7 @@ from flamenco_p2p.farm.files import (
 )
 from flamenco_p2p.farm.ids import JobId, NodeId, format_id
 from flamenco_p2p.files.blobs.checkouts import UsedBlobs, find_used_blobs, iterate_blobs
-from flamenco_p2p.files.blobs.partial_blobs import delete_old_partials
+from flamenco_p2p.files.blobs.staging import delete_old_partials
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.rules.files.placement import DISK_FULL_BYTES, REPLICAS, DiskQuota, disk_quota

@@ -24,10 +24,8 @@ from flamenco_p2p.client.peer_blobs import PeerBlobs
 from flamenco_p2p.farm.errors import FarmError, single_error
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.files.blobs.integrity_mark import ProgressCallback
-from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
+from flamenco_p2p.files.blobs.staging import PartialBlob, ProgressCallback, as_storage_errors
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.storage_errors import as_storage_errors
 from flamenco_p2p.transfers.file_locations import FileLocations, IncomingTraffic, NoSource, Peer
 from flamenco_p2p.wire.files.peers import (
     MAX_ASKED,

@@ -18,7 +18,7 @@ from flamenco_p2p.client.peer_blobs import PeerBlobs
 from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.files.blobs.integrity_mark import ProgressCallback
+from flamenco_p2p.files.blobs.staging import ProgressCallback
 from flamenco_p2p.wire.files.peers import MAX_ASKED, AvailableParts, has_part
 
 log = logging.getLogger(__name__)

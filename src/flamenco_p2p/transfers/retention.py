@@ -19,8 +19,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, NodeId
-from flamenco_p2p.files.blobs.manifests import awaited_files, manifest_files
 from flamenco_p2p.files.blobs.store import BlobStore
+from flamenco_p2p.files.blobs.workspaces import awaited_files, manifest_files
 from flamenco_p2p.rules.files.placement import REPLICAS
 from flamenco_p2p.store.reads.files import FileReads, JobResult, JobWithFiles
 from flamenco_p2p.wire.files.checkout_manifest import BadManifest

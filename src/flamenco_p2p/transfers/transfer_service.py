@@ -31,9 +31,10 @@ from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.folder_copies import FolderCopies
 from flamenco_p2p.transfers.head_start import HeadStart
-from flamenco_p2p.transfers.local_task_files import LocalTaskFiles, SharedStorage
+from flamenco_p2p.transfers.local_task_files import LocalTaskFiles
 from flamenco_p2p.transfers.replication import Replicator
 from flamenco_p2p.transfers.retention import RetentionFinder
+from flamenco_p2p.transfers.shared_storage import SharedStorage
 from flamenco_p2p.transfers.uploads import Uploads
 
 log = logging.getLogger(__name__)

@@ -16,7 +16,7 @@ from typing import BinaryIO, Final
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
+from flamenco_p2p.files.blobs.staging import PartialBlob
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.transfers.download import MultiSourceDownloads
 from flamenco_p2p.transfers.file_locations import TransferRate

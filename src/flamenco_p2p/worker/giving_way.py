@@ -27,7 +27,7 @@ from flamenco_p2p.farm.workers import Availability, Takes, UseSetting
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.workers.machine_use import Judgement, MachineUse, Presence
 from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE, MAY_FALL_ASLEEP
-from flamenco_p2p.worker.memory_use import has_roomy_memory
+from flamenco_p2p.worker.capacity import has_roomy_memory
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.tasks.task_run import TaskRun
 

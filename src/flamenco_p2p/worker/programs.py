@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import importlib.util
+import os
 import platform
 import shutil
 import sys
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, Literal
@@ -23,14 +24,14 @@ from flamenco_p2p.rules.errors.remedies import error_line
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender import locations
 from flamenco_p2p.worker.ffmpeg_arguments import H264
 
 BlenderKind = Literal["configured", "installed", "copied", "embedded"]
 FfmpegKind = Literal["installed", "copied", "embedded"]
 _KIND_PREFERENCE: Final[tuple[BlenderKind, ...]] = ("configured", "installed", "copied", "embedded")
 
-EMBEDDED_SCRIPT: Final = Path(__file__).parent / "blender" / "scripts" / "embedded_blender.py"
+SCRIPTS: Final = Path(__file__).parent / "blender" / "scripts"
+EMBEDDED_SCRIPT: Final = SCRIPTS / "embedded_blender.py"
 
 # For a program that uses neither processor nor disk. A new one waits while another process checks
 # it: a virus scanner, or macOS itself.
@@ -153,7 +154,7 @@ class Programs(Struct, frozen=True):
         available = ", ".join(sorted({format_version(one.version) for one in self.blenders}))
         newer = " or newer" if required.newer_allowed else ""
         need = format_version(series)
-        store = f" {locations.STORE_PROBLEM}" if locations.STORE_PROBLEM in self.missing else ""
+        store = f" {STORE_PROBLEM}" if STORE_PROBLEM in self.missing else ""
         return NoBlender(
             f"The job needs Blender {need}{newer}; this machine has {available}. "
             f"Install Blender {need} here, or render the job on another machine.{store}"
@@ -218,8 +219,8 @@ async def find_blenders(
     answers = [*(task.result() for task in programs), embedded.result()]
     blenders = tuple(answer for answer in answers if isinstance(answer, BlenderProgram))
     has_own = any(one.kind != "embedded" for one in blenders)
-    if not has_own and await asyncio.to_thread(locations.has_store_blender):
-        answers.append(locations.STORE_PROBLEM)
+    if not has_own and await asyncio.to_thread(has_store_blender):
+        answers.append(STORE_PROBLEM)
     return Programs(
         blenders=blenders,
         missing=tuple(dict.fromkeys(answer for answer in answers if isinstance(answer, str))),
@@ -252,6 +253,16 @@ async def why_not_working(kind: Literal["blender", "ffmpeg"], path: str) -> str:
     return error_line(lines).replace(f"{path}: ", "") or "nothing"
 
 
+def script_call_arguments(script: Path, function: str, *values: str) -> tuple[str, str]:
+    """Return Blender's arguments for the call. Unlike `runpy`, they keep the compiled code."""
+    arguments = ", ".join(map(repr, values))
+    return (
+        "--python-expr",
+        f"import importlib.util as u; s = u.spec_from_file_location('script', {str(script)!r}); "
+        f"m = u.module_from_spec(s); s.loader.exec_module(m); m.{function}({arguments})",
+    )
+
+
 def format_version(version: tuple[int, ...]) -> str:
     """Return a version as people write it."""
     return ".".join(map(str, version))
@@ -262,7 +273,7 @@ def blender_candidates(extra_blenders: Sequence[str]) -> list[tuple[BlenderKind,
     named: list[tuple[BlenderKind, str]] = [("configured", path) for path in extra_blenders]
     if on_path := shutil.which("blender"):
         named.append(("installed", on_path))
-    named += [("installed", str(path)) for path in locations.installed_blenders()]
+    named += [("installed", str(path)) for path in installed_blenders()]
     by_file: dict[str, tuple[BlenderKind, str]] = {}
     for kind, path in named:
         by_file.setdefault(str(real_path(path)), (kind, path))
@@ -273,8 +284,8 @@ async def probe_blender(kind: BlenderKind, path: str) -> BlenderProgram | str:
     """Run the Blender at `path` and return it, or a sentence why it cannot be used."""
     answer = await _version_of(path, (path,))
     if isinstance(answer, list):
-        if locations.is_from_store(path):
-            return locations.STORE_PROBLEM
+        if is_from_store(path):
+            return STORE_PROBLEM
         output = error_line(reversed(answer)) or "nothing"
         return (
             f"{path} is not a working Blender (its output: {output}). "
@@ -442,3 +453,79 @@ def program_identity(program: str) -> tuple[str, str, int, int]:
     """Return values that change with a program's file. Blocks. Raises `OSError`."""
     file = Path(program).stat()
     return platform.node(), str(real_path(program)), file.st_size, file.st_mtime_ns
+
+
+# --- Where people, installers and shops put Blender. Everything here blocks.
+
+STORE_PROBLEM: Final = (
+    "Blender from the Microsoft Store cannot render for the farm, as Windows does not let other "
+    "programs start it. Install the same version from blender.org; you can keep both."
+)
+_STEAM_KEY: Final = r"Software\Valve\Steam"
+_STEAM_FOLDERS: Final = (
+    "Library/Application Support/Steam",
+    ".steam/steam",
+    ".local/share/Steam",
+    ".var/app/com.valvesoftware.Steam/.local/share/Steam",
+    "snap/steam/common/.local/share/Steam",
+)
+_STEAM_LIBRARY: Final = lazy_pattern(r'"path"\s+"(.+)"')
+
+
+def installed_blenders() -> Iterator[Path]:
+    """Yield the Blenders in the usual folders, and in Steam's libraries."""
+    if sys.platform == "win32":
+        program = "blender.exe"
+        places = {os.environ.get(name) for name in ("ProgramFiles", "ProgramW6432")}
+        roots = [(Path(place), f"Blender Foundation/*/{program}") for place in places if place]
+    elif sys.platform == "darwin":
+        program = "Blender*.app/Contents/MacOS/Blender"
+        roots = [(Path("/Applications"), program), (Path.home() / "Applications", program)]
+    else:
+        program = "blender"
+        roots = [
+            (Path("/opt"), "[bB]lender*/blender"),
+            (Path.home(), "[bB]lender*/blender"),
+            (Path("/usr/local"), "[bB]lender*/blender"),
+            (Path("/usr/local/bin"), "blender*"),
+            (Path("/snap/bin"), "blender"),
+        ]
+    roots += [(library / "steamapps/common/Blender", program) for library in _steam_libraries()]
+    for root, pattern in roots:
+        with suppress(OSError):  # such as a library on a drive that is locked or gone
+            for path in sorted(root.glob(pattern)):
+                if path.is_file() and os.access(path, os.X_OK):
+                    yield path
+
+
+def _steam_libraries() -> Iterator[Path]:
+    for steam in _steam_folders():
+        yield steam
+        with suppress(OSError):
+            listed = (steam / "steamapps/libraryfolders.vdf").read_text("utf-8", "replace")
+            yield from (Path(one.replace("\\\\", "\\")) for one in _STEAM_LIBRARY.findall(listed))
+
+
+def _steam_folders() -> Iterator[Path]:
+    if sys.platform == "win32":
+        import winreg
+
+        with suppress(OSError), winreg.OpenKey(winreg.HKEY_CURRENT_USER, _STEAM_KEY) as key:
+            yield Path(winreg.QueryValueEx(key, "SteamPath")[0])
+        if programs := os.environ.get("PROGRAMFILES(X86)"):  # for a node of another user
+            yield Path(programs, "Steam")
+    else:
+        yield from (Path.home() / folder for folder in _STEAM_FOLDERS)
+
+
+def is_from_store(path: str) -> bool:
+    """Return whether a program belongs to the Microsoft Store."""
+    return "/windowsapps/" in path.lower().replace("\\", "/")
+
+
+def has_store_blender() -> bool:
+    """Return whether this user has Blender from the Microsoft Store; only its alias is visible."""
+    local = os.environ.get("LOCALAPPDATA")
+    with suppress(OSError):
+        return local is not None and any(Path(local, "Microsoft/WindowsApps").glob("blender*.exe"))
+    return False

@@ -28,7 +28,7 @@ from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.settings.variables import VariableTable
 from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.system.background import background
-from flamenco_p2p.worker import memory_use
+from flamenco_p2p.worker import capacity
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.commands import CommandFailed
 from flamenco_p2p.worker.commands.blender import early_command_line
@@ -80,7 +80,7 @@ class WorkerService:
 
     async def run(self) -> None:
         """Run the worker, from the search for programs to the sign-off."""
-        if self.config.oom_score_adjust >= 0 and not memory_use.IS_SUPPORTED:
+        if self.config.oom_score_adjust >= 0 and not capacity.IS_SUPPORTED:
             log.warning("oom_score_adjust has no effect here: it is a setting for Linux")
         try:
             while (why := await self._run_worker()) is State.RESTART:

@@ -26,10 +26,9 @@ from flamenco_p2p.api.request_context import FARM, Farm, responding
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import LastRendered
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_task_id, new_job_id
-from flamenco_p2p.files.artifacts.previews import Previews
+from flamenco_p2p.files.artifacts.previews import Previews, Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactFolder, ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync, Member
 from flamenco_p2p.wire.files.artifacts import (
     ARTIFACT_PATH,

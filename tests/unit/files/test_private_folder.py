@@ -6,7 +6,7 @@ import re
 import sys
 from pathlib import Path
 
-from flamenco_p2p.files import private_folder
+from flamenco_p2p.files import folders
 
 PRIVATE = ("farm.db", "farm.db-wal", "flamenco-p2p.toml.bak", "logs/node.log", "attic/farm.db.1")
 PUBLIC = ("address", "shared-storage/jobs/shot.blend", "my frames/1.png")
@@ -15,7 +15,7 @@ PUBLIC = ("address", "shared-storage/jobs/shot.blend", "my frames/1.png")
 def others_read(folder: Path, name: str) -> bool:
     path = folder / name
     if sys.platform == "win32":  # Wine passes no ACL on to files that exist
-        acl = private_folder.read_acl(folder if name in PRIVATE else path)
+        acl = folders.read_acl(folder if name in PRIVATE else path)
         return bool(re.search(r";(WD|BU|AU)\)", acl))
     passes = all((folder / one).stat().st_mode & 0o011 for one in Path(name).parents)
     return passes and bool(path.stat().st_mode & 0o044)
@@ -30,7 +30,7 @@ def test_the_folder_of_an_older_version_is_closed_except_for_what_is_shared(tmp_
         path.chmod(0o755)
     assert all(others_read(folder, name) for name in names)
     for _ in range(2):
-        private_folder.make_private(folder)
+        folders.make_private(folder)
         assert tuple(name for name in names if others_read(folder, name)) == PUBLIC
     assert {(folder / name).read_bytes() for name in names} == {b"old"}
     (folder / "new").write_bytes(b"")

@@ -7,8 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.files import shared_folder
-from flamenco_p2p.files.shared_folder import NO_ANSWER, PROGRAM_FOLDER, StorageChecks, why_unusable
+from flamenco_p2p.transfers import shared_storage
+from flamenco_p2p.transfers.shared_storage import (
+    NO_ANSWER,
+    PROGRAM_FOLDER,
+    StorageChecks,
+    why_unusable,
+)
 
 
 def test_a_writable_folder_is_usable_and_left_unchanged(tmp_path: Path) -> None:
@@ -45,8 +50,8 @@ async def test_a_disk_that_hangs_blocks_only_one_thread(
         answers.wait()
         return ""
 
-    monkeypatch.setattr(shared_folder, "why_unusable", hang)
-    monkeypatch.setattr(shared_folder, "DISK_S", 0.01)
+    monkeypatch.setattr(shared_storage, "why_unusable", hang)
+    monkeypatch.setattr(shared_storage, "DISK_S", 0.01)
     looks = StorageChecks()
     try:
         for _ in range(3):

@@ -29,9 +29,9 @@ from flamenco_p2p.farm.jobs import Assignment, Job, JobSpec
 from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
+from flamenco_p2p.files.artifacts.previews import Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactFolder
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager

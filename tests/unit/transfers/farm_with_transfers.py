@@ -29,8 +29,8 @@ from flamenco_p2p.farm.files import Blob, Checkout, TaskFilesRequest
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.files.blobs.manifests import put_manifest
 from flamenco_p2p.files.blobs.store import BlobStore
+from flamenco_p2p.files.blobs.workspaces import put_manifest
 from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.transfers.file_locations import Peer

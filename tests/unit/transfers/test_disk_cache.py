@@ -18,7 +18,7 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.job_decisions import RemoveJob
 from flamenco_p2p.files.blobs import staging, store
 from flamenco_p2p.files.blobs.checkouts import iterate_blobs
-from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
+from flamenco_p2p.files.blobs.staging import PartialBlob
 from flamenco_p2p.rules.files.placement import (
     DISK_FULL_BYTES,
     RESERVED_FREE_BYTES,

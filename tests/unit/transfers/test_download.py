@@ -14,8 +14,7 @@ import pytest
 from aiohttp import web
 
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
-from flamenco_p2p.files.blobs.staging import StagingArea
+from flamenco_p2p.files.blobs.staging import PartialBlob, StagingArea
 from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.transfers import download, file_locations, uploads
 from flamenco_p2p.transfers.file_locations import NoSource

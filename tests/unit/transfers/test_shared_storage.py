@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.transfers import local_task_files
-from flamenco_p2p.transfers.local_task_files import NotShared
+from flamenco_p2p.transfers import shared_storage
+from flamenco_p2p.transfers.shared_storage import NotShared
 from tests.unit.transfers.farm_with_transfers import Member
 
 
@@ -80,7 +80,7 @@ async def test_a_machine_that_is_alone_remembers_the_network_drive(
 async def test_a_machine_that_still_has_the_old_drive_is_found(
     trio: list[Member], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(local_task_files, "COMPARE_EVERY_S", 0.0)
+    monkeypatch.setattr(shared_storage, "COMPARE_EVERY_S", 0.0)
     anna, bert, _ = trio
     await mount(tmp_path / "old", *trio)
     assert [await may_render(member) for member in trio] == [True, True, True]
@@ -117,8 +117,8 @@ async def test_windows_before_a_login_leaves_jobs_on_network_drives_to_others(
 ) -> None:
     require_shared = trio[0].transfers.task_files.require_shared
     await require_shared([path])
-    monkeypatch.setattr(local_task_files, "has_no_login", lambda: True)
+    monkeypatch.setattr(shared_storage, "has_no_login", lambda: True)
     await require_shared(["--render-output", "//render/shot/####"])
-    with pytest.raises(local_task_files.NoNetworkDrive) as refusal:
+    with pytest.raises(shared_storage.NoNetworkDrive) as refusal:
         await require_shared([path])
     assert f"“{drive}”" in str(refusal.value)

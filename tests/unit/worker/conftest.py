@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from msgspec import structs
 
-from flamenco_p2p.worker import memory_use
+from flamenco_p2p.worker import capacity
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram
 from tests.forked_blender import OPTIONS, forking
 from tests.projects.blenders import BOTH
@@ -79,7 +79,7 @@ def program(
     how = getattr(request, "param", "forked")
     if how == "forked":
         if sys.platform == "linux":  # no search of all processes finds a child of a stand-in
-            monkeypatch.setattr(memory_use, "_LAUNCHER_BYTES", 0)
+            monkeypatch.setattr(capacity, "_LAUNCHER_BYTES", 0)
         return forked
     new: BlenderProgram = request.getfixturevalue(f"{forked.kind}_blender")
     if how == "new":

@@ -9,8 +9,8 @@ from pathlib import Path
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.worker.blender.frames_at_once import FrameCost
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
+from flamenco_p2p.worker.capacity import FrameCost
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 

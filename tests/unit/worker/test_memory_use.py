@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.worker.memory_use import FrameMemory, memory_bytes, missing_memory
+from flamenco_p2p.worker.capacity import FrameMemory, memory_bytes, missing_memory
 
 GB = 1_000_000_000
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.worker import memory_use
+from flamenco_p2p.worker import capacity
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from tests.unit.worker.recording_context import RecordingContext
 
@@ -54,5 +54,5 @@ async def test_the_error_still_names_a_program_that_cannot_be_started(exe: str, 
 
 
 def test_other_systems_than_linux_ignore_the_score(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(memory_use, "IS_SUPPORTED", False)
-    assert memory_use.with_oom_score(("cat",), 640) == ("cat",)
+    monkeypatch.setattr(capacity, "IS_SUPPORTED", False)
+    assert capacity.with_oom_score(("cat",), 640) == ("cat",)

@@ -11,7 +11,6 @@ from click.testing import CliRunner
 
 from flamenco_p2p.cli.program import program
 from flamenco_p2p.worker import programs
-from flamenco_p2p.worker.blender import locations
 
 
 def test_blender_is_found_in_a_library_of_the_steam_that_the_registry_names(
@@ -25,7 +24,7 @@ def test_blender_is_found_in_a_library_of_the_steam_that_the_registry_names(
     escaped = str(library).replace("\\", "\\\\")
     (steam / "steamapps/libraryfolders.vdf").write_text(f'"path"\t"{escaped}"', encoding="utf-8")
     name = rf"Software\flamenco-p2p-test-{secrets.token_hex(4)}"  # not that of a real Steam
-    monkeypatch.setattr(locations, "_STEAM_KEY", name)
+    monkeypatch.setattr(programs, "_STEAM_KEY", name)
     with winreg.CreateKey(winreg.HKEY_CURRENT_USER, name) as key:
         winreg.SetValueEx(key, "SteamPath", 0, winreg.REG_SZ, steam.as_posix())
     try:

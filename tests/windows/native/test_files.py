@@ -18,7 +18,7 @@ import pytest
 from blender_addon.core.setting_values import worked_out
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.files.blobs.checkouts import Checkouts
-from flamenco_p2p.files.blobs.partial_blobs import PartialBlob
+from flamenco_p2p.files.blobs.staging import PartialBlob
 from flamenco_p2p.files.output_folder import DiskNotMounted, Unwritable
 from flamenco_p2p.library.arguments import path_text
 from flamenco_p2p.library.script_submission import _request

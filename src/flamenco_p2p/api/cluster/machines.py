@@ -47,7 +47,7 @@ from flamenco_p2p.wire.workers.machines import (
     WorkerPicture,
 )
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender import render_check
+from flamenco_p2p.worker.blender import pictures as render_check
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService

@@ -43,7 +43,7 @@ from flamenco_p2p.rules.frames.blender_arguments import (
 from flamenco_p2p.rules.frames.overrides import view_overrides
 from flamenco_p2p.rules.frames.video_inputs import VIDEO_COMMAND
 from flamenco_p2p.wire.files.artifacts import Picture, Pictures
-from flamenco_p2p.worker.blender.picture_conversion import Conversion, convert
+from flamenco_p2p.worker.blender.pictures import Conversion, convert
 from flamenco_p2p.worker.programs import BlenderProgram, find_blenders
 
 _FOR_BROWSERS: Final = (".png", ".jpg", ".jpeg", ".webp", ".bmp", ".avif")

@@ -25,7 +25,7 @@ from flamenco_p2p.farm.errors import NotAllowed, Unknown
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.files.file_manager import open_folder
+from flamenco_p2p.files.folders import open_folder
 from flamenco_p2p.files.output_folder import folder_of_frames
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
 from flamenco_p2p.wire.files.transferred_files import (

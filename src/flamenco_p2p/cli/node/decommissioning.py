@@ -31,9 +31,9 @@ from flamenco_p2p.config import PEERS_FILE
 from flamenco_p2p.data_folder import LOCK_FILE, NODE_FILE, DataFolder, cache_folder, default_folder
 from flamenco_p2p.distribution.installation import installation, program_command
 from flamenco_p2p.farm.errors import Conflict, FarmError, InternalError, Refused
-from flamenco_p2p.files.blobs.blob_linker import delete_folder
 from flamenco_p2p.files.blobs.checkouts import Checkouts
 from flamenco_p2p.files.blobs.store import BlobStore
+from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.system.node_search import OWN_FOLDER, read_address, read_token
 
 _START_TIMEOUT_S: Final = 30.0

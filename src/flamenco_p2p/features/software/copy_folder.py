@@ -17,8 +17,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.features.software.records import PortableProgram
-from flamenco_p2p.files.blobs.blob_linker import delete_folder
-from flamenco_p2p.files.blobs.integrity_mark import has_integrity_mark, sha256_of
+from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
+from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.files.program_folders import FoundFolder, find_file, find_files
 from flamenco_p2p.system.disk import write_atomically
 from flamenco_p2p.wire.files.peers import FolderListing, ListedFile, decode_listing, encode_listing

@@ -28,9 +28,10 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob, parse_blob
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.files.blobs.blob_linker import delete_folder, needs_write_access
-from flamenco_p2p.files.blobs.integrity_mark import has_integrity_mark, sha256_of
+from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
+from flamenco_p2p.files.blobs.workspaces import needs_write_access
+from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.rules.files.file_names import (
     is_safe_checkout_path,
     safe_checkout_path,

@@ -9,18 +9,24 @@ Everything here blocks.
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import os
 import secrets
 import shutil
+import stat
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from threading import Lock
 from typing import BinaryIO, Final
 
-from flamenco_p2p.files.blobs.integrity_mark import set_integrity_mark
-from flamenco_p2p.files.storage_errors import storage_full
-from flamenco_p2p.system.disk import delete_file, flush, replace, write_all
+from flamenco_p2p import clock
+from flamenco_p2p.farm.errors import FarmError, InternalError
+from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.system.disk import O_BINARY, PIECE_BYTES, delete_file, flush, replace, write_all
+from flamenco_p2p.system.errors import is_disk_full
+from flamenco_p2p.wire.files.peers import count_parts, part_bytes, part_range
 
 MIN_FREE_BYTES: Final = 512 * 1024 * 1024
 LEFTOVER_AGE_S: Final = 3600.0  # writers touch their files more often
@@ -208,3 +214,242 @@ class Holds:
         """Wait until the present holds have ended."""
         for hold in self._open:
             await hold.ended.wait()
+
+
+# --- Detect changes to stored files without reading them.
+# A file's modification time is its last use, to the second; the fraction of the second is the
+# integrity mark. A program that changes the file sets a new time, and so breaks the mark. On disks
+# without fractions of seconds there are no marks: files are read more often there, and nothing else
+# changes. Marked files are read-only, so that programs do not change them by mistake.
+
+ProgressCallback = Callable[[int], None]
+
+INTEGRITY_MARK_NS: Final = 370_000_000  # disks that store hundredths of seconds keep it, too
+_SECOND_NS: Final = 10**9
+_WRITABLE: Final = stat.S_IWUSR | stat.S_IWGRP | stat.S_IWOTH
+
+
+def set_integrity_mark(path: str) -> None:
+    """Mark a file as intact and used just now.
+
+    Disks without permissions or times keep no mark; this is not an error.
+    """
+    with suppress(OSError):
+        os.chmod(path, stat.S_IMODE(os.stat(path).st_mode) & ~_WRITABLE)
+    with suppress(OSError):
+        _set_time(path, INTEGRITY_MARK_NS)
+
+
+def has_integrity_mark(status: os.stat_result) -> bool:
+    """Return whether a file is unchanged since it was marked."""
+    return status.st_mtime_ns % _SECOND_NS == INTEGRITY_MARK_NS
+
+
+def clear_integrity_mark(path: str) -> None:
+    """Mark a file as doubtful, so that it is verified before its next use."""
+    with suppress(OSError):
+        _set_time(path, 0)
+
+
+def mark_used(path: str, status: os.stat_result) -> None:
+    """Mark a file as used just now, and keep the state of its integrity mark."""
+    if os.name == "nt" and status.st_mode & _WRITABLE:
+        with suppress(OSError):  # deleting a hard link has made all of them writable
+            os.chmod(path, stat.S_IREAD)
+    try:
+        _set_time(path, INTEGRITY_MARK_NS if has_integrity_mark(status) else 0)
+    except OSError:  # the file of another user, or a disk without times
+        if not has_integrity_mark(status):
+            with suppress(OSError):
+                os.utime(path)
+
+
+def ignore_progress(_: int) -> None:
+    """Do nothing with the progress."""
+
+
+def sha256_of(path: str, on_progress: ProgressCallback = ignore_progress) -> str:
+    """Return the SHA-256 of a file's content in hex. Reads the whole file.
+
+    `on_progress` gets the size of each piece; an exception it raises ends the reading.
+    """
+    sha, piece = hashlib.sha256(), memoryview(bytearray(PIECE_BYTES))
+    with open(path, "rb", buffering=0) as file:
+        while count := file.readinto(piece):
+            sha.update(piece[:count])
+            on_progress(count)
+    return sha.hexdigest()
+
+
+def _set_time(path: str, fraction_ns: int) -> None:
+    at_ns = clock.now_ms() // 1000 * _SECOND_NS + fraction_ns
+    os.utime(path, ns=(at_ns, at_ns))
+
+
+# --- Turn the system's errors about stored files into messages for people.
+
+
+class StorageFull(FarmError):
+    """The disk has no space for a file."""
+
+    status = 507
+
+
+class StorageError(InternalError):
+    """The storage folder cannot be used."""
+
+
+@contextmanager
+def as_storage_errors(folder: Path) -> Iterator[None]:
+    """Turn system errors about a folder into `StorageFull` or `StorageError`."""
+    try:
+        yield
+    except OSError as error:
+        if is_disk_full(error):
+            raise storage_full(folder) from error
+        raise StorageError(
+            f"Cannot use the storage folder “{folder}”: {error.strerror or error}.",
+            remedy="Check this folder and its disk.",
+        ) from error
+
+
+def storage_full(folder: Path) -> StorageFull:
+    """Return the error for a full disk."""
+    return StorageFull(
+        f"The disk with the storage folder “{folder}” is full.",
+        remedy="Free some space, for example by deleting old jobs, and try again.",
+    )
+
+
+# --- Blobs that have arrived only in part.
+# Each is a file with holes, and a map of its parts that survives a restart. The digest of the whole
+# is computed while parts arrive, so that little is left to read at the end.
+#     partly/<sha>-<size>.blob
+#     partly/<sha>-<size>.parts      a byte for each part: 1 if it has arrived
+# Everything here blocks. Any thread may call, but only one at a time `advance_hash`.
+
+PARTS_PER_FLUSH: Final = 16  # spreads the disk's work over the download
+
+
+def delete_old_partials(root: Path, before_s: float) -> None:
+    """Delete partial blobs that were last changed before an instant (seconds since 1970)."""
+    for path in root.glob("partly/*"):
+        with suppress(OSError):
+            if path.stat().st_mtime < before_s:
+                delete_file(str(path))
+
+
+class PartialBlob:
+    """An incomplete blob, with disk space reserved in `staging`. Always call `close`."""
+
+    def __init__(self, staging: StagingArea, blob: Blob) -> None:
+        self.blob = blob
+        self._staging = staging
+        folder = f"{staging.root}/partly"
+        os.makedirs(folder, exist_ok=True)
+        self.path = f"{folder}/{blob.sha}-{blob.size}.blob"
+        self._part_map_path = f"{folder}/{blob.sha}-{blob.size}.parts"
+        self._parts = bytearray(self._read_part_map())
+        self._space = Reservation(staging)
+        self._space.add(self._parts.count(0) * part_bytes(blob.size))
+        self._write_part_map()
+        os.close(os.open(self.path, os.O_RDWR | os.O_CREAT | O_BINARY, 0o644))
+        self._lock = Lock()
+        self._closed = False
+        self._reset_hash()
+
+    def _read_part_map(self) -> bytes:
+        no_parts = bytes(count_parts(self.blob.size))
+        try:
+            part_map = Path(self._part_map_path).read_bytes()
+        except FileNotFoundError:
+            return no_parts
+        is_usable = os.path.exists(self.path) and len(part_map) == len(no_parts)
+        return part_map if is_usable else no_parts
+
+    def _write_part_map(self) -> None:
+        with open(self._part_map_path, "wb") as file:
+            file.write(self._parts)
+
+    def _reset_hash(self) -> None:
+        self._hash, self._hashed_parts = hashlib.sha256(), 0
+
+    # --- reading
+
+    def present_parts(self) -> Sequence[bool]:
+        """Return for each part whether it has arrived."""
+        return [bool(part) for part in self._parts]
+
+    def open(self) -> BinaryIO:
+        """Open the file for reading. Raises `FileNotFoundError` if it was committed meanwhile."""
+        return open(self.path, "rb")
+
+    def read(self, start: int, most: int) -> bytes:
+        """Read from a byte whose part has arrived."""
+        with self.open() as file:
+            file.seek(start)
+            return file.read(most)
+
+    # --- adding parts
+
+    def write(self, at: int, piece: memoryview) -> None:
+        """Write bytes at their place."""
+        # Without the lock, Linux makes other writers of the same file wait in a busy loop.
+        with self._lock, open(self.path, "r+b", buffering=0) as file:
+            file.seek(at)
+            write_all(file.fileno(), piece)
+
+    def mark_present(self, part: int) -> None:
+        """Record that a whole part has arrived."""
+        with self._lock:
+            if not self._parts[part]:
+                self._parts[part] = 1
+                self._space.release(part_bytes(self.blob.size))
+            with open(self._part_map_path, "r+b") as file:
+                file.seek(part)
+                file.write(b"\1")
+
+    def reset(self) -> None:
+        """Treat all parts as missing. Their bytes stay until they are overwritten."""
+        with self._lock:
+            self._parts[:] = bytes(len(self._parts))
+            self._write_part_map()
+            self._reset_hash()
+
+    def advance_hash(self) -> bool:
+        """Hash on up to the first hole; return whether the end is reached."""
+        memory = memoryview(bytearray(min(PIECE_BYTES, self.blob.size)))
+        with open(self.path, "rb", buffering=0) as file:
+            while self._hashed_parts < len(self._parts) and self._parts[self._hashed_parts]:
+                start, stop = part_range(self.blob.size, self._hashed_parts)
+                file.seek(start)
+                while start < stop and (count := file.readinto(memory[: stop - start])):
+                    self._hash.update(memory[:count])
+                    start += count
+                self._hashed_parts += 1
+                if not self._hashed_parts % PARTS_PER_FLUSH:
+                    flush(self.path)
+        return self._hashed_parts == len(self._parts)
+
+    def matches_digest(self) -> bool:
+        """Return whether the whole blob, hashed to its end, has the right digest."""
+        return self._hash.hexdigest() == self.blob.sha and (
+            os.path.getsize(self.path) == self.blob.size
+        )
+
+    # --- ending
+
+    def commit_as(self, path: str) -> None:
+        """Move the complete blob to its final path, unless `close` came first."""
+        with self._lock:  # after `close`, the files belong to the next download
+            if self._closed:
+                return
+            if not self._staging.commit(self.path, path, self.blob.size):
+                delete_file(self.path)
+            delete_file(self._part_map_path)
+
+    def close(self) -> None:
+        """Release the reserved space. The parts that have arrived stay for the next try."""
+        with self._lock:
+            self._closed = True
+            self._space.close()

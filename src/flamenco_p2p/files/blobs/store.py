@@ -27,16 +27,17 @@ from typing import BinaryIO, Final, ParamSpec, TypeVar
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs.integrity_mark import (
+from flamenco_p2p.files.blobs.staging import (
     ProgressCallback,
+    StagedFile,
+    StagingArea,
+    as_storage_errors,
     has_integrity_mark,
     ignore_progress,
     mark_used,
     set_integrity_mark,
     sha256_of,
 )
-from flamenco_p2p.files.blobs.staging import StagedFile, StagingArea
-from flamenco_p2p.files.storage_errors import as_storage_errors
 from flamenco_p2p.system.disk import (
     O_BINARY,
     PIECE_BYTES,

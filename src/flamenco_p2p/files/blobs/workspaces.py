@@ -13,22 +13,46 @@ The node never runs anything in these folders. Everything here blocks; any threa
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
+import stat
+import subprocess
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, suppress
+from functools import cached_property
+from itertools import takewhile
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from threading import Lock
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs.blob_linker import BlobLinker, delete_folder
-from flamenco_p2p.files.blobs.manifests import manifest_files, read_manifest_head
+from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.files.blobs.staging import (
+    Reservation,
+    StagingArea,
+    has_integrity_mark,
+    set_integrity_mark,
+    sha256_of,
+)
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.rules.files.file_names import PlatformFileNames
+from flamenco_p2p.files.folders import delete_folder
+from flamenco_p2p.rules.files.awaited_results import LIST_PLACE, AwaitedFiles, read_list
+from flamenco_p2p.rules.files.file_names import InvalidPath, PlatformFileNames, validate_file_path
 from flamenco_p2p.rules.files.windows_names import without_stand_ins
 from flamenco_p2p.rules.frames.blender_arguments import is_backup
-from flamenco_p2p.system.disk import replace
-from flamenco_p2p.wire.files.checkout_manifest import sort_key
+from flamenco_p2p.system.disk import clone, copy, delete_file, link, replace
+from flamenco_p2p.system.tools import user_id
+from flamenco_p2p.wire.files.checkout_manifest import (
+    MAX_LINE_BYTES,
+    BadManifest,
+    ManifestFile,
+    ManifestHeader,
+    check_manifest_size,
+    decode_files,
+    decode_header,
+    encode_manifest,
+    sort_key,
+)
 
 _MANIFEST: Final = "manifest"
 
@@ -235,3 +259,182 @@ def _files_below(root: str) -> Iterable[tuple[str, str]]:
             full_path = f"{folder}/{name}"
             if os.path.isfile(full_path) and not os.path.islink(full_path) and not is_backup(name):
                 yield os.path.relpath(full_path, root).replace(os.sep, "/"), full_path
+
+
+# --- Put blobs into folders where programs read them, without storing them twice if possible.
+# Each file is a clone that shares the disk's blocks, else a hard link where programs cannot write
+# to it, else a copy. All files get an integrity mark, which shows whether a program has changed
+# them, and are read-only where programs can still read them then.
+# Everything here blocks.
+
+_BAKED: Final = lazy_pattern(r"/meta/[^/]*[.]json\Z")
+
+
+def needs_write_access(path: str) -> bool:
+    """Return whether programs open a file for writing although they only read it.
+
+    Blender does so with baked geometry nodes, and shows nothing if it may not write.
+    """
+    return _BAKED.search(path) is not None
+
+
+class BlobLinker:
+    """Puts blobs where programs read them.
+
+    `staging` reserves disk space for copies; all paths are below `folder`.
+    """
+
+    def __init__(self, staging: StagingArea, folder: str) -> None:
+        self._staging = staging
+        self._folder = folder
+
+    @cached_property
+    def read_only_prefix(self) -> tuple[str, ...] | None:
+        """The words with which a command line must begin there; see `find_read_only_prefix`."""
+        os.makedirs(self._folder, exist_ok=True)
+        return find_read_only_prefix(self._folder)
+
+    @cached_property
+    def _keeps_integrity_marks(self) -> bool:
+        os.makedirs(self._folder, exist_ok=True)
+        with NamedTemporaryFile(dir=self._folder) as file:
+            set_integrity_mark(file.name)
+            return has_integrity_mark(os.stat(file.name))
+
+    def place_files(self, files: Iterable[tuple[str, str]]) -> None:
+        """Put blobs at paths that do not exist yet. Raises `StorageFull`, `OSError`.
+
+        `files` are pairs of a blob's path and the new path. Copies come last, and none is made
+        unless there is room for all.
+        """
+        to_copy, clones = [], True
+        for blob, path in files:
+            if needs_write_access(path):
+                to_copy.append((blob, path))
+                continue
+            clones = clones and _clone(blob, path)  # if one fails, all do
+            if not clones and not self._link(blob, path):
+                to_copy.append((blob, path))
+        if to_copy:
+            self._copy(to_copy)
+
+    def _copy(self, files: Sequence[tuple[str, str]]) -> None:
+        with closing(Reservation(self._staging)) as space:
+            space.add(sum(os.path.getsize(blob) for blob, _ in files))
+            for blob, path in files:
+                copy(blob, path)
+                set_integrity_mark(path)
+                if needs_write_access(path):
+                    os.chmod(path, stat.S_IRUSR | stat.S_IWUSR)
+                space.release(os.path.getsize(path))
+
+    def _link(self, blob: str, path: str) -> bool:
+        """Make a hard link, unless programs could write to the blob through it."""
+        return self.read_only_prefix is not None and link(blob, path)
+
+    def is_unchanged(self, path: str, blob: Blob) -> bool:
+        """Return whether a placed file still exists and is unchanged.
+
+        On disks that cannot keep integrity marks, the file is read.
+        """
+        try:
+            status = os.lstat(path)
+            if not stat.S_ISREG(status.st_mode) or status.st_size != blob.size:
+                return False
+            if needs_write_access(path) and not status.st_mode & stat.S_IWUSR:
+                return False  # placed by an older version
+            return has_integrity_mark(status) or (
+                not self._keeps_integrity_marks and sha256_of(path) == blob.sha
+            )
+        except (FileNotFoundError, NotADirectoryError):
+            return False
+
+
+def _clone(blob: str, path: str) -> bool:
+    with open(blob, "rb") as source, open(path, "xb") as target:
+        is_clone = clone(source.fileno(), target.fileno())
+    if is_clone:
+        set_integrity_mark(path)
+    else:
+        delete_file(path)
+    return is_clone
+
+
+_SETPRIV: Final = ("setpriv", "--bounding-set", "-dac_override")
+_MODES_TEST: Final = 'test -w "$0" && ! test -w "$1"'
+
+
+def find_read_only_prefix(folder: str) -> tuple[str, ...] | None:
+    """Return the words that start a program without the right to write to read-only files.
+
+    None: there is no way. The program can still write to `folder`. Blocks. Raises `OSError`.
+    """
+    if user_id() != 0:
+        return ()
+    with NamedTemporaryFile(dir=folder) as file:
+        try:
+            Path(file.name).chmod(0o444)
+        except OSError:  # a disk without permissions
+            return None
+        command = [*_SETPRIV, "sh", "-c", _MODES_TEST, folder, file.name]
+        try:
+            result = subprocess.run(command, check=False, capture_output=True)  # noqa: S603 -- ours
+        except OSError:
+            return None
+    return _SETPRIV if result.returncode == 0 else None
+
+
+# --- Store manifests, the lists of jobs' files, and read them line by line.
+# A manifest is a blob that is read repeatedly instead of being kept in memory.
+# wire/files/checkout_manifest has its format, rules/files/file_names the rules for its paths.
+# Everything here blocks.
+
+
+def put_manifest(blobs: BlobStore, files: Iterable[ManifestFile]) -> Blob:
+    """Store a list of files; return its blob. Raises `BadManifest` if the list is invalid.
+
+    Also raises the errors of `BlobStore.put_pieces`.
+    """
+    blob = check_manifest_size(blobs.put_pieces(encode_manifest(files)))
+    check_manifest(blobs.path(blob))
+    return blob
+
+
+def check_manifest(path: str) -> None:
+    """Read a manifest to its end. Raises `BadManifest`."""
+    for _ in manifest_files(path):
+        pass
+
+
+def read_manifest_head(path: str) -> ManifestHeader:
+    """Return the number and size of the files in a manifest. Raises `BadManifest`, `OSError`."""
+    with open(path, "rb") as file:
+        return decode_header(file.readline(MAX_LINE_BYTES))
+
+
+def manifest_files(path: str) -> Iterator[ManifestFile]:
+    """Yield the files in a manifest, all with safe paths.
+
+    Raises `BadManifest`, maybe only at the very end: read it twice where a bad manifest must have
+    no effect.
+    """
+    with open(path, "rb") as file:
+        head = decode_header(file.readline(MAX_LINE_BYTES))
+        for each in decode_files(iter(lambda: file.readline(MAX_LINE_BYTES), b""), head):
+            try:
+                validate_file_path(each.path)
+            except InvalidPath as error:
+                raise BadManifest(error.problem.rstrip(".")) from error
+            yield each
+
+
+# --- Read from a checkout which results of other jobs it needs; see `rules/files/awaited_results`.
+
+
+def awaited_files(blobs: BlobStore, manifest: Blob) -> list[AwaitedFiles]:
+    """Return what a stored checkout lists. Blocks. Raises `Refused` and `OSError`."""
+    files = manifest_files(blobs.path(manifest))
+    for file in takewhile(lambda one: sort_key(one.path) <= LIST_PLACE, files):
+        if file.path == LIST_PLACE:
+            return read_list(Path(blobs.path(file.blob)).read_bytes())
+    return []

@@ -19,10 +19,9 @@ from flamenco_p2p.client.peer_files import PeerFiles
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, format_task_id
-from flamenco_p2p.files.artifacts.previews import Previews
+from flamenco_p2p.files.artifacts.previews import Previews, Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.system.background import repeat
 from flamenco_p2p.wire.files.artifacts import (
     CANNOT_STORE,

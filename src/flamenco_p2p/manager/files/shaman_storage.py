@@ -21,8 +21,8 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files.blobs.checkouts import Checkouts, CollectionStopped, collect_garbage
+from flamenco_p2p.files.blobs.staging import as_storage_errors
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.storage_errors import as_storage_errors
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.settings.variables import JOBS_VARIABLE

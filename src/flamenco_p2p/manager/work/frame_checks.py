@@ -17,7 +17,7 @@ from msgspec import Struct, field
 
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnail, Thumbnails, read_look
+from flamenco_p2p.files.artifacts.previews import Thumbnail, Thumbnails, read_look
 from flamenco_p2p.rules.frames.frame_faults import (
     FrameLook,
     Neighbours,

@@ -24,7 +24,7 @@ from flamenco_p2p.farm.jobs import Assignment, Job, Task
 from flamenco_p2p.farm.levels import SECOND_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnails, read_look
+from flamenco_p2p.files.artifacts.previews import Thumbnails, read_look
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
 from flamenco_p2p.manager.work.frame_checks import FrameChecks

@@ -45,8 +45,12 @@ from flamenco_p2p.worker.blender.output_parser import (
     USED_CARD,
     lacking_features,
 )
-from flamenco_p2p.worker.blender.script_calls import script_call_arguments
-from flamenco_p2p.worker.programs import BlenderProgram, Programs, program_identity
+from flamenco_p2p.worker.programs import (
+    BlenderProgram,
+    Programs,
+    program_identity,
+    script_call_arguments,
+)
 
 log = logging.getLogger(__name__)
 

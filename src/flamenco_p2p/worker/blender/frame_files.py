@@ -14,8 +14,8 @@ from glob import escape, glob
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.files.existing_output import move_aside
-from flamenco_p2p.files.image_check import ImageState, check_image
+from flamenco_p2p.files.images import ImageState, check_image
+from flamenco_p2p.files.output_folder import move_aside
 from flamenco_p2p.files.output_mark import has_output_mark, set_output_mark
 from flamenco_p2p.rules.frames.blender_arguments import (
     backup_path,

@@ -20,8 +20,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender.frames_at_once import FrameCost
-from flamenco_p2p.worker.memory_use import (
+from flamenco_p2p.worker.capacity import (
+    FrameCost,
     FrameMemory,
     free_memory_share,
     memory_bytes,

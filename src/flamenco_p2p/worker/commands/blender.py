@@ -14,15 +14,16 @@ from typing import Any, Final, NamedTuple
 from msgspec import structs
 
 from flamenco_p2p.farm.devices import CUDA, FEATURES, NO_DEVICE_NEED, OPTIX, DeviceNeed
-from flamenco_p2p.farm.files import RANGES_FOLDER
+from flamenco_p2p.farm.files import RANGES_FOLDER, TaskFolders
 from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_at_script_arguments
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
 from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
-from flamenco_p2p.worker.blender import devices, frame_files, script_calls
+from flamenco_p2p.system.disk import read_json
+from flamenco_p2p.wire.jobs.submissions import DESCRIPTION, FOLDER, BlenderProfile
+from flamenco_p2p.worker.blender import devices, frame_files
 from flamenco_p2p.worker.blender.output_parser import NO_OSL_CARD, USED_CARD
-from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands.blender_run import BlenderRun, CannotStayOpen, OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import (
     CommandContext,
@@ -31,13 +32,17 @@ from flamenco_p2p.worker.commands.context import (
     best_blender,
     run_best_blender,
 )
-from flamenco_p2p.worker.programs import BlenderRequirement, Programs
+from flamenco_p2p.worker.programs import (
+    SCRIPTS,
+    BlenderRequirement,
+    Programs,
+    script_call_arguments,
+)
 
-_SCRIPTS: Final = Path(__file__).parents[1] / "blender" / "scripts"
-_OUTPUTS_SCRIPT: Final = _SCRIPTS / "render_outputs.py"
-_SCENE_SCRIPT: Final = _SCRIPTS / "scene_settings.py"
-_OVERRIDES_SCRIPT: Final = _SCRIPTS / "held_overrides.py"
-_SERVER_SCRIPT: Final = _SCRIPTS / "frame_server.py"
+_OUTPUTS_SCRIPT: Final = SCRIPTS / "render_outputs.py"
+_SCENE_SCRIPT: Final = SCRIPTS / "scene_settings.py"
+_OVERRIDES_SCRIPT: Final = SCRIPTS / "held_overrides.py"
+_SERVER_SCRIPT: Final = SCRIPTS / "frame_server.py"
 _OUTPUT: Final = ("-o", "--render-output")
 _FORMAT: Final = ("-F", "--render-format")
 _SCRIPTS_OF_JOBS: Final = frozenset(("-P", "--python", "--python-expr", "--python-text"))
@@ -89,7 +94,7 @@ async def _render(
     blendfile = parameters.text_or_empty("blendfile")
     args = parameters.text_list("args")
     own_args = parameters.arguments("exeArgs")
-    profile = await asyncio.to_thread(script_calls.find_profile, context.folders)
+    profile, variables = await asyncio.to_thread(_artist_profile, context.folders)
     shown_file = parameters.optional_text("shownFile")
     node_folders, rules = map(parameters.optional_text, ("nodeFolders", "outputRules"))
     if not blendfile:
@@ -104,7 +109,7 @@ async def _render(
     await _move_stale_frames_aside(patterns, context)
     frames = frame_files.count_frames(args)
     file = _file_arguments(device_choice, blendfile, shown_file, context, renders=bool(frames))
-    begin = [*own_args, *_profile_arguments(profile)]
+    begin = [*own_args, *profile]
     argv = _command_line(
         program,
         [
@@ -119,7 +124,7 @@ async def _render(
     context.stopwatch.is_complete &= not is_quiet
     run = BlenderRun(
         context,
-        profile.variables,
+        variables,
         frames=0 if is_quiet or is_range else frames,
         patterns=patterns,
         file_names=(blendfile, shown_file),
@@ -212,12 +217,18 @@ def _command_line(program: Sequence[str], arguments: Sequence[str]) -> list[str]
     return [*program, *end, *arguments]
 
 
-def _profile_arguments(profile: script_calls.ProfileUse) -> Sequence[str]:
-    """Return arguments that enable the artist's add-ons instead of those of this machine."""
-    if not profile.description:
-        return ()
-    call = script_call_arguments(script_calls.SCRIPT, "use_profile", profile.description)
-    return ("--factory-startup", *call)
+def _artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
+    """Return arguments and environment variables for the artist's add-ons and colours. Blocks."""
+    if folders is None:
+        return (), {}
+    description = Path(folders.checkout, FOLDER, DESCRIPTION)
+    if (profile := read_json(description, BlenderProfile)) is None:
+        return (), {}
+    colours = profile.colours
+    if colours and "://" not in colours:
+        colours = str(description.parent / colours)
+    call = script_call_arguments(SCRIPTS / "artist_profile.py", "use_profile", str(description))
+    return ("--factory-startup", *call), {"OCIO": colours} if colours else {}
 
 
 def _without_file(program: Sequence[str], before: Sequence[str]) -> list[str]:

@@ -22,9 +22,9 @@ from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.blend_file import read_blender_version
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
-from flamenco_p2p.worker import memory_use, process
-from flamenco_p2p.worker.blender.frames_at_once import FrameCost
+from flamenco_p2p.worker import capacity, process
 from flamenco_p2p.worker.blender.output_parser import lacking_text, lacks_something
+from flamenco_p2p.worker.capacity import FrameCost
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
     BlenderRequirement,
@@ -286,7 +286,7 @@ async def with_task_rights(
     argv: Sequence[str], programs_begin: Sequence[str], oom_score_adjust: int | None
 ) -> Sequence[str]:
     """Return the arguments that start `argv`; see `TaskFolders` and `CommandContext`."""
-    limited = memory_use.with_oom_score((*programs_begin, *argv), oom_score_adjust)
+    limited = capacity.with_oom_score((*programs_begin, *argv), oom_score_adjust)
     # A program that does not exist is started as it is, for a clear error.
     if len(limited) == len(argv) or await asyncio.to_thread(shutil.which, argv[0]) is None:
         return argv

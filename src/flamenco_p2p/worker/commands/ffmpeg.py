@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.devices import VIDEOS, DeviceNeed
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.files.temporary_folder import temporary_folder
+from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.files.file_names import split_number
 from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths
@@ -36,7 +36,6 @@ from flamenco_p2p.rules.frames.video_inputs import (
 from flamenco_p2p.system import disk
 from flamenco_p2p.worker.blender.frame_files import file_identity, mark_as_farms
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput
-from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands.context import (
     CommandContext,
     CommandFailed,
@@ -51,7 +50,7 @@ from flamenco_p2p.worker.ffmpeg_arguments import (
     replace_missing_encoder,
     requested_encoder,
 )
-from flamenco_p2p.worker.programs import NO_FFMPEG
+from flamenco_p2p.worker.programs import NO_FFMPEG, script_call_arguments
 
 _DEFAULT_NAMES: Final = ("ffmpeg", "ffmpeg.exe")
 _NEEDS_BLENDER: Final = frozenset((".exr", ".hdr", ".dpx", ".cin"))

@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.files.blobs.blob_linker import delete_folder
+from flamenco_p2p.files.folders import delete_folder
 from flamenco_p2p.system.disk import PIECE_BYTES, delete_file, real_path, rename_if_free, replace
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed, Parameters, quote

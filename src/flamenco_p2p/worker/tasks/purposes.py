@@ -19,6 +19,7 @@ from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.farm.files import OutputFile, ReportProgress, TaskFolders
 from flamenco_p2p.farm.ids import format_task_id, parse_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.files.images import pixel_digests
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
 from flamenco_p2p.rules.frames.image_slices import with_slices
 from flamenco_p2p.rules.frames.overrides import apply_overrides
@@ -26,7 +27,6 @@ from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.jobs.tasks import BatchTask
-from flamenco_p2p.worker.blender.frame_metadata import pixel_digests
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext, TaskSetup

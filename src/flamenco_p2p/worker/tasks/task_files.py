@@ -32,9 +32,14 @@ from flamenco_p2p.farm.files import (
 )
 from flamenco_p2p.farm.ids import parse_task_id
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.files.artifacts.previews import THUMBNAIL_SIZE, ShownRange, range_picture
-from flamenco_p2p.files.artifacts.thumbnails import format_look, look_at
-from flamenco_p2p.files.image_check import IMAGE_FORMATS
+from flamenco_p2p.files.artifacts.previews import (
+    THUMBNAIL_SIZE,
+    ShownRange,
+    format_look,
+    look_at,
+    range_picture,
+)
+from flamenco_p2p.files.images import IMAGE_FORMATS
 from flamenco_p2p.rules.files.transfer_mode import for_windows, path_trouble
 from flamenco_p2p.rules.files.windows_names import without_stand_ins
 from flamenco_p2p.rules.settings.variables import (

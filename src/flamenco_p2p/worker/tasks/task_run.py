@@ -25,11 +25,10 @@ from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.system.disk import flush
 from flamenco_p2p.wire.blender_versions import BlenderNeed
 from flamenco_p2p.worker.blender import devices
-from flamenco_p2p.worker.blender.frames_at_once import FrameCost
 from flamenco_p2p.worker.blender.output_parser import lacks_something
+from flamenco_p2p.worker.capacity import FrameCost, MemoryMonitor, memory_bytes, missing_memory
 from flamenco_p2p.worker.commands import CommandContext, CommandFailed, run_command
 from flamenco_p2p.worker.commands.context import TaskSetup
-from flamenco_p2p.worker.memory_use import MemoryMonitor, memory_bytes, missing_memory
 from flamenco_p2p.worker.process import keep_file
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs, format_version
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share

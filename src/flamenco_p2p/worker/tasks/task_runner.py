@@ -18,7 +18,7 @@ from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.system.background import background
 from flamenco_p2p.worker import state_machine
-from flamenco_p2p.worker.blender.frames_at_once import FramesAtOnce
+from flamenco_p2p.worker.capacity import FramesAtOnce
 from flamenco_p2p.worker.giving_way import GivingWay, KeepAwake
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.process import ProcessRegistry

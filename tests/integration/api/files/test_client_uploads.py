@@ -10,7 +10,7 @@ from pathlib import Path
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.files.blobs.manifests import manifest_files
+from flamenco_p2p.files.blobs.workspaces import manifest_files
 from flamenco_p2p.submit.upload_targets import RemoteUploadTarget
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 from tests.integration.api.node_in_a_thread import NodeInAThread

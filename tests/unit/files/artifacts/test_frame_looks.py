@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from flamenco_p2p.files.artifacts.thumbnails import READ_BYTES, read_look
+from flamenco_p2p.files.artifacts.previews import READ_BYTES, read_look
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, is_black
 from flamenco_p2p.worker.tasks.task_files import encode_image, make_thumbnail_and_preview
 

@@ -11,8 +11,8 @@ import pytest
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import Event, ThumbnailStored
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, new_job_id
+from flamenco_p2p.files.artifacts.previews import Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactFolder
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnails
 from flamenco_p2p.wire.files.artifacts import manager_period_name, thumbnails_part
 
 JOBS = [JobId(new_job_id(1_700_000_000_000 + n, bytes(10))) for n in range(4)]

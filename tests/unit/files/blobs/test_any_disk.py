@@ -15,9 +15,8 @@ import pytest
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.files.blobs.manifests import put_manifest
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.blobs.workspaces import Workspaces
+from flamenco_p2p.files.blobs.workspaces import Workspaces, put_manifest
 from flamenco_p2p.files.output_folder import deliver_file
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.system import disk

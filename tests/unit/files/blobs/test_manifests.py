@@ -13,13 +13,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.files.blobs.manifests import (
+from flamenco_p2p.files.blobs.store import BlobStore
+from flamenco_p2p.files.blobs.workspaces import (
     check_manifest,
     manifest_files,
     put_manifest,
     read_manifest_head,
 )
-from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.file_names import InvalidPath, validate_file_path
 from flamenco_p2p.wire.files.checkout_manifest import (
     BadManifest,

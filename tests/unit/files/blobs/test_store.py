@@ -20,9 +20,8 @@ import pytest
 
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs import store as blob_store
-from flamenco_p2p.files.blobs.staging import MIN_FREE_BYTES
+from flamenco_p2p.files.blobs.staging import MIN_FREE_BYTES, StorageError, StorageFull
 from flamenco_p2p.files.blobs.store import BlobStore, ContentMismatch, Unreadable
-from flamenco_p2p.files.storage_errors import StorageError, StorageFull
 from tests.unit.manager.small_farm import all_at_once
 
 MIB = 1024 * 1024

@@ -12,11 +12,10 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.files.blobs import blob_linker, staging
-from flamenco_p2p.files.blobs.manifests import put_manifest
+from flamenco_p2p.files.blobs import staging, workspaces
+from flamenco_p2p.files.blobs.staging import StorageFull
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.blobs.workspaces import InputMissing, Workspaces
-from flamenco_p2p.files.storage_errors import StorageFull
+from flamenco_p2p.files.blobs.workspaces import InputMissing, Workspaces, put_manifest
 from flamenco_p2p.rules.files.transfer_mode import for_windows
 from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
@@ -85,7 +84,7 @@ def test_a_task_cannot_change_stored_blobs(
     disk: Disk, monkeypatch: pytest.MonkeyPatch, heeds_modes: bool
 ) -> None:
     if not heeds_modes:  # as root, where setpriv is missing
-        monkeypatch.setattr(blob_linker, "find_read_only_prefix", lambda _: None)
+        monkeypatch.setattr(workspaces, "find_read_only_prefix", lambda _: None)
     path = Path(disk.places.enter("one", disk.job(**FILES)), "scene.blend")
     assert path.stat().st_mode & 0o222 == 0
     change = [sys.executable, "-Sc", f"open({str(path)!a}, 'w')"]
@@ -98,7 +97,7 @@ def test_a_task_cannot_change_stored_blobs(
 def test_input_files_take_no_additional_disk_space(
     disk: Disk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(blob_linker, "clone", lambda *_: False)  # as on most disks
+    monkeypatch.setattr(workspaces, "clone", lambda *_: False)  # as on most disks
     laid = disk.places.enter("one", disk.job(**FILES))
     assert Path(laid, "scene.blend").samefile(disk.blobs.path(disk.blob("scene")))
 
@@ -107,8 +106,8 @@ def test_a_job_that_does_not_fit_leaves_nothing_behind(
     disk: Disk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     manifest = disk.job(**FILES)
-    monkeypatch.setattr(blob_linker, "clone", lambda *_: False)
-    monkeypatch.setattr(blob_linker, "find_read_only_prefix", lambda _: None)
+    monkeypatch.setattr(workspaces, "clone", lambda *_: False)
+    monkeypatch.setattr(workspaces, "find_read_only_prefix", lambda _: None)
     monkeypatch.setattr(staging, "MIN_FREE_BYTES", 1 << 60)
     with pytest.raises(StorageFull):
         disk.places.enter("one", manifest)
@@ -150,7 +149,7 @@ def test_an_incomplete_folder_is_replaced_after_a_crash(disk: Disk) -> None:
     manifest = disk.job(**FILES)
     laid = Path(disk.places.enter("one", manifest))
     (laid.parent / "manifest").unlink()
-    blob_linker.delete_folder(str(laid / "tex tures"))
+    workspaces.delete_folder(str(laid / "tex tures"))
     assert content(disk.open().enter("one", manifest)) == FILES
 
 

@@ -8,7 +8,7 @@ import random
 import pytest
 
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.files.artifacts.thumbnails import Thumbnail, format_look
+from flamenco_p2p.files.artifacts.previews import Thumbnail, format_look
 from flamenco_p2p.manager.work import frame_checks
 from flamenco_p2p.manager.work.frame_checks import FrameChecks
 from flamenco_p2p.rules.frames.frame_faults import HEIGHT, WIDTH, FrameLook

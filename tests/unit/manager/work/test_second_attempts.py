@@ -16,7 +16,7 @@ from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, f
 from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.files.artifacts.thumbnails import format_look
+from flamenco_p2p.files.artifacts.previews import format_look
 from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.rules.frames.frame_faults import FALSE_ALARMS_WHILE_IDLE, HEIGHT, WIDTH, FrameLook
 from flamenco_p2p.store.reads.history import TaskHistory

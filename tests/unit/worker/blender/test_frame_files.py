@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from flamenco_p2p.files.image_check import ImageState, check_image
+from flamenco_p2p.files.images import ImageState, check_image
 from flamenco_p2p.worker.blender.frame_files import (
     check_saved_frames,
     count_frames,

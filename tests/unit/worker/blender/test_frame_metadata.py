@@ -8,7 +8,7 @@ from pathlib import Path
 import OpenEXR
 from PIL import Image
 
-from flamenco_p2p.worker.blender.frame_metadata import name_artists_file
+from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.forked_blender import OPTIONS

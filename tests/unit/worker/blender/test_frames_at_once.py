@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.worker.blender.frames_at_once import FrameCost, FramesAtOnce
+from flamenco_p2p.worker.capacity import FrameCost, FramesAtOnce
 
 PLENTY = 100
 

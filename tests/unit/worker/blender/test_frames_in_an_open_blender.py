@@ -25,10 +25,14 @@ from PIL import Image, ImageChops, ImageStat
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.submit.submissions import ADDON_CORE, READ_SCENE
 from flamenco_p2p.worker.blender import resident_blender
-from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram, Programs
+from flamenco_p2p.worker.programs import (
+    EMBEDDED_SCRIPT,
+    BlenderProgram,
+    Programs,
+    script_call_arguments,
+)
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 from tests.forked_blender import fork_of, not_forked
 from tests.unit.worker.blender import tricky_scenes

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.worker.blender.frame_metadata import pixel_digest, pixel_digests
+from flamenco_p2p.files.images import pixel_digest, pixel_digests
 from flamenco_p2p.worker.programs import BlenderProgram
 from tests.projects.blenders import make
 

@@ -8,9 +8,10 @@ import pytest
 
 from flamenco_p2p.worker import blender
 
-SCRIPT = Path(blender.__file__).parent / "scripts/script_files.py"
+SCRIPT = Path(blender.__file__).parent / "scripts/scene_settings.py"
 WRITING = """
-import runpy, sys
+import runpy, sys, types
+sys.modules["bpy"] = types.ModuleType("bpy")
 files = runpy.run_path(sys.argv[1])["ScriptFiles"]()
 files.checkout, files.is_on = sys.argv[2], True
 with open(files.checkout + "/log.txt", sys.argv[3]) as log:

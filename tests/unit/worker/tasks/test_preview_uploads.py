@@ -12,7 +12,7 @@ import pytest
 from PIL import Image
 
 from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.files.artifacts.thumbnails import read_look
+from flamenco_p2p.files.artifacts.previews import read_look
 from flamenco_p2p.worker.tasks.task_files import (
     FramePicture,
     PreviewUploader,

@@ -293,7 +293,7 @@ async def test_a_task_does_not_count_the_memory_of_a_blender_that_waits(
     try:
         # The frame is done before the first sample, and has its figure nevertheless.
         for what, pause_s in ((Command("blender-render", values), 600), (shell("sleep 1.5"), 0.1)):
-            monkeypatch.setattr("flamenco_p2p.worker.memory_use._FIRST_PAUSE_S", pause_s)
+            monkeypatch.setattr("flamenco_p2p.worker.capacity._FIRST_PAUSE_S", pause_s)
             async with run_of(farm, tmp_path, task(what), slot=slot) as run:
                 assert await run.run()
             memory.append(read_completion(farm.updates[-1]["activity"]).peak_bytes)

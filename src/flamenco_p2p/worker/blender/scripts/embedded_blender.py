@@ -12,21 +12,20 @@ import sys
 import time
 import traceback
 import types
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from itertools import pairwise
 from pathlib import Path
+from typing import Any
 
 _STATISTICS_EVERY_S = 0.5
-
-_command_line = runpy.run_path(str(Path(__file__).with_name("command_line.py")))
-CommandLine = _command_line["CommandLine"]
-CommandLineError = _command_line["CommandLineError"]
-print_lines = _command_line["print_lines"]
 
 
 def print_render_stats(bpy: types.ModuleType) -> None:
     """Print Blender's progress and the time of each frame, which `bpy` does not print."""
     last_said = 0.0
 
-    @bpy.app.handlers.persistent
     def on_statistics(text: object, *_rest: object) -> None:
         nonlocal last_said
         if not isinstance(text, str):
@@ -37,7 +36,7 @@ def print_render_stats(bpy: types.ModuleType) -> None:
             last_said = time.monotonic()
             print_lines(f"Fra:{bpy.context.scene.frame_current} {text}")
 
-    bpy.app.handlers.render_stats.append(on_statistics)
+    bpy.app.handlers.render_stats.append(bpy.app.handlers.persistent(on_statistics))
 
 
 def main(words: list[str]) -> int:
@@ -60,9 +59,293 @@ def main(words: list[str]) -> int:
     return 0
 
 
+# --- Execute Blender's command line with `bpy`: the arguments for rendering, in their order.
+# It prints the same messages as Blender. Arguments about windows, logging and debugging are
+# accepted and ignored. Blender continues after some errors: a missing scene, an unknown format, an
+# invalid frame number, a failed script. `CommandLine` prints the same error but then stops.
+
+_IGNORED = {
+    *("-b", "--background", "-noaudio", "--factory-startup", "--offline-mode", "--online-mode"),
+    *("--python-use-system-env", "--enable-event-simulate", "-d", "--no-native-pixels", "-q"),
+    *("--quiet", "--disable-crash-handler", "--disable-abort-handler"),
+}
+_IGNORED_WITH_VALUE = {
+    *("--log", "--log-level", "--log-file", "-setaudio", "--gpu-backend", "--debug-value"),
+    *("--verbose", "--app-template", "--env-system-datafiles", "--env-system-scripts"),
+}
+
+
+class CommandLineError(Exception):
+    """The command line is not valid. The text is Blender's `Error:` line."""
+
+
+def print_lines(*lines: str) -> None:
+    """Print lines at once, without buffering, so that progress shows immediately."""
+    sys.stdout.write("".join(f"{line}\n" for line in lines))
+    sys.stdout.flush()
+
+
+class CommandLine:
+    """Executes the arguments one after the other."""
+
+    def __init__(self, words: list[str]) -> None:
+        import bpy
+
+        self.bpy = bpy
+        self.words = iter(words)
+        self.use_scripts = False
+        self.exit_code_of_scripts = 1
+        self.option = ""  # all names of the present one, as Blender writes them in messages
+        self.handlers: dict[str, Callable[[], None]] = {
+            "-y / --enable-autoexec": partial(setattr, self, "use_scripts", True),
+            "-Y / --disable-autoexec": partial(setattr, self, "use_scripts", False),
+            "-o / --render-output": self.set_output,
+            "-F / --render-format": self.set_format,
+            "-x / --use-extension": self.set_use_extension,
+            "-E / --engine": self.set_engine,
+            "-t / --threads": self.set_threads,
+            "-S / --scene": self.set_scene,
+            "-s / --frame-start": partial(self.set_frame, "frame_start", "frame number"),
+            "-e / --frame-end": partial(self.set_frame, "frame_end", "frame number"),
+            "-j / --frame-jump": partial(self.set_frame, "frame_step", "number of frames"),
+            "-f / --render-frame": self.render_frames,
+            "-a / --render-anim": self.render_animation,
+            "-P / --python": self.run_file,
+            "--python-expr": self.run_expression,
+            "--python-text": self.run_text,
+            "--python-exit-code": self.set_exit_code,
+            "--addons": self.enable_addons,
+        }
+
+    def run(self) -> None:
+        """Execute all arguments. Raises `CommandLineError` or SystemExit."""
+        options = {name: option for option in self.handlers for name in option.split(" / ")}
+        for word in self.words:
+            if word in options:
+                self.option = options[word]
+                self.handlers[self.option]()
+            elif word in _IGNORED_WITH_VALUE:
+                next(self.words, None)
+            elif word in _IGNORED or word.startswith(("--debug", "--log")):
+                continue
+            else:
+                if word.startswith("-"):
+                    print_lines(f"unknown argument, loading as file: {word}")
+                self.open(word)
+
+    @property
+    def scene(self) -> Any:
+        return self.bpy.context.scene
+
+    def next_argument(self, what: str) -> str:
+        """Return the argument after the present one."""
+        value = next(self.words, None)
+        if value is None:
+            raise CommandLineError(f"{what} must follow '{self.option}'.")
+        return value
+
+    def frame(self, text: str) -> int:
+        """Return a frame number; `+N` counts from the scene's start, `-N` back from its end."""
+        try:
+            number = int(text)
+        except ValueError:
+            raise CommandLineError(f"not a number '{self.option} {text}'.") from None
+        if text.startswith("+"):
+            number += self.scene.frame_start
+        elif text.startswith("-"):
+            number += self.scene.frame_end
+        return number
+
+    # Settings
+
+    def set_output(self) -> None:
+        path = self.next_argument("path")
+        if not path.startswith("//"):
+            # Since 5.0 a relative path starts at the file's folder.
+            path = os.path.join(os.getcwd(), path)  # noqa: PTH109, PTH118 - keeps a final slash
+        self.scene.render.filepath = path
+
+    def set_format(self) -> None:
+        script = Path(__file__).with_name("scene_settings.py")
+        if not runpy.run_path(str(script))["set_format"](self.next_argument("format")):
+            raise SystemExit(1)
+
+    def set_use_extension(self) -> None:
+        self.scene.render.use_file_extension = self.next_argument("0 or 1") not in ("0", "false")
+
+    def set_engine(self) -> None:
+        name = self.next_argument("engine")
+        try:
+            self.scene.render.engine = name
+        except TypeError:
+            raise CommandLineError(f"engine not found '{name}'") from None
+
+    def set_threads(self) -> None:
+        threads = self.frame(self.next_argument("thread number"))
+        self.scene.render.threads_mode = "FIXED" if threads else "AUTO"
+        if threads:
+            self.scene.render.threads = threads
+
+    def set_scene(self) -> None:
+        name = self.next_argument("scene name")
+        scene = self.bpy.data.scenes.get(name)
+        if scene is None:
+            raise CommandLineError(
+                f"Can't find scene: '{name}' in file: '{self.bpy.data.filepath}'"
+            )
+        self.bpy.context.window.scene = scene
+
+    def set_frame(self, setting: str, what: str) -> None:
+        setattr(self.scene, setting, self.frame(self.next_argument(what)))
+
+    # Files and scripts
+
+    def open(self, word: str) -> None:
+        path = str(Path(word).absolute())
+        is_open = False
+
+        def remember(*_: Any) -> None:
+            nonlocal is_open
+            is_open = True
+
+        loaded = self.bpy.app.handlers.load_post
+        loaded.append(self.bpy.app.handlers.persistent(remember))
+        # Blender has printed the errors; after some of them, the file is open nevertheless.
+        with suppress(RuntimeError):
+            self.bpy.ops.wm.open_mainfile(
+                filepath=path, load_ui=False, use_scripts=self.use_scripts
+            )
+        loaded.remove(remember)
+        if not is_open:
+            raise SystemExit(1)
+
+    def run_file(self) -> None:
+        path = Path(self.next_argument("file name")).absolute()
+        try:
+            code = path.read_text(encoding="utf-8")
+        except OSError as error:
+            print_lines(
+                f'Error: Python: OSError: Python file "{path}" could not be opened: '
+                f"{error.strerror}"
+            )
+            self.end_after_script(str(path))
+        else:
+            self.run_script(code, str(path))
+
+    def run_expression(self) -> None:
+        self.run_script(self.next_argument("expression"), "<string>")
+
+    def run_text(self) -> None:
+        name = self.next_argument("text name")
+        text = self.bpy.data.texts.get(name)
+        if text is None:
+            raise CommandLineError(f"Python: text block not found {name}.")
+        self.run_script(text.as_string(), name)
+
+    def run_script(self, code: str, name: str) -> None:
+        """Run `code` as the main module, as scripts for Blender expect."""
+        module = types.ModuleType("__main__")
+        module.__file__ = name
+        ours = sys.modules["__main__"]
+        sys.modules["__main__"] = module
+        try:
+            exec(compile(code, name, "exec"), module.__dict__)  # noqa: S102 - the command line contains this code
+        except Exception as error:
+            # Remove this program's own line from the traceback.
+            error.__traceback__ = error.__traceback__ and error.__traceback__.tb_next
+            text = "".join(traceback.format_exception(error))
+            print_lines(*f"Error: Python: {text}".splitlines())
+            self.end_after_script(name)
+        finally:
+            sys.modules["__main__"] = ours
+
+    def end_after_script(self, name: str) -> None:
+        """End after a script has failed, unless the exit code for that is 0."""
+        if self.exit_code_of_scripts:
+            print_lines(f"Error: script failed, file: '{name}', exiting.")
+            raise SystemExit(self.exit_code_of_scripts)
+
+    def set_exit_code(self) -> None:
+        self.exit_code_of_scripts = self.frame(self.next_argument("exit code number"))
+
+    def enable_addons(self) -> None:
+        import addon_utils
+
+        for name in self.next_argument("add-ons").split(","):
+            addon_utils.enable(name)
+
+    # Rendering
+
+    def render_frames(self) -> None:
+        frames: list[int] = []
+        text = self.next_argument("frame number")
+        for part in text.split(","):
+            if not part:
+                raise CommandLineError(f"incorrect comma use '{self.option} {text}'.")
+            first, dots, last = part.partition("..")
+            start = self.frame(first)
+            end = self.frame(last) if dots else start
+            if end < start:
+                raise CommandLineError(f"negative range '{self.option} {part}'.")
+            frames += range(start, end + 1)
+        self.render(frames, 1)
+
+    def render_animation(self) -> None:
+        scene = self.scene
+        step = scene.frame_step
+        self.render(list(range(scene.frame_start, scene.frame_end + 1, step)), step)
+
+    def render(self, frames: list[int], step: int) -> None:
+        """Render frames, consecutive ones together, as Blender then prepares much only once."""
+        if not self.bpy.data.filepath:
+            raise CommandLineError(f"no blend loaded. cannot use '{self.option}'.")
+        scene = self.scene
+        step_before, scene.frame_step = scene.frame_step, step
+        try:
+            for run in contiguous_runs(
+                [frame for frame in frames if not skips_existing(scene, frame)], step
+            ):
+                # Do not change the scene's range, as frames may depend on it.
+                with suppress(RuntimeError):  # Blender has printed the reason, and goes on
+                    ending = self.bpy.ops.render.render(
+                        animation=True, frame_start=run[0], frame_end=run[-1]
+                    )
+                    if ending != {"FINISHED"}:
+                        raise CommandLineError("the render was cancelled")
+        finally:
+            scene.frame_step = step_before
+
+
+def skips_existing(scene: Any, frame: int) -> bool:
+    """Return whether the frame exists and shall be kept. Blender 5 would not report this."""
+    import bpy
+
+    render = scene.render
+    if render.use_overwrite or render.is_movie_format or render.use_multiview:
+        return False
+    try:
+        path = Path(bpy.path.abspath(render.frame_path(frame=frame)))
+    except RuntimeError:  # the output path is not a valid template; rendering reports this, too
+        return False
+    if path.exists():
+        print_lines(f'skipping existing frame "{path}"')
+    return path.exists()
+
+
+def contiguous_runs(frames: list[int], step: int) -> list[list[int]]:
+    """Split `frames` wherever two neighbours are not `step` apart."""
+    runs = [frames[:1]] if frames else []
+    for before, frame in pairwise(frames):
+        if frame - before == step:
+            runs[-1].append(frame)
+        else:
+            runs.append([frame])
+    return runs
+
+
 if __name__ == "__main__":
     for stream in (sys.stdout, sys.stderr):  # as in Blender; Windows uses a code page for pipes
-        stream.reconfigure(encoding="utf-8", errors="surrogateescape")
+        stream.reconfigure(encoding="utf-8", errors="surrogateescape")  # type: ignore[union-attr]
     try:
         status = main(sys.argv[1:])
     except SystemExit as end:

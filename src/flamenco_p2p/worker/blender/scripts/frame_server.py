@@ -13,6 +13,7 @@ a file on disk has changed.
 
 from __future__ import annotations
 
+import ctypes
 import functools
 import itertools
 import json
@@ -20,11 +21,12 @@ import os
 import queue
 import sys
 import tempfile
+import threading
 import time
 import traceback
 import types
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from typing import Any
@@ -32,33 +34,28 @@ from typing import Any
 import bpy
 
 _FIRST_REQUEST_S = 0.005  # to read one that was sent during the start
-_USUAL_SCRIPTS = (
-    *("command_line", "feedback_drivers", "render_outputs", "frame_batches", "frame_memory"),
-    *("frame_preparation", "render_calls", "render_devices", "scene_settings", "simulations"),
-    *("hair_growth", "sequence_gaps"),
-)
 
 
-@functools.cache
-def _script(name: str) -> types.ModuleType:
-    """Return another script in this folder."""
-    return _load(str(Path(__file__).with_name(f"{name}.py")))
-
-
-def _load(path: str) -> types.ModuleType:
-    """Return a script as a module. Its compiled code is kept, if possible."""
+def _load(path: str) -> Any:
+    """Return a script, by its path from this folder. Its compiled code is kept, if possible."""
     script = types.ModuleType("script")
-    script.__file__ = path
-    SourceFileLoader("script", path).exec_module(script)
+    script.__file__ = str(Path(__file__).parent / path)
+    SourceFileLoader("script", script.__file__).exec_module(script)
     return script
 
 
-_streams = _script("standard_streams")
+_calls = _load("render_calls.py")
+_command_line = _load("embedded_blender.py")
+_devices = _load("render_devices.py")
+_earlier = _load("earlier_frames.py")
+_outputs = _load("render_outputs.py")
+_settings = _load("scene_settings.py")
+_print = _command_line.print_lines
 
 
 def serve_without_file() -> None:
     """Open the file of the first request, then render as `serve`."""
-    requests = _streams.read_requests()
+    requests = read_requests()
     try:  # somebody may wait for an answer, and then needs some time to make the job
         first = requests.get(timeout=_FIRST_REQUEST_S)
     except queue.Empty:
@@ -68,8 +65,6 @@ def serve_without_file() -> None:
         first = None
     with suppress(Exception):  # this only saves time
         _load_colour_transforms()
-        for name in _USUAL_SCRIPTS:
-            _script(name)
     _serve(itertools.chain(filter(None, [first]), iter(requests.get, None)), file_is_open=False)
 
 
@@ -83,18 +78,18 @@ def _load_colour_transforms() -> None:
 
 def serve() -> None:
     """Render the requested frames until stdin ends."""
-    requests = _streams.read_requests()
+    requests = read_requests()
     first = requests.get()
-    _report_open_file()
+    _print("The file is open.")
     _serve(itertools.chain([first], iter(requests.get, None)), file_is_open=True)
 
 
 def _call(request: dict[str, Any]) -> None:
     script, function, arguments = request["call"]
     # An error leaves the caller without a result; its own Blender then tells the reason.
-    with _streams.silence(), _streams.silence(2), suppress(Exception):
+    with silence(), silence(2), suppress(Exception):
         getattr(_load(script), function)(*arguments)
-    _streams.end_answer(request["mark"])
+    end_answer(request["mark"])
 
 
 def _serve(requests: Iterator[dict[str, Any]], *, file_is_open: bool) -> None:
@@ -106,7 +101,7 @@ def _serve(requests: Iterator[dict[str, Any]], *, file_is_open: bool) -> None:
         began_s, processor_s = time.perf_counter(), time.process_time()
         try:
             rendered = session.render(request)
-            cards = _script("render_devices").count_cards(bpy.context.scene)
+            cards = _devices.count_cards(bpy.context.scene)
             seconds, processor_s = time.perf_counter() - began_s, time.process_time() - processor_s
             result = json.dumps([rendered, seconds, processor_s, cards])
         except BaseException as error:
@@ -114,7 +109,7 @@ def _serve(requests: Iterator[dict[str, Any]], *, file_is_open: bool) -> None:
             if not isinstance(error, (RuntimeError, SystemExit)):  # else the reason is printed
                 traceback.print_exc()
                 sys.stderr.write("Error: script failed, file: 'frame_server'\n")
-        _streams.end_answer(f"{request['mark']} {result}")
+        end_answer(f"{request['mark']} {result}")
 
 
 class _Session:
@@ -129,14 +124,14 @@ class _Session:
         self._simulates = False
         self._last: int | None = None  # the last frame that was rendered or simulated
         self._played_to = 0  # the last frame that was simulated with all before it, in one go
-        self._image: Any = None  # see `image_session`
+        self._image: Any = None  # see `range_rendering.ImageSession`
 
     def render(self, request: dict[str, Any]) -> int:
         """Render the frames of a request; return how many did not exist already."""
         if not self._file_is_open:
-            _execute(request["arguments"])
+            _command_line.CommandLine(request["arguments"]).run()
             self._file_is_open = True
-            _report_open_file()
+            _print("The file is open.")
         if self._image is not None and "image" not in request:
             self._image.close()
         files = _files_on_disk() if request["files_may_change"] else {}
@@ -148,9 +143,9 @@ class _Session:
             self._files = files
             self._begin(scene, files_may_change=request["files_may_change"])
         self._is_used = True
-        scene.render.filepath = _script("scene_settings").escape_braces(request["output"])
+        scene.render.filepath = _settings.escape_braces(request["output"])
         places = ("outputs", "node_folders", "checkout", "output_rules")
-        _script("render_outputs").follow_outputs(*(request.get(key) or "" for key in places))
+        _outputs.follow_outputs(*(request.get(key) or "" for key in places))
         if bpy.app.version >= (4, 0) and _print_progress not in bpy.app.handlers.render_stats:
             bpy.app.handlers.render_stats.append(_print_progress)
         if "image" in request:
@@ -158,32 +153,32 @@ class _Session:
             return 0  # its time says nothing about frames
         batch = None
         if request.get("batch_limit_s") is not None:
-            batch = _script("frame_batches").Batch(request, _streams.flush_output)
+            batch = _calls.Batch(request, flush_output)
         frames, replay = request["frames"], request["frames_before"]
         # Where frames depend on others, one of them tells too little about Persistent Data.
         is_timed = batch is None and not (replay or self._simulates or self._remembers)
-        timing = _script("frame_preparation").timed(scene, is_wanted=is_timed)
-        with batch or timing, _script("sequence_gaps").reported(scene):
+        timing = _calls.timing_preparation(scene, is_wanted=is_timed)
+        with batch or timing, _calls.reporting_sequence_gaps(scene):
             return self._render_frames(scene, frames, batch, replay=replay)
 
     def _begin(self, scene: Any, *, files_may_change: bool) -> None:
         """Find out what the frames of a file need that was just opened."""
-        _script("render_outputs").forget_file()
-        drivers = list(_script("feedback_drivers").find_drivers())
-        _script("feedback_drivers").keep_values(drivers)
+        _outputs.forget_file()
+        drivers = list(_earlier.find_drivers())
+        _earlier.keep_driver_values(drivers)
         expressions = [curve.driver.expression for _, curve in drivers]
-        self._drivers_remember = _script("frame_memory").drivers_remember(expressions)
-        self._remembers = self._drivers_remember or _script("frame_memory").handlers_remember()
-        self._simulates = _script("simulations").simulates()
+        self._drivers_remember = _earlier.drivers_remember(expressions)
+        self._remembers = self._drivers_remember or _earlier.handlers_remember()
+        self._simulates = _earlier.simulates()
         self._last, self._played_to = None, scene.frame_start
         if self._simulates:  # what the file has of it may be out of date in a later frame
             scene.frame_current = scene.frame_start
         if self._simulates and not files_may_change:
-            _script("simulations").use_own_fluid_caches()
+            _earlier.use_own_fluid_caches()
 
     def _render_image(self, scene: Any, request: dict[str, Any]) -> None:
         """Render slices of an image, or finish it."""
-        self._image = self._image or _script("image_session").ImageSession(_script)
+        self._image = self._image or _load("range_rendering.py").ImageSession()
         frames, replay, image = request["frames"], request["frames_before"], request["image"]
         why_whole = "no slices" if image["is_whole"] else ""
         if replay or self._simulates or self._remembers:
@@ -193,7 +188,7 @@ class _Session:
         if image["slices"] is not None:
             self._image.render_slices(*image["slices"])
             return
-        with _script("sequence_gaps").reported(scene):
+        with _calls.reporting_sequence_gaps(scene):
             self._image.finish(
                 lambda: self._render_frames(scene, frames, None, replay=replay, subframe=moment[1])
             )
@@ -208,34 +203,31 @@ class _Session:
     ) -> int:
         """Render frames; return how many did not exist already.
 
-        `batch`: see `frame_batches`; None: the frames are one task. `replay`: let the file's
+        `batch`: see `render_calls.Batch`; None: the frames are one task. `replay`: let the file's
         scripts see all earlier frames first.
         """
         _remove_guards()
         needs_earlier = replay or self._simulates or self._remembers
         if not needs_earlier:
             _end_if_a_script_fails()
-        previews, batches = _script("frame_previews"), _script("frame_batches")
-        render_frames = _script("render_calls").render_frames
+        render_frames = _calls.render_frames
         if subframe:
-            render_frames = functools.partial(
-                _script("render_calls").render_moment, subframe=subframe
-            )
-        left = [one for one in frames if not _script("command_line").skips_existing(scene, one)]
+            render_frames = functools.partial(_calls.render_moment, subframe=subframe)
+        left = [one for one in frames if not _command_line.skips_existing(scene, one)]
         count = len(left)
         while left and (batch is None or batch.goes_on):
             if needs_earlier:
                 self._play_before(scene, left[0])
-                _streams.end_answer("The frame itself begins.")
-            is_alone = needs_earlier or previews.wants_preview(scene)
-            run = left[:1] if is_alone else batches.first_run(scene, left)
+                end_answer("The frame itself begins.")
+            is_alone = needs_earlier or _calls.wants_preview(scene)
+            run = left[:1] if is_alone else _calls.first_run(scene, left)
             with self._hair_as_in_an_animation(scene) if not subframe else nullcontext():
-                saved = batches.render_run(scene, run, render_frames, batch)
+                saved = _calls.render_run(scene, run, render_frames, batch)
             # After a frame that has failed, the others of a task are still rendered.
             done = saved if batch and saved else min(len(run), saved + 1)
             self._last, left = left[done - 1], left[done:]
             if saved == done:
-                previews.save_preview(scene, self._last)
+                _calls.save_preview(scene, self._last)
             if batch is not None:
                 batch.end_run(is_whole=saved == len(run))
         return count - len(left)
@@ -245,15 +237,17 @@ class _Session:
         # Cycles keeps its evaluated scene for all calls, or for none.
         is_drawn = scene.render.engine.startswith("BLENDER_")
         evaluates_once = is_drawn or (scene.render.use_persistent_data and self._last is None)
-        hair = _script("hair_growth")
-        if evaluates_once and not self._drivers_remember and hair.depends_on_first_frame(scene):
-            return hair.grown_in_first_frame(scene)  # type: ignore[no-any-return]
+        if (
+            evaluates_once
+            and not self._drivers_remember
+            and _calls.hair_depends_on_first_frame(scene)
+        ):
+            return _calls.hair_grown_in_first_frame(scene)  # type: ignore[no-any-return]
         return nullcontext()
 
     def _play_before(self, scene: Any, frame: int) -> None:
         """Evaluate the frames that an animation would have rendered since the last one."""
-        simulations = _script("simulations")
-        is_one = self._simulates and simulations.goes_on_from_frame_to_frame(scene)
+        is_one = self._simulates and _earlier.goes_on_from_frame_to_frame(scene)
         if is_one and not self._remembers:  # scripts would see some frames twice
             self._play_at_once(scene, frame)
             return
@@ -263,19 +257,16 @@ class _Session:
             sys.stdout.write(
                 f"Evaluating {len(left_out)} earlier frames, as this one needs them.\n"
             )
-            with _streams.silence():
-                run_after_frame = _script("frame_memory").run_after_frame
-                render_frame = _script("render_calls").render_frame
-                simulations.play(scene, left_out, render_frame, run_after_frame)
+            with silence():
+                _earlier.play(scene, left_out, _calls.render_frames)
 
     def _play_at_once(self, scene: Any, frame: int) -> None:
         """Evaluate all frames that simulations need in one animation, unless that is done."""
         if frame <= self._played_to:
             return
         sys.stdout.write("Evaluating other frames, as this one needs them.\n")
-        render_frames = _script("render_calls").render_frames
-        with _streams.silence():
-            self._played_to = _script("simulations").play_at_once(scene, frame, render_frames)
+        with silence():
+            self._played_to = _earlier.play_at_once(scene, frame, _calls.render_frames)
 
 
 def _end_if_a_script_fails() -> None:
@@ -292,7 +283,7 @@ def _end_if_a_script_fails() -> None:
 
     def guard(scene: Any, *_: Any) -> None:
         if has_failed and scene.frame_current > scene.frame_start:
-            _streams.end_answer("This frame depends on the ones before.")
+            end_answer("This frame depends on the ones before.")
             os._exit(0)
 
     guard.forgets_frames = True  # type: ignore[attr-defined]
@@ -316,30 +307,18 @@ def _print_progress(text: str | None, _: Any = None) -> None:
     now_s = time.monotonic()
     if text and now_s - _progress_printed_s >= _PROGRESS_EVERY_S:
         _progress_printed_s = now_s
-        sys.stdout.write(f"Progress: {text}\n")
-        sys.stdout.flush()
-
-
-def _report_open_file() -> None:
-    sys.stdout.write("The file is open.\n")
-    sys.stdout.flush()  # before Blender's own messages, which have another buffer
-
-
-def _execute(arguments: list[str]) -> None:
-    """Execute arguments as Blender does at its start."""
-    _script("command_line").CommandLine(arguments).run()
+        _print(f"Progress: {text}")
 
 
 def _open_again(arguments: list[str]) -> None:
     """Execute the arguments again with which Blender was started."""
-    sys.stdout.write("The file is opened again, as a frame may depend on the ones before.\n")
-    sys.stdout.flush()
+    _print("The file is opened again, as a frame may depend on the ones before.")
     _remove_handlers_of_scripts()
     for name, module in list(sys.modules.items()):
-        if "__of_project__" in getattr(module, "__dict__", ()):  # see `script_files`
+        if "__of_project__" in getattr(module, "__dict__", ()):  # see `scene_settings`
             del sys.modules[name]
-    _execute(arguments)
-    _report_open_file()
+    _command_line.CommandLine(arguments).run()
+    _print("The file is open.")
 
 
 def _remove_handlers_of_scripts() -> None:
@@ -350,7 +329,7 @@ def _remove_handlers_of_scripts() -> None:
 
 
 def _is_from_a_file(function: Any) -> bool:
-    return not hasattr(function, "__code__") or _script("frame_memory").is_of_addon(function)
+    return not hasattr(function, "__code__") or _earlier.is_of_addon(function)
 
 
 def _files_on_disk() -> dict[str, tuple[int, int] | None]:
@@ -363,3 +342,61 @@ def _files_on_disk() -> dict[str, tuple[int, int] | None]:
         except (OSError, ValueError):
             files[path] = None
     return files
+
+
+# --- Runs inside Blender: read the requests of `frame_server` from stdin, and answer on stdout.
+
+NO_REQUESTS_STATUS = 75
+
+
+def read_requests() -> queue.SimpleQueue[dict[str, Any]]:
+    """Return the requests as they arrive. Scripts in the file find an empty stdin, as always."""
+    source = os.fdopen(os.dup(0), encoding="utf-8")
+    nothing = os.open(os.devnull, os.O_RDONLY)
+    os.dup2(nothing, 0)
+    os.close(nothing)
+    requests: queue.SimpleQueue[dict[str, Any]] = queue.SimpleQueue()
+
+    def read() -> None:
+        last: dict[str, Any] = {}
+        for request in map(json.loads, source):
+            if "mark" in request:
+                requests.put(last := request)
+            else:
+                last.update(request)
+        # Also while rendering: nobody waits for the frame any more. Without any request, this
+        # Blender was started by a program that keeps stdin for itself.
+        os._exit(0 if last else NO_REQUESTS_STATUS)
+
+    threading.Thread(target=read, daemon=True).start()
+    return requests
+
+
+def end_answer(text: str) -> None:
+    """Print a line after everything that Blender and its scripts have printed."""
+    flush_output()
+    os.write(1, f"{text}\n".encode())
+
+
+def flush_output() -> None:
+    sys.stdout.flush()
+    sys.stderr.flush()
+    with suppress(Exception):
+        library = ctypes.cdll.ucrtbase if os.name == "nt" else ctypes.CDLL(None)
+        library.fflush(None)
+
+
+@contextmanager
+def silence(descriptor: int = 1) -> Iterator[None]:
+    """Drop what Blender prints about other things than the task's frames."""
+    flush_output()
+    output = os.dup(descriptor)
+    nothing = os.open(os.devnull, os.O_WRONLY)
+    os.dup2(nothing, descriptor)
+    os.close(nothing)
+    try:
+        yield
+    finally:
+        flush_output()
+        os.dup2(output, descriptor)
+        os.close(output)

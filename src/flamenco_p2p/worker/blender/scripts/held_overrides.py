@@ -283,7 +283,7 @@ def _handler(method: Any, event: str, *, is_last: bool) -> Any:
         with _or_exit():
             method(event, depsgraph)
 
-    vars(handle).update(forgets_frames=True, is_last=is_last)  # the first is for `frame_memory`
+    vars(handle).update(forgets_frames=True, is_last=is_last)  # the first is for `earlier_frames`
     return handle
 
 

@@ -1,6 +1,6 @@
 """Runs inside Blender: save one pass of an image as a PNG, and list all its passes.
 
-The last argument is a folder with `request.json`; see `worker/blender/picture_conversion`.
+The last argument is a folder with `request.json`; see `worker/blender/pictures`.
 """
 
 from __future__ import annotations

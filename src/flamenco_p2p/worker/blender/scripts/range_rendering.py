@@ -1,20 +1,187 @@
-"""Runs inside Blender: render a range of an image, so that it merges into what Cycles would make.
+"""Runs inside Blender: serve the requests for an image that several machines render.
 
-Ranges of samples are added up. Where that would differ from the whole, ranges are rows.
+The last request finishes it: the ranges are merged and denoised, and a render engine hands them to
+Blender, which does the compositor, the colours, the stamp and the file as after Cycles. Ranges that
+are missing are rendered then, so the image is right whatever became of them.
 """
 
 from __future__ import annotations
 
 import json
+import runpy
 import sys
 import time
 from array import array
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import bpy
+
+_merging = SimpleNamespace(**runpy.run_path(str(Path(__file__).with_name("range_merging.py"))))
+_save_picture = runpy.run_path(str(Path(__file__).with_name("render_calls.py")))["save_picture"]
+
+_GUIDES = {"RGB": (), "RGB_ALBEDO": ("Albedo",), "RGB_ALBEDO_NORMAL": ("Albedo", "Normal")}
+
+
+class ImageSession:
+    """The image of which this Blender has rendered ranges."""
+
+    def __init__(self) -> None:
+        self._name = ""
+        self._ranges: ImageRanges | None = None
+        self._why_whole = ""
+
+    def close(self) -> None:
+        """Give the scene its own settings again."""
+        if self._ranges is not None:
+            self._ranges.close()
+        self._name, self._ranges = "", None
+
+    def open(self, scene: Any, moment: tuple[int, float], folder: Path, *, why_whole: str) -> None:
+        """Go on with an image, or begin it.
+
+        `moment`: its frame and subframe. `folder`: for its ranges. `why_whole`: why it has none.
+        """
+        if folder.name != self._name:
+            self.close()
+            self._name = folder.name
+            if why_whole:
+                self._why_whole = why_in_one_piece(scene) or why_whole
+            else:
+                self._why_whole = self._begin(scene, moment, folder)
+        if self._ranges is not None:
+            self._ranges.folder = folder
+
+    def _begin(self, scene: Any, moment: tuple[int, float], folder: Path) -> str:
+        scene.frame_set(moment[0], subframe=moment[1])
+        if why := why_in_one_piece(scene):
+            return why
+        ranges = ImageRanges(scene, folder)
+        if not ranges.keeps_settings():
+            return "animated render settings"
+        self._ranges = ranges
+        return ""
+
+    def render_slices(self, first: int, end: int, slices: int) -> None:
+        """Render slices, unless the image is rendered in one piece."""
+        if self._ranges is not None:
+            self._ranges.render_slices(first, end, slices)
+
+    def finish(self, render_frame: Callable[[], object]) -> None:
+        """Save the image. `render_frame`: renders and saves the scene's frame as always."""
+        if (image := self._ranges) is None:
+            sys.stdout.write(f"The image is rendered in one piece: it has {self._why_whole}.\n")
+            self.close()
+            render_frame()
+            return
+        scene, found = image.scene, _merging.ranges_in(image.folder)
+        ranges = _merging.cover(image.whole, found)
+        for missing in [one for one in ranges if one not in found]:
+            sys.stdout.write(f"Rendering {missing.file_name}, which no other task has made.\n")
+            image.render(missing)
+        self.close()
+        for layer in denoised_layers(scene):
+            self._denoise(image, layer.name, ranges)
+
+        def hand_in(engine: Any, name: str) -> None:
+            layer = scene.view_layers[name]
+            _merging.hand_in_layer(engine, scene, layer, image.folder, ranges)
+
+        with self._engine(scene, hand_in):
+            render_frame()
+        sys.stdout.write(f"The image is made of {len(ranges)} ranges of {image.whole.kind}.\n")
+
+    def _denoise(self, image: ImageRanges, layer: str, ranges: Sequence[Any]) -> None:
+        """Denoise a view layer with the compositor's node, which does the same as Cycles."""
+        guides = _GUIDES[image.scene.cycles.denoising_input_passes]
+        names = ["Combined", *(f"Denoising {guide}" for guide in guides)]
+        scene = bpy.data.scenes.new("Denoising")
+        scene.camera, scene.view_layers[0].name = image.scene.camera, layer
+        scene.view_layers[0].cycles.denoising_store_passes = True
+        scene.render.resolution_x, scene.render.resolution_y = image.width, image.height
+        scene.render.resolution_percentage = 100
+
+        def hand_in(engine: Any, name: str) -> None:
+            _merging.hand_in(engine, name, image.folder, ranges, names)
+
+        with self._engine(scene, hand_in):
+            _add_denoise_node(scene, image.scene.cycles, guides)
+            bpy.ops.render.render(scene=scene.name)
+            pixels = self._rendered_pixels(scene)
+        bpy.data.scenes.remove(scene)
+        file = _merging.denoised_file(image.folder, image.scene, layer)
+        file.unlink(missing_ok=True)
+        file.write_bytes(pixels)
+
+    def _rendered_pixels(self, scene: Any) -> array[float]:
+        """Return what a scene has just rendered; Blender tells it only through a file."""
+        path = Path(bpy.app.tempdir, "denoised.exr")
+        save_as_exr(scene, path, has_layers=False)
+        picture = bpy.data.images.load(str(path))
+        picture.colorspace_settings.is_data, picture.alpha_mode = True, "CHANNEL_PACKED"
+        pixels = array("f", bytes(4 * len(picture.pixels)))
+        picture.pixels.foreach_get(pixels)
+        bpy.data.images.remove(picture)
+        path.unlink()
+        return pixels
+
+    @contextmanager
+    def _engine(self, scene: Any, hand_in: Callable[[Any, str], None]) -> Iterator[None]:
+        """Render a scene with an engine that calls `hand_in` for each view layer."""
+
+        class Ranges(bpy.types.RenderEngine):  # type: ignore[misc]
+            bl_idname = bl_label = "FLAMENCO_P2P_RANGES"
+            bl_use_postprocess = True
+
+            def update_render_passes(self, scene: Any = None, renderlayer: Any = None) -> None:
+                _merging.register_passes(self, scene, renderlayer)
+
+            def render(self, depsgraph: Any) -> None:
+                try:
+                    hand_in(self, depsgraph.view_layer.name)
+                except Exception as error:  # else Blender would save a black picture
+                    self.report({"ERROR"}, f"The ranges cannot be merged: {error}")
+
+        bpy.utils.register_class(Ranges)
+        try:
+            with Changes() as changes:
+                changes.set(scene.render, engine=Ranges.bl_idname)
+                yield
+        finally:
+            bpy.utils.unregister_class(Ranges)
+
+
+def _add_denoise_node(scene: Any, cycles: Any, guides: Sequence[str]) -> None:
+    """Give a new scene a compositor that denoises with the settings of Cycles."""
+    if hasattr(scene, "compositing_node_group"):  # since 5.0
+        tree = scene.compositing_node_group = bpy.data.node_groups.new("", "CompositorNodeTree")
+        tree.interface.new_socket("Image", in_out="OUTPUT", socket_type="NodeSocketColor")
+        result = tree.nodes.new("NodeGroupOutput")
+    else:
+        scene.use_nodes = True
+        tree = scene.node_tree
+        tree.nodes.clear()
+        result = tree.nodes.new("CompositorNodeComposite")
+    layers, node = map(tree.nodes.new, ("CompositorNodeRLayers", "CompositorNodeDenoise"))
+    layers.scene = scene
+    for name in ("prefilter", "quality"):
+        value = getattr(cycles, f"denoising_{name}", None)
+        if name.title() in node.inputs:
+            node.inputs[name.title()].default_value = str(value).title()
+        elif hasattr(node, name):
+            setattr(node, name, value)
+    tree.links.new(layers.outputs["Image"], node.inputs["Image"])
+    for guide in guides:
+        tree.links.new(layers.outputs[f"Denoising {guide}"], node.inputs[guide])
+    tree.links.new(node.outputs[0], result.inputs[0])
+
+
+# --- Runs inside Blender: render a range of an image, so that it merges into what Cycles would
+# make.
+# Ranges of samples are added up. Where that would differ from the whole, ranges are rows.
 
 MARGIN = 8
 """Rows on both sides of a range, where Cycles samples a pixel by what its neighbours show."""
@@ -26,8 +193,6 @@ _AVERAGED = (
     *("DiffCol", "GlossCol", "TransCol", "Diffuse Color", "Glossy Color", "Transmission Color"),
     *("Denoising Normal", "Denoising Albedo", "Denoising Depth"),
 )
-
-Script = Callable[[str], Any]
 
 
 class Changes:
@@ -101,7 +266,7 @@ def denoised_layers(scene: Any) -> list[Any]:
     return [layer for layer in layers if layer.use and layer.cycles.use_denoising]
 
 
-def why_in_one_piece(scene: Any, script: Script) -> str:
+def why_in_one_piece(scene: Any) -> str:
     """Return what a scene uses for which ranges would give another picture; "" if nothing."""
     render = scene.render
     if render.engine != "CYCLES":
@@ -117,8 +282,7 @@ def why_in_one_piece(scene: Any, script: Script) -> str:
         ),
         "a denoised shadow catcher": is_denoised and _has_shadow_catcher(),
     }
-    unsafe: str = script("shareable_settings").unsafe_setting(scene)
-    return next((reason for reason, applies in reasons.items() if applies), unsafe)
+    return next((reason for reason, applies in reasons.items() if applies), unsafe_setting(scene))
 
 
 def _used_objects() -> list[Any]:
@@ -140,10 +304,10 @@ def _looks_at_neighbours(scene: Any) -> bool:
     return bool(scene.cycles.use_adaptive_sampling or (has_volume and bpy.app.version >= (5, 0)))
 
 
-def _samples_add_up(scene: Any, merging: Any) -> bool:
+def _samples_add_up(scene: Any) -> bool:
     cycles = scene.cycles
     layers = [layer for layer in scene.view_layers if layer.use]
-    simple = {*_AVERAGED, *merging.OF_FIRST_SAMPLE}
+    simple = {*_AVERAGED, *_merging.OF_FIRST_SAMPLE}
     pattern_varies = not hasattr(cycles, "use_sample_subset") and (
         cycles.samples > _MOST_REPEATABLE_SAMPLES
         or bpy.app.version >= (4, 2)
@@ -160,7 +324,7 @@ def _samples_add_up(scene: Any, merging: Any) -> bool:
         or any(
             name not in simple and not name.startswith("Combined_") and name not in layer.aovs
             for layer in layers
-            for name, _, _ in merging.cycles_passes(scene, layer)
+            for name, _, _ in _merging.cycles_passes(scene, layer)
         )
     )
 
@@ -177,9 +341,8 @@ class ImageRanges:
     `whole`: the range of all samples or rows. `width`, `height`: of the scene's render region.
     """
 
-    def __init__(self, scene: Any, folder: Path, script: Script) -> None:
+    def __init__(self, scene: Any, folder: Path) -> None:
         self.scene, self.folder = scene, folder
-        self._script, self._merging = script, script("range_merging")
         self._lasting = Changes()
         render = scene.render
         width = render.resolution_x * render.resolution_percentage // 100
@@ -194,12 +357,12 @@ class ImageRanges:
         self._bottom = _pixels(bottom, height)
         self.width = _pixels(right, width) - _pixels(left, width)
         self.height = _pixels(top, height) - self._bottom
-        if _samples_add_up(scene, self._merging):
-            kind, total, margin = self._merging.SAMPLES, scene.cycles.samples, 0
+        if _samples_add_up(scene):
+            kind, total, margin = _merging.SAMPLES, scene.cycles.samples, 0
         else:
-            kind, total = self._merging.ROWS, self.height
+            kind, total = _merging.ROWS, self.height
             margin = MARGIN if _looks_at_neighbours(scene) else 0
-        self.whole = self._merging.Range(kind, 0, total, total, margin)
+        self.whole = _merging.Range(kind, 0, total, total, margin)
 
     def keeps_settings(self) -> bool:
         """Return whether the settings of ranges stay, when Blender goes to the frame."""
@@ -217,7 +380,7 @@ class ImageRanges:
         total = self.whole.total
         one = self.whole._replace(first=total * first // slices, end=total * end // slices)
         if first == end:
-            one = self._merging.Range(self._merging.SKETCH, 0, 1, 1)
+            one = _merging.Range(_merging.SKETCH, 0, 1, 1)
         if one.first == one.end:
             return
         began_s = time.perf_counter()
@@ -225,7 +388,7 @@ class ImageRanges:
         picture = Path(bpy.app.tempdir, one.file_name).with_suffix(".jpg")
         with Changes() as changes:
             _keep_format(changes, self.scene.render.image_settings)
-            self._script("frame_previews").save_picture(self.scene, picture)
+            _save_picture(self.scene, picture)
         shown = {"kind": one.kind, "first": one.first, "end": one.end, "total": one.total}
         shown |= {"margin": one.margin, "image": self.folder.name}
         sys.stdout.write(f"Rendered {one.file_name}\n Time: {time.perf_counter() - began_s:.2f}\n")
@@ -240,19 +403,19 @@ class ImageRanges:
         with Changes() as changes:
             self._choose(changes, one)
             bpy.ops.render.render()
-        bits = 16 if one.kind == self._merging.SKETCH else 32
+        bits = 16 if one.kind == _merging.SKETCH else 32
         save_as_exr(self.scene, self.folder / one.file_name, has_layers=True, bits=bits)
 
     def _choose(self, changes: Changes, one: Any) -> None:
         """Set Blender up for a range, without all that is done to the whole image."""
         scene, cycles = self.scene, self.scene.cycles
-        is_sketch = one.kind == self._merging.SKETCH
+        is_sketch = one.kind == _merging.SKETCH
         for layer in () if is_sketch else denoised_layers(scene):
             changes.set(layer.cycles, denoising_store_passes=True)
         changes.set(cycles, use_denoising=False)
         changes.set(scene.render, use_compositing=False, use_sequencer=False, use_stamp=False)
         left, right, bottom, top = self._border
-        if one.kind == self._merging.ROWS:
+        if one.kind == _merging.ROWS:
             # A quarter of a pixel further, both ways of rounding give the same row.
             bottom, top = (
                 (self._bottom + row + 0.25) / self._full_height
@@ -269,3 +432,131 @@ class ImageRanges:
             scene.render, use_border=True, use_crop_to_border=True,
             border_min_x=left, border_max_x=right, border_min_y=bottom, border_max_y=top,
         )  # fmt: skip
+
+
+# --- Runs inside Blender: the settings with which ranges are known to merge into Blender's own
+# image.
+# Any other setting, such as one that a newer Blender adds, must be off, or at its default if it is
+# no switch. To judge one, compare a scene that uses it in `tests/projects/images_in_ranges.py`.
+
+SAFE = {
+    "render": """
+        anisotropic_filter bake_bias bake_margin bake_margin_type bake_samples bake_type
+        bake_user_scale border_max_x border_max_y border_min_x border_min_y
+        compositor_denoise_device compositor_denoise_final_quality
+        compositor_denoise_preview_quality compositor_device compositor_precision dither_intensity
+        engine filepath film_transparent filter_size fps fps_base frame_map_new frame_map_old
+        hair_subdiv hair_type line_thickness line_thickness_mode metadata_input motion_blur_position
+        motion_blur_shutter pixel_aspect_x pixel_aspect_y ppm_base ppm_factor preview_pixel_size
+        resolution_percentage resolution_x resolution_y save_output sequencer_gl_preview
+        simplify_child_particles simplify_child_particles_render simplify_gpencil
+        simplify_gpencil_antialiasing simplify_gpencil_modifier simplify_gpencil_onplay
+        simplify_gpencil_shader_fx simplify_gpencil_tint simplify_gpencil_view_fill
+        simplify_subdivision simplify_subdivision_render simplify_volumes stamp_background
+        stamp_font_size stamp_foreground stamp_note_text threads threads_mode
+        use_auto_generate_texture_cache use_bake_clear use_bake_lores_mesh use_bake_multires
+        use_bake_selected_to_active use_bake_user_scale use_border use_compositing
+        use_compositor_frames_cache use_crop_to_border use_file_extension use_high_quality_normals
+        use_lock_interface use_motion_blur use_overwrite use_persistent_data use_placeholder
+        use_render_cache use_sequencer use_sequencer_override_scene_strip use_simplify
+        use_simplify_normals use_single_layer use_stamp use_stamp_camera use_stamp_date
+        use_stamp_filename use_stamp_frame use_stamp_frame_range use_stamp_hostname use_stamp_labels
+        use_stamp_lens use_stamp_marker use_stamp_memory use_stamp_note use_stamp_render_time
+        use_stamp_scene use_stamp_sequencer_strip use_stamp_time use_texture_cache views_format
+    """,
+    "cycles": """
+        adaptive_min_samples adaptive_threshold ao_bounces ao_bounces_render
+        auto_scrambling_distance bake_type blur_glossy camera_cull_margin caustics_reflective
+        caustics_refractive debug_bvh_layout debug_bvh_time_steps debug_bvh_type
+        debug_texture_cache_preserve_unused debug_use_compact_bvh debug_use_cpu_avx
+        debug_use_cpu_avx2 debug_use_cpu_sse2 debug_use_cpu_sse3 debug_use_cpu_sse41
+        debug_use_cpu_sse42 debug_use_cuda_adaptive_compile debug_use_hair_bvh
+        debug_use_hip_adaptive_compile debug_use_metal_adaptive_compile debug_use_optix_debug
+        debug_use_spatial_splits debug_use_texture_cache_eviction denoiser denoising_input_passes
+        denoising_prefilter denoising_quality denoising_use_gpu device dicing_camera dicing_rate
+        diffuse_bounces direct_light_sampling_type distance_cull_margin fast_gi_method feature_set
+        film_exposure film_transparent_glass film_transparent_roughness filter_width glossy_bounces
+        guiding_directional_sampling_type guiding_distribution_type guiding_roughness_threshold
+        guiding_training_samples light_sampling_threshold max_bounces max_subdivisions
+        min_light_bounces min_transparent_bounces motion_blur_position name offscreen_dicing_scale
+        pixel_filter_type preview_adaptive_min_samples preview_adaptive_threshold preview_denoiser
+        preview_denoising_input_passes preview_denoising_prefilter preview_denoising_quality
+        preview_denoising_start_sample preview_denoising_upscale_quality preview_denoising_use_gpu
+        preview_dicing_rate preview_pause preview_samples preview_scrambling_distance
+        rolling_shutter_duration rolling_shutter_type sample_clamp_direct sample_clamp_indirect
+        sample_offset sample_subset_length samples sampling_pattern scrambling_distance seed
+        shading_system surface_guiding_probability texture_limit texture_limit_render
+        texture_resolution texture_resolution_render tile_size transmission_bounces
+        transparent_max_bounces use_adaptive_sampling use_animated_seed use_auto_tile
+        use_camera_cull use_denoising use_deterministic_guiding use_distance_cull use_fast_gi
+        use_guiding_direct_light use_guiding_mis_weights use_layer_samples use_light_tree
+        use_preview_adaptive_sampling use_preview_denoising use_surface_guiding use_volume_guiding
+        volume_biased volume_bounces volume_guiding_probability volume_max_steps
+        volume_preview_step_rate volume_step_rate
+    """,
+    "cycles_curves": """
+        name shape subdivisions
+    """,
+    "view_layer": """
+        active_aov_index active_layer_collection active_lightgroup_index material_override name
+        pass_alpha_threshold pass_cryptomatte_depth samples use use_ao use_freestyle
+        use_grease_pencil use_motion_blur use_pass_ambient_occlusion use_pass_combined
+        use_pass_cryptomatte_accurate use_pass_cryptomatte_asset use_pass_cryptomatte_material
+        use_pass_cryptomatte_object use_pass_diffuse_color use_pass_diffuse_direct
+        use_pass_diffuse_indirect use_pass_emit use_pass_environment use_pass_glossy_color
+        use_pass_glossy_direct use_pass_glossy_indirect use_pass_grease_pencil
+        use_pass_material_index use_pass_mist use_pass_normal use_pass_object_index
+        use_pass_position use_pass_shadow use_pass_subsurface_color use_pass_subsurface_direct
+        use_pass_subsurface_indirect use_pass_transmission_color use_pass_transmission_direct
+        use_pass_transmission_indirect use_pass_uv use_pass_vector use_pass_z use_sky use_solid
+        use_strand use_volumes world_override
+    """,
+    "view_layer.cycles": """
+        denoising_pass_follow_reflections denoising_pass_use_albedo_roughness_weighting
+        denoising_store_passes name use_denoising use_pass_shadow_catcher use_pass_volume_direct
+        use_pass_volume_indirect use_pass_volume_majorant use_pass_volume_scatter
+        use_pass_volume_transmit
+    """,
+}
+"""By their owner, the settings with which ranges are known to merge into Blender's own image.
+
+Any other, such as one that a newer Blender adds, must be off, or at its default if it is no switch.
+To judge one, compare a scene that uses it in `tests/projects/images_in_ranges.py`. Some are only
+safe in the combinations that `why_in_one_piece` and `_samples_add_up` allow.
+"""
+
+UNSAFE = {
+    "render.use_multiview": "stereoscopy",
+    "render.use_freestyle": "Freestyle",
+    "cycles.time_limit": "a time limit",
+    "cycles.use_sample_subset": "a subset of samples",
+    "cycles.use_guiding": "path guiding",
+    "cycles.use_pixel_jitter": "pixel jitter",
+    "view_layer.cycles.pass_debug_sample_count": "the pass Sample Count",
+    "view_layer.cycles.pass_render_time": "the pass Render Time",
+    "view_layer.cycles.denoising_store_motion_passes": "motion passes for denoising",
+}
+
+
+def unlisted_settings(scene: Any) -> Iterator[tuple[str, Any, Any]]:
+    """Yield the path, the owner and the description of each setting that is not in `SAFE`."""
+    owners = [(name, getattr(scene, name)) for name in ("render", "cycles", "cycles_curves")]
+    for layer in scene.view_layers:
+        owners += [("view_layer", layer), ("view_layer.cycles", layer.cycles)] if layer.use else []
+    for name, owner in owners:
+        safe = set(SAFE[name].split())
+        for one in owner.bl_rna.properties:
+            is_of_addon = one.is_runtime and "cycles" not in name  # Cycles does not read these
+            if not (one.identifier in safe or one.is_readonly or is_of_addon):
+                yield f"{name}.{one.identifier}", owner, one
+
+
+def unsafe_setting(scene: Any) -> str:
+    """Return words for a setting in use that is not known to be safe; "" if there is none."""
+    for path, owner, one in unlisted_settings(scene):
+        value, default = getattr(owner, one.identifier), getattr(one, "default", None)
+        if getattr(one, "is_array", False):
+            value, default = value[:], one.default_array[:]
+        if value if isinstance(value, bool) else value != default:
+            return UNSAFE.get(path, f"the setting {path}, which is not known to be safe for ranges")
+    return ""

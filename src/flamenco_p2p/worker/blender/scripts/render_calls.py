@@ -1,17 +1,22 @@
 """Runs inside Blender: render a part of the animation, unnoticed by drivers and scripts."""
 
+# A scene's paths may be anything, and `Path` refuses some.
+# ruff: noqa: PTH110, PTH122
+
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+import json
+import os
+import re
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
+from pathlib import Path
 from typing import Any
 
 import bpy
-
-
-def render_frame(scene: Any, frame: int) -> None:
-    """Render one frame as `--render-frame` does."""
-    render_frames(scene, frame, frame)
 
 
 def render_moment(scene: Any, frame: int, _last: int, *, subframe: float) -> None:
@@ -46,6 +51,17 @@ def render_frames(scene: Any, first: int, last: int) -> None:
     finally:
         bpy.app.handlers.render_init.remove(restore)
         restore()
+
+
+@contextmanager
+def _handling(handlers: list[Any], function: Any, *, first: bool = False) -> Iterator[None]:
+    """Add one of Blender's handlers for the duration of this context."""
+    handlers.insert(0 if first else len(handlers), function)
+    try:
+        yield
+    finally:
+        if function in handlers:  # a script of the file may have removed it
+            handlers.remove(function)
 
 
 @contextmanager
@@ -93,3 +109,345 @@ def _as_in_an_animation() -> Iterator[None]:
             functions.remove(ignore_changes)
         for functions, before in changes:
             functions.extend(before)
+
+
+# --- Runs inside Blender: render neighbouring frames in one call, and tell those of a batch apart.
+# With each call, Blender also evaluates the scene for its viewport. That can take longer than a
+# short frame.
+
+
+class Batch:
+    """Frames that are tasks of their own. After each one, a line names its files.
+
+    The batch ends early after a frame that was not saved, and when its time is over. Inside `with`,
+    Blender's messages are passed on frame by frame: each line would wake the node. A crash loses
+    the last ones, but that frame is then rendered on its own.
+    """
+
+    def __init__(self, request: dict[str, Any], flush_output: Callable[[], None]) -> None:
+        self._folder = request["outputs"]
+        self._request, self._began_s = request, time.perf_counter()  # its limit may change
+        self._used_s = 0.0
+        self._flush_output = flush_output
+        self._known: set[str] = set()
+        self._is_pending = False  # a saved frame waits for its preview
+        self.goes_on = True
+
+    def __enter__(self) -> None:
+        self._flush_output()
+        self._messages = tempfile.TemporaryFile(buffering=0)
+        self._output = os.fdopen(os.dup(1), "wb")
+        for descriptor in (1, 2):
+            os.dup2(self._messages.fileno(), descriptor)
+
+    def __exit__(self, *_: object) -> None:
+        self._pass_on("")
+        with self._output, self._messages:
+            for descriptor in (1, 2):  # the node reads both from one pipe
+                os.dup2(self._output.fileno(), descriptor)
+
+    def _pass_on(self, last: str) -> None:
+        """Print the collected messages, without the dozens about a frame's progress."""
+        self._flush_output()
+        with open(self._messages.fileno(), "rb", closefd=False) as lines:
+            lines.seek(0)
+            self._output.writelines(
+                line.rstrip(b"\r\n") + b"\n" for line in lines if not line.startswith(b"Fra:")
+            )
+        self._messages.truncate(self._messages.seek(0))
+        self._output.write(last.encode())
+        self._output.flush()
+
+    def end_frame(self, *, is_last: bool) -> None:
+        """Note that a frame is saved. `is_last`: of this call to Blender."""
+        before_s, self._used_s = self._used_s, time.perf_counter() - self._began_s
+        frame_s = self._used_s - before_s  # the next one probably takes as long
+        self.goes_on = self._used_s + frame_s < self._request["batch_limit_s"]
+        self._is_pending = is_last or not self.goes_on
+        if not self._is_pending:
+            self._name_files()
+
+    def end_run(self, *, is_whole: bool) -> None:
+        """Note that a call to Blender has ended. `is_whole`: it has saved all of its frames."""
+        self.goes_on &= is_whole
+        if self._is_pending:
+            self._is_pending = False
+            self._name_files()
+
+    def _name_files(self) -> None:
+        start, found = len(self._folder) + 1, os.walk(self._folder)
+        files = {f"{folder}/{name}"[start:] for folder, _, names in found for name in names}
+        new = sorted(path.replace(os.sep, "/") for path in files - self._known)
+        self._known = files
+        self._pass_on(f"This frame of the batch is finished: {json.dumps(new)}\n")
+
+
+def first_run(scene: Any, frames: list[int]) -> list[int]:
+    """Return the first frames, as far as they follow each other in the scene's animation."""
+    if scene.render.is_movie_format:  # each call writes one file
+        return frames[:1]
+    gaps = (at for at, frame in enumerate(frames) if frame != frames[0] + at * scene.frame_step)
+    return frames[: next(gaps, len(frames))]
+
+
+def render_run(
+    scene: Any, run: list[int], render: Callable[[Any, int, int], None], batch: Batch | None
+) -> int:
+    """Render frames of `first_run`; return how many of them were saved before any trouble."""
+    saved = 0
+
+    def count(*_: Any) -> None:
+        nonlocal saved
+        saved += 1
+        if batch is not None:
+            batch.end_frame(is_last=saved == len(run))
+            if not batch.goes_on:
+                scene.frame_current = run[-1]  # Blender counts on from here, so the call ends
+
+    # After an error, Blender has printed the reason, and goes on.
+    with _handling(bpy.app.handlers.render_write, count), suppress(RuntimeError):
+        render(scene, run[0], run[-1])
+    return saved
+
+
+# --- Runs inside Blender: grow particle hair in the pose in which `blender -a` grows it.
+# Hair that nobody has combed grows when its mesh is first evaluated, and then only follows it.
+# EEVEE, Workbench and Persistent Data evaluate a scene once for a whole animation, so in its first
+# frame.
+
+
+def hair_depends_on_first_frame(scene: Any) -> bool:
+    """Return whether hair would grow differently in another frame."""
+    growing = [obj for obj in bpy.data.objects if _grows_hair(obj) and _may_move(obj)]
+    layers = [layer for layer in scene.view_layers if layer.use]
+    # Blender forgets an object while it renders a layer without it.
+    return any(len(layers) == 1 or all(_is_in(obj, one) for one in layers) for obj in growing)
+
+
+def _grows_hair(obj: Any) -> bool:
+    systems = obj.particle_systems
+    return any(one.settings.type == "HAIR" and not one.is_edited for one in systems)
+
+
+def _may_move(obj: Any) -> bool:
+    has_modifiers = any(one.type != "PARTICLE_SYSTEM" for one in obj.modifiers)
+    is_placed_by_others = obj.parent or obj.constraints or obj.rigid_body
+    shapes = getattr(obj.data, "shape_keys", None)
+    return bool(has_modifiers or is_placed_by_others or shapes or obj.animation_data)
+
+
+def _is_in(obj: Any, layer: Any) -> bool:
+    return any(one == obj for one in layer.objects)
+
+
+@contextmanager
+def hair_grown_in_first_frame(scene: Any) -> Iterator[None]:
+    """Let the next picture evaluate the scene's first frame before its own, unseen by scripts."""
+    handlers, wanted, is_done = bpy.app.handlers, None, False
+
+    def go_to_first(changed: Any, *_: Any) -> None:
+        nonlocal wanted, is_done
+        if not is_done and changed == scene and scene.frame_current > first:
+            wanted = _change_frame(scene, first)
+        is_done |= changed == scene
+
+    def go_back(_: Any, depsgraph: Any) -> None:
+        nonlocal wanted
+        if wanted is not None:
+            _change_frame(scene, wanted)
+            wanted = None
+            depsgraph.update()
+
+    first = scene.frame_start
+    with (
+        _handling(handlers.frame_change_pre, go_to_first),
+        _handling(handlers.frame_change_post, go_back, first=True),
+    ):
+        yield
+
+
+def _change_frame(scene: Any, frame: int) -> int:
+    """Set the present frame, and return the one before.
+
+    An assignment would mark the scene, and its animation would then overrule what scripts set.
+    """
+    before, scenes = scene.frame_current, bpy.data.scenes
+    scenes.foreach_set("frame_current", [frame if s == scene else s.frame_current for s in scenes])
+    return int(before)
+
+
+# --- Runs inside Blender: say how long Cycles prepares a frame before its first sample.
+
+
+@contextmanager
+def timing_preparation(scene: Any, *, is_wanted: bool) -> Iterator[None]:
+    """Time the frames that are rendered in this context, if Persistent Data could shorten that.
+
+    Older Blenders give no text to handlers, but print the time of the first sample themselves.
+    """
+    if not is_wanted or scene.render.engine != "CYCLES" or scene.render.use_persistent_data:
+        yield
+        return
+    began_s: list[float] = []
+
+    def begin(*_: Any) -> None:
+        began_s[:] = [time.perf_counter()]
+
+    def look(text: str | None, *_: Any) -> None:
+        if began_s and isinstance(text, str) and "Sample " in text:
+            _say(f"Preparing: Time:{time.perf_counter() - began_s.pop():.3f} | Sample 0")
+
+    _say("Preparing: each frame anew")
+    handlers = bpy.app.handlers
+    with _handling(handlers.render_pre, begin), _handling(handlers.render_stats, look):
+        yield
+
+
+# --- Runs inside Blender: save a JPEG of a frame whose own format other programs cannot show.
+# Blender applies the scene's view transform, so the preview looks as the artist has seen the scene.
+
+_PREVIEW_FORMATS = ("OPEN_EXR", "OPEN_EXR_MULTILAYER", "HDR", "DPX", "CINEON")
+_PREVIEW_QUALITY = 90
+_PREVIEW_SHARE = 0.05
+"""Of Blender's time; without a limit, quick frames would wait long for their previews."""
+
+_PREVIEW_CREDIT_S = 3.0  # for the first ones, which take longer
+_PREVIEW_SETTINGS = (
+    *("media_type", "file_format", "color_mode", "color_depth", "quality"),
+    "views_format",  # a JPEG has one view
+)
+
+
+_began_s, _previews_s = time.perf_counter(), 0.0
+
+
+def wants_preview(scene: Any) -> bool:
+    """Return whether the next frame needs a preview, and there is time for it."""
+    budget_s = _PREVIEW_CREDIT_S + _PREVIEW_SHARE * (time.perf_counter() - _began_s)
+    return scene.render.image_settings.file_format in _PREVIEW_FORMATS and _previews_s <= budget_s
+
+
+def save_preview(scene: Any, frame: int) -> None:
+    """Save a preview of the frame that was just rendered, if it needs one, and print its path."""
+    global _previews_s
+    if not wants_preview(scene):
+        return
+    began_s = time.perf_counter()
+    name = Path(scene.render.frame_path(frame=frame)).with_suffix(".jpg").name
+    path = Path(bpy.app.tempdir, name)
+    try:
+        save_picture(scene, path)
+    except (AttributeError, RuntimeError, TypeError) as error:  # the frame itself is saved
+        _say(f"There is no preview: {error}")
+    else:
+        _say(f"Preview: {path}")
+    _previews_s += time.perf_counter() - began_s
+
+
+def save_picture(scene: Any, path: Path) -> None:
+    """Save what was just rendered as a JPEG."""
+    settings = scene.render.image_settings
+    before = [
+        (name, getattr(settings, name)) for name in _PREVIEW_SETTINGS if hasattr(settings, name)
+    ]
+    try:
+        if hasattr(settings, "media_type"):  # since 5.0
+            settings.media_type = "IMAGE"
+        settings.file_format, settings.quality = "JPEG", _PREVIEW_QUALITY
+        settings.views_format = "INDIVIDUAL"  # with MULTIVIEW, Blender gets stuck after some frames
+        try:
+            bpy.data.images["Render Result"].save_render(os.fspath(path), scene=scene)
+        except RuntimeError:  # it looks for a file with the name of the frame
+            _keep_first_view(scene, path)
+            if not path.exists():
+                raise
+    finally:
+        for name, value in before:
+            with suppress(TypeError):
+                setattr(settings, name, value)
+
+
+def _keep_first_view(scene: Any, path: Path) -> None:
+    """Give the picture of the first eye the name of the frame."""
+    suffixes = [view.file_suffix for view in scene.render.views if view.use]
+    pictures = [path.with_name(f"{path.stem}{suffix}{path.suffix}") for suffix in suffixes]
+    for picture in pictures:
+        if picture.exists() and not path.exists():
+            picture.replace(path)
+        elif picture != path:
+            picture.unlink(missing_ok=True)
+
+
+# --- Runs inside Blender: say which picture of a sequence a frame lacks. Blender does not.
+
+
+_NUMBER = re.compile(r"\d+(?=[^\d/\\]*$)")
+
+
+@contextmanager
+def reporting_sequence_gaps(scene: Any) -> Iterator[None]:
+    """Print the missing pictures of the frames that are rendered in this context."""
+
+    def look(*_: Any) -> None:
+        frame = scene.frame_current
+        paths = {_picture(node, frame) for node in _sequence_nodes(scene)}
+        for strip in _image_strips(scene):
+            if strip.frame_final_start <= frame < strip.frame_final_end and (
+                element := strip.strip_elem_from_frame(frame)
+            ):
+                folder = bpy.path.abspath(strip.directory, library=scene.library)
+                paths.add(os.path.normpath(f"{folder}/{element.filename}"))
+        for path in paths:
+            if not os.path.exists(path):
+                _say(f"A sequence lacks the picture {path}")
+
+    has_sequences = any(_sequence_nodes(scene)) or _image_strips(scene)
+    with _handling(bpy.app.handlers.render_pre, look) if has_sequences else nullcontext():
+        yield
+
+
+def _image_strips(scene: Any) -> list[Any]:
+    """Return the strips outside of meta strips that show sequences."""
+    editor: Any = scene.sequence_editor if scene.render.use_sequencer else None
+    muted = {at for at, one in enumerate(getattr(editor, "channels", ())) if one.mute}
+    strips = editor.strips if hasattr(editor, "strips") else getattr(editor, "sequences", ())
+    return [
+        one
+        for one in strips
+        if one.type == "IMAGE" and len(one.elements) > 1
+        if not (one.mute or one.channel in muted or one.use_multiview)
+    ]
+
+
+def _sequence_nodes(scene: Any) -> Iterator[Any]:
+    """Yield the nodes that show a sequence, except where keyframes or drivers may choose in it."""
+    if hasattr(scene, "compositing_node_group"):  # since Blender 5
+        first = scene.compositing_node_group
+    else:
+        first = scene.node_tree if scene.use_nodes else None
+    trees = [first] if first is not None and scene.render.use_compositing else []
+    for tree in trees:  # grows meanwhile
+        for node in tree.nodes:
+            if node.mute or not any(socket.is_linked for socket in node.outputs):
+                continue
+            if node.bl_idname == "CompositorNodeImage" and tree.animation_data is None:
+                if node.image is not None and node.image.source == "SEQUENCE":
+                    yield node
+            elif (group := getattr(node, "node_tree", None)) is not None and group not in trees:
+                trees.append(group)
+
+
+def _picture(node: Any, frame: int) -> str:
+    """Return the file that a node shows in a frame, or at the nearest end of its time."""
+    count = max(1, node.frame_duration)
+    position = frame - node.frame_start
+    position = position % count if node.use_cyclic else min(max(0, position), count - 1)
+    number = position + 1 + node.frame_offset
+    path: str = bpy.path.abspath(node.image.filepath, library=node.image.library)
+    stem, ending = os.path.splitext(path)
+    return os.path.normpath(_NUMBER.sub(lambda old: f"{number:0{len(old[0])}d}", stem) + ending)
+
+
+def _say(text: str) -> None:
+    sys.stdout.write(f"{text}\n")
+    sys.stdout.flush()

@@ -38,8 +38,7 @@ def list_devices(types: str, features: str) -> None:
 
 
 def _print_answer(answer: dict[str, Any]) -> None:
-    sys.stdout.write(f"{MARK}{json.dumps(answer)}\n")
-    sys.stdout.flush()
+    _say(f"{MARK}{json.dumps(answer)}")
 
 
 def _missing_features(features: list[str]) -> list[str]:
@@ -118,23 +117,20 @@ def use_best_device(types: str, names: str, processor_allowed: str, number: str 
         nonlocal chosen
         with_osl = [one for one in _rendered_scenes(scene) if _uses_osl(one)]
         if with_osl and not bpy.app.build_options.cycles_osl:
-            sys.stdout.write("This Blender was built without OSL\n")
-            sys.stdout.flush()
+            _say("This Blender was built without OSL")
         if chosen or not any(map(_wants_card, _rendered_scenes(scene))):
             return
         needs_osl = any(map(_wants_card, with_osl))
         for kind in filter(_runs_osl if needs_osl else None, types.split(",")):
             if used := _enable_cards(kind, names.splitlines(), number):
                 chosen = True
-                sys.stdout.write(f"Cycles renders with {kind}: {', '.join(used)}\n")
-                sys.stdout.flush()
+                _say(f"Cycles renders with {kind}: {', '.join(used)}")
                 return
         if not processor_allowed:
             _end_without_card("OSL" if needs_osl else "Cycles")
         if (preferences := _cycles_preferences()) is not None:
             preferences.compute_device_type = "NONE"  # they may name a card that is too small
-        sys.stdout.write("No graphics card for Cycles: the processor renders, as the job allows\n")
-        sys.stdout.flush()
+        _say("No graphics card for Cycles: the processor renders, as the job allows")
 
     handlers = bpy.app.handlers.render_init
     for one in list(handlers):
@@ -147,10 +143,7 @@ def use_best_device(types: str, names: str, processor_allowed: str, number: str 
 
 def _end_without_card(purpose: str) -> NoReturn:
     """End Blender at once: an exception would not keep it from rendering with the processor."""
-    sys.stdout.write(
-        f"Error: No graphics card for {purpose}, but the scene is set to GPU Compute\n"
-    )
-    sys.stdout.flush()
+    _say(f"Error: No graphics card for {purpose}, but the scene is set to GPU Compute")
     os._exit(1)
 
 
@@ -217,3 +210,8 @@ def count_cards(scene: Any) -> int:
         return 0
     kind = preferences.compute_device_type
     return sum(one.use and one.type == kind for one in preferences.devices)
+
+
+def _say(line: str) -> None:
+    sys.stdout.write(f"{line}\n")
+    sys.stdout.flush()

@@ -2,25 +2,24 @@
 
 Scripts may set the paths of frames and nodes at any time, so these are read after each group of
 handlers. Files that scripts write into the copy of the project are copied. What cannot be as in
-Blender alone is printed, for `blender_issues`. jobtypes/README.md describes the `outputRules`.
+Blender alone is printed, for `output_parser`. jobtypes/README.md describes the `outputRules`.
 
 In `frame_change_post`, the scene is only changed if a script has just changed it. Blender evaluates
 it again then, and objects that scripts have moved lose their animated visibility.
 """
-
-# Paths are texts, as they may begin with // or end with a slash.
-# ruff: noqa: PTH100, PTH119, PTH120
 
 from __future__ import annotations
 
 import os
 import posixpath
 import re
+import runpy
 import shutil
 import sys
 import types
-from collections.abc import Callable
-from functools import cache, partial
+from collections.abc import Callable, Container, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from typing import Any
@@ -28,27 +27,23 @@ from urllib.parse import parse_qsl
 
 import bpy
 
+# Paths are texts, as they may begin with // or end with a slash.
+# ruff: noqa: PTH100, PTH119, PTH120
+
+
 _AROUND_PICTURES = ("render_pre", "render_post", "render_write")
 _ENDS = ("render_complete", "render_cancel")
 _EVENTS = {"render_init", *_ENDS, *_AROUND_PICTURES, "frame_change_pre", "frame_change_post"}
 _OUTPUTS = "\0"  # in a remembered path: the output folder, which differs from task to task
 
 
-@cache
-def _script(name: str) -> Any:
-    script = types.ModuleType("script")
-    script.__file__ = str(Path(__file__).with_name(f"{name}.py"))
-    SourceFileLoader("script", script.__file__).exec_module(script)
-    return script
+_settings = types.ModuleType("script")  # unlike `runpy`, a loader keeps the compiled code
+SourceFileLoader("script", str(Path(__file__).with_name("scene_settings.py"))).exec_module(
+    _settings
+)
+_escape: Callable[[str], str] = _settings.escape_braces
 
 
-@cache
-def _script_files() -> Any:
-    return _script("scene_settings").script_files()
-
-
-_nodes = _script("file_output_nodes")
-_escape: Callable[[str], str] = _script("scene_settings").escape_braces
 _chosen_paths: dict[str, str] = {}  # by scene: the last output path that a script has set
 _named_paths: dict[str, str] = {}  # by scene: the output path in the file
 _seen_paths: dict[str, str] = {}  # by scene: as scripts have left it, even if it is not used
@@ -73,7 +68,7 @@ def forget_file() -> None:
     _named_paths.update((one.name, one.render.filepath) for one in bpy.data.scenes)
     _first_frames.clear()
     _saved_paths.clear()
-    _saved_paths.update(_nodes.paths_of_nodes(bpy.context.scene))
+    _saved_paths.update(paths_of_nodes(bpy.context.scene))
 
 
 class _Places:
@@ -101,7 +96,7 @@ class _Places:
         path = re.sub(r"^\{blend_dir\}/?", "//", _slashes(path))
         folder, name = posixpath.split(path)
         below = self._folder(folder)[len(root) :].rstrip("/")
-        return root + str(_nodes.valid_path(f"{below}/{name}"))
+        return root + str(valid_path(f"{below}/{name}"))
 
     def for_artist(self, place: str) -> str:
         """Return a path of which `for_blender` makes this place in the output folder."""
@@ -160,7 +155,7 @@ class _Renders:
         self._places = places
         # With the scene's own output, only `node_folders` were in the file when it was submitted.
         saved = node_folders if "root" in places.rules else _saved_paths
-        self._nodes = _nodes.Nodes(
+        self._nodes = Nodes(
             _escape(places.outputs), node_folders, places.rules.get("camera", ""), saved
         )
         self._files: Any = None  # only if there are scripts
@@ -182,9 +177,9 @@ class _Renders:
 
     def _surround_scripts(self) -> None:
         has_handlers = any(_is_of_artist(one) for event in _EVENTS for one in _handlers(event))
-        if self._files is not None or not (has_handlers or _script_files().of_opening):
+        if self._files is not None or not (has_handlers or _settings.script_files().of_opening):
             return
-        self._files = _script_files()
+        self._files = _settings.script_files()
         self._files.checkout = self._places.checkout
         _add("frame_change_pre", self._before_change, at=0)
         _add("frame_change_pre", self._after_change)  # before the scene is evaluated
@@ -212,7 +207,7 @@ class _Renders:
             if path and places.allows(path, self._own_path):
                 scene.render.filepath = places.for_blender(path.replace(_OUTPUTS, root))
             if self._files is None or not _saved_paths:
-                _saved_paths.update(_nodes.paths_of_nodes(scene))
+                _saved_paths.update(paths_of_nodes(scene))
             if self._files is not None:
                 self._files.begin()
         self._before(scene)
@@ -427,3 +422,148 @@ def _below(path: str, folder: str) -> str | None:
 def _say(line: str) -> None:
     sys.stdout.write(f"\n{line}\n")  # Blender's own line may be unfinished
     sys.stdout.flush()
+
+
+# --- Runs inside Blender: save the files of File Output nodes in the job's output folder.
+# `render_outputs` uses this, because only files in that folder are delivered. Unless the job names
+# a place for it, the artist's `//passes/` becomes the folder `passes` next to the frames; file
+# names stay. If the script cannot change a node, the node saves to its own folder, and the log
+# reports it.
+
+_names = (
+    runpy.run_path(str(Path(__file__).parents[3] / "rules/files/windows_names.py"))
+    if os.name == "nt"
+    else {}
+)
+valid_path = _names.get("template_with_stand_ins", str)
+
+
+class Nodes:
+    """Redirects the File Output nodes of all scenes into the job's output folder.
+
+    Unless the job names a place for it, the artist's `//passes/` becomes the folder `passes` next
+    to the frames; file names stay. A node that cannot be changed keeps its folder, with a warning.
+
+    `root`: the folder for all results; "": nodes keep their folders. `places`: folders below it, by
+    the paths that nodes have. `subfolder`: is added to each folder. `saved`: the paths that are in
+    the file; scripts have set the others.
+    """
+
+    def __init__(
+        self, root: str, places: Mapping[str, str], subfolder: str, saved: Container[str]
+    ) -> None:
+        self._root, self._places, self._subfolder, self._saved = root, places, subfolder, saved
+        self._changes: dict[tuple[Any, str], tuple[str, str]] = {}  # the artist's value, and ours
+        self._taken: dict[Any, set[str]] = {}
+
+    def redirect(self, scene: Any, frame_folder: str, place_of: Callable[[str], str]) -> None:
+        """Redirect the nodes whose paths are new. `place_of`: for the paths of scripts."""
+        for node in _file_output_nodes(scene) if self._root or self._subfolder else ():
+            try:
+                key = _path_property(node)
+                if getattr(node, key) != self._changes.get((node, key), (None, None))[1]:
+                    self._set(node, key, self._new_path(node, frame_folder, place_of))
+                for owner, key in _parts_of_names(node):
+                    if (valid := valid_path(text := _forward_slashes(getattr(owner, key)))) != text:
+                        self._set(owner, key, valid)
+            except (AttributeError, TypeError) as error:  # in a Blender that is newer than this
+                sys.stdout.write(
+                    f"The files of the node “{node.name}” are not delivered: {error}\n"
+                )
+
+    def keep_for_next_frame(self, scene: Any, path_of: Callable[[str], str]) -> None:
+        """Put new paths below the root in the artist's terms, so that they outlast the task."""
+        for node in _file_output_nodes(scene) if self._root else ():
+            key = _path_property(node)
+            path = getattr(node, key, "")
+            is_new = path != self._changes.get((node, key), (None, None))[1]
+            if is_new and self._is_in_root(path):
+                self._changes[node, key] = path_of(path), path
+
+    def restore(self, scene: Any) -> None:
+        """Give the nodes the artist's paths again. Scripts may have deleted some meanwhile."""
+        for node in _file_output_nodes(scene, also_muted=True) if self._changes else ():
+            with suppress(AttributeError):  # it is reported
+                for owner, key in ((node, _path_property(node)), *_parts_of_names(node)):
+                    own, ours = self._changes.get((owner, key), (None, None))
+                    if getattr(owner, key) == ours:
+                        setattr(owner, key, own)
+        self._changes.clear()
+        self._taken.clear()
+
+    def _is_in_root(self, path: str) -> bool:
+        return f"{_forward_slashes(path)}/".startswith(f"{_forward_slashes(self._root)}/")
+
+    def _set(self, owner: Any, key: str, value: str) -> None:
+        own = getattr(owner, key)
+        if self._root and own.startswith(self._root):  # a script has made it of ours
+            own = self._changes.get((owner, key), (own,))[0]
+        self._changes[owner, key] = own, value
+        setattr(owner, key, value)
+
+    def _new_path(self, node: Any, frame_folder: str, place_of: Callable[[str], str]) -> str:
+        own: str = getattr(node, _path_property(node))
+        if self._root and self._is_in_root(own):
+            return own
+        folder, name = own, ""
+        if not hasattr(node, "directory") and node.format.file_format == "OPEN_EXR_MULTILAYER":
+            name = _forward_slashes(own).rpartition("/")[2]
+            folder = own.removesuffix(name)
+        if place := self._root and self._places.get(own):
+            folder = self._root + valid_path("/" if place == "." else f"/{place}/")
+        elif self._root and own in self._saved:
+            folder = self._beside_frames(node, folder, name, frame_folder)
+        else:
+            folder = place_of(folder if folder.endswith(("/", "\\")) else f"{folder}/")
+        return f"{folder}{self._subfolder and self._subfolder + '/'}{valid_path(name)}"
+
+    def _beside_frames(self, node: Any, folder: str, name: str, frame_folder: str) -> str:
+        """Return a folder with the last name of the node's own, where no other node's files are."""
+        if node.format.file_format == "OPEN_EXR_MULTILAYER":
+            parts = [getattr(node, "file_name", name)]  # one file for all
+        elif hasattr(node, "directory"):
+            parts = [node.file_name + item.name for item in node.file_output_items]
+        else:
+            parts = [slot.path for slot in node.file_slots]
+        names = _forward_slashes(folder).split("/")
+        names = [one for one in names if one.strip(". ") and not one.endswith(":")]
+        target = preferred = f"{frame_folder}/{names[-1] if names else 'passes'}"
+        taken = {file for other, files in self._taken.items() if other != node for file in files}
+        number = 1
+        while taken & (files := {f"{target}/{part}".lower() for part in parts}):
+            number += 1
+            target = f"{preferred} {number}"
+        self._taken[node] = files
+        return f"{self._root}{valid_path(target[len(self._root) :])}/"
+
+
+def paths_of_nodes(scene: Any) -> set[str]:
+    """Return the paths that the nodes of all scenes have now."""
+    nodes = _file_output_nodes(scene, also_muted=True)
+    return {getattr(node, _path_property(node), "") for node in nodes}
+
+
+def _path_property(node: Any) -> str:
+    return "directory" if hasattr(node, "directory") else "base_path"  # since 5.0, and before
+
+
+def _file_output_nodes(first: Any, *, also_muted: bool = False) -> Iterator[Any]:
+    """Yield the nodes of all scenes, those of the first scene first, as they keep their folders."""
+    scenes = (getattr(scene, "node_tree", None) for scene in (first, *bpy.data.scenes))
+    own = getattr(first, "compositing_node_group", None)  # since 5.0
+    for tree in (own, *scenes, *bpy.data.node_groups):
+        for node in () if tree is None else tree.nodes:
+            if node.bl_idname == "CompositorNodeOutputFile" and (also_muted or not node.mute):
+                yield node
+
+
+def _parts_of_names(node: Any) -> list[tuple[Any, str]]:
+    """Return the properties of which a node makes the names of its files, with their owners."""
+    if hasattr(node, "directory"):
+        return [(node, "file_name")]  # Blender makes the names of items valid, on all systems
+    is_one_file = node.format.file_format == "OPEN_EXR_MULTILAYER"
+    return [] if is_one_file else [(slot, "path") for slot in node.file_slots]
+
+
+def _forward_slashes(path: str) -> str:
+    return re.sub(r"[/\\]+", "/", path)

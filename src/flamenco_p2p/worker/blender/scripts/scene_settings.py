@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import os
+import re
+import shutil
+import stat
 import sys
+import time
 import types
 from contextlib import suppress
-from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from typing import Any
 
@@ -26,13 +29,6 @@ _FORMATS = {
 }
 _MEDIA_TYPES = {"FFMPEG": "VIDEO", "OPEN_EXR_MULTILAYER": "MULTI_LAYER_IMAGE"}  # since 5.0
 _FIRST_WITH_TEMPLATES = (4, 5, 0)
-
-
-def script_files() -> Any:
-    """Return what watches the files of scripts."""
-    script = types.ModuleType("script")
-    SourceFileLoader("script", str(Path(__file__).with_name("script_files.py"))).exec_module(script)
-    return script.of_this_blender()
 
 
 def prepare_blender(checkout: str = "") -> None:
@@ -162,3 +158,195 @@ def escape_braces(path: str) -> str:
     if bpy.app.version < _FIRST_WITH_TEMPLATES:
         return path
     return path.replace("{", "{{").replace("}", "}}")
+
+
+# --- Runs inside Blender: find the files that scripts write while a file is opened and rendered.
+# Python tells of those that it opens, and images and operators of those that they save, wherever
+# they are. Others, such as those of other programs, are found by looking at the job's copied files.
+
+_CACHES = re.compile(r"__pycache__|blendcache_.*|fluid-\w{8}|BL_proxy")
+_SETTLED_S = 0.05
+_SHARED = "flamenco_p2p_script_files"
+_STARTS = ("subprocess.Popen", "os.system")
+
+
+def script_files() -> Any:
+    """Return the one `ScriptFiles`, although each of Blender's arguments loads this script anew."""
+    shared = vars(sys.modules.setdefault(_SHARED, types.ModuleType(_SHARED)))
+    if "files" not in shared:
+        shared["files"] = ScriptFiles()
+        shared["files"].watch_blender()
+    return shared["files"]
+
+
+class ScriptFiles:
+    """Watches while `is_on`. Python keeps each instance for good.
+
+    `extended`: files that were opened to add to them. `removed`: deleted or renamed ones.
+    `of_opening`: written while the .blend was opened. `programs`: the names of started ones.
+    """
+
+    def __init__(self) -> None:
+        self.is_on = False
+        self.extended: set[Path] = set()
+        self.removed: set[Path] = set()
+        self.checkout = ""
+        self._opened: set[Path] = set()
+        self._known: dict[Path, tuple[int, int]] = {}
+        self.of_opening: set[Path] = set()
+        self.programs: set[str] = set()
+        self._other_modules: set[str] = set()
+        sys.addaudithook(self._hear)
+
+    def before_opening(self, checkout: str) -> None:
+        """Watch the scripts that run while a .blend is opened."""
+        self._opened.clear()
+        self._other_modules = {*sys.modules}
+        self.checkout, self.is_on = checkout, True
+        sys.dont_write_bytecode = True  # after any new file, the node lays the copy out anew
+
+    def after_opening(self, blendfile: str) -> None:
+        """Mark the modules that came from the project, as they are like scripts in the file."""
+        self.is_on, self.of_opening = False, {*self._opened}
+        sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
+        project = self.checkout or Path(blendfile).parent
+        for name in sys.modules.keys() - self._other_modules:
+            variables = getattr(sys.modules[name], "__dict__", {})
+            path = _absolute(variables.get("__file__") or os.sep)
+            is_installed = "site-packages" in path.parts or path.is_relative_to(sys.base_prefix)
+            if path.suffix == ".py" and path.is_relative_to(project) and not is_installed:
+                variables["__of_project__"] = True
+
+    def watch_blender(self) -> None:
+        """Also hear of the files that images and operators save; Blender prints nothing."""
+
+        def attribute(image: Any, name: str) -> Any:  # Blender's methods cannot be replaced
+            found = bpy.types.bpy_struct.__getattribute__(image, name)
+            if not self.is_on or name not in ("save", "save_render"):
+                return found
+
+            def save(*values: Any, **named: Any) -> Any:
+                path = values[0] if values else named.get("filepath") or image.filepath_raw
+                with suppress(OSError, TypeError, ValueError):
+                    self._add(_absolute(bpy.path.abspath(path)))
+                return found(*values, **named)
+
+            return save
+
+        def operate(*values: Any) -> Any:
+            named = (one.get("filepath") for one in values if self.is_on and isinstance(one, dict))
+            paths = (_absolute(bpy.path.abspath(one)) for one in named if isinstance(one, str))
+            before = {path: _state(path) for path in paths}
+            result = call(*values)
+            self._opened.update(path for path in before if _state(path) != before[path])
+            return result
+
+        bpy.types.Image.__getattribute__ = attribute
+        call: Any = vars(bpy.ops).get("_op_call")
+        if call is not None:
+            bpy.ops._op_call = operate
+
+    def begin(self) -> None:
+        """Forget all that was written so far."""
+        self._opened.clear()
+        self.removed.clear()
+        self._known = self._look()
+
+    def take(self) -> list[Path]:
+        """Return the files that were written since the last call."""
+        before, self._known = self._known, self._look()
+        opened, self._opened = self._opened, set()
+        found = {path for path, state in self._known.items() if before.get(path) != state} - opened
+        if found:  # another Blender may render the same copy, and still be writing
+            with suppress(FileNotFoundError):
+                found -= {Path(os.fsdecode(one)) for one in self._claims.read_bytes().split(b"\0")}
+        if found:
+            time.sleep(_SETTLED_S)
+            found = {path for path in found if _state(path) == self._known[path]}
+        # Scripts may keep the files of the opening open, and write to them in any frame.
+        return sorted(path for path in found | opened | self.of_opening if path.is_file())
+
+    @property
+    def _claims(self) -> Path:
+        """The list of files in the checkout that scripts of any Blender have opened."""
+        return Path(f"{self.checkout}-written")
+
+    def _look(self) -> dict[Path, tuple[int, int]]:
+        paths = []
+        for folder, folders, names in os.walk(self.checkout) if self.checkout else ():
+            folders[:] = [name for name in folders if not _CACHES.fullmatch(name)]
+            paths += [Path(folder, name) for name in names]
+        return {path: _state(path) for path in paths}
+
+    def _hear(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if self.is_on and event in _STARTS:
+            with suppress(IndexError, TypeError):
+                command = os.fsdecode(arguments[0] or arguments[1])
+                self.programs.add(Path(re.findall(r'"[^"]+|\S+', command)[0].lstrip('"')).name)
+        if not self.is_on or event not in ("open", "os.rename", "os.remove"):
+            return
+        with suppress(OSError, TypeError, ValueError):  # such as a descriptor for a path
+            path = _absolute(arguments[0])
+            if event != "open":
+                self.removed.add(path)
+                if os.name == "nt":  # it deletes no read-only file
+                    self._make_writable(path)
+                if event == "os.rename":
+                    self._add(_absolute(arguments[1]))
+            elif arguments[2] & (os.O_WRONLY | os.O_RDWR) and path != self._claims:
+                self._add(path)
+                if arguments[2] & os.O_APPEND:
+                    self.extended.add(path)
+
+    def _add(self, path: Path) -> None:
+        if ".pyc" in path.suffixes or "__pycache__" in path.parts or path in self._opened:
+            return
+        self._opened.add(path)
+        if self.checkout and path.is_relative_to(self.checkout):
+            path.parent.mkdir(parents=True, exist_ok=True)  # only folders with inputs are copied
+            with self._claims.open("ab") as claims:
+                claims.write(os.fsencode(path) + b"\0")
+            self._make_writable(path)
+
+    def _make_writable(self, path: Path) -> None:
+        """Replace an input, which is a read-only link to the node's cache, with a copy."""
+        if not self.checkout or not path.is_file():
+            return
+        path = path.resolve()
+        status = path.stat()
+        is_own = status.st_nlink == 1 and status.st_mode & stat.S_IWUSR
+        if is_own or not path.is_relative_to(Path(self.checkout).resolve()):
+            return
+        copy = Path(f"{self._claims}-{os.getpid()}")
+        self.is_on = False
+        try:
+            shutil.copyfile(path, copy)
+            if os.path.samestat(status, path.stat()):  # else another Blender was faster
+                _replace_read_only(path, copy)
+        finally:
+            with suppress(OSError):
+                copy.unlink()
+            self.is_on = True
+
+
+def _replace_read_only(path: Path, new: Path) -> None:
+    if os.name == "nt":  # for all links; the node protects its file again at the next use
+        path.chmod(stat.S_IWRITE)
+    try:
+        new.replace(path)
+    except OSError:
+        path.chmod(path.stat().st_mode & ~0o222)  # the script must not write to the cache
+        raise
+
+
+def _absolute(path: Any) -> Path:
+    return Path(os.path.abspath(os.fsdecode(path)))  # noqa: PTH100 -- links stay
+
+
+def _state(path: Path) -> tuple[int, int]:
+    """Return a file's size and time. The node changes the time of those that it has linked."""
+    try:
+        status = path.lstat()
+    except OSError:
+        return -1, 0
+    return status.st_size, status.st_mtime_ns if status.st_nlink == 1 else 0

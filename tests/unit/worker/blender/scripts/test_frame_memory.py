@@ -10,7 +10,7 @@ import pytest
 
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram
 
-SCRIPT = EMBEDDED_SCRIPT.parent / "frame_memory.py"
+SCRIPT = EMBEDDED_SCRIPT.parent / "earlier_frames.py"
 FORGET = (
     'bpy.data.objects["Cube"].location.x = scene.frame_current / 2',
     'scene.objects["Cube"].location[0] = math.sin(scene.frame_current)',

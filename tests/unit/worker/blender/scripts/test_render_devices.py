@@ -14,9 +14,8 @@ from msgspec.structs import replace
 
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, GraphicsCard, RenderDevices
 from flamenco_p2p.worker.blender.devices import SCRIPT, fallback_after_failure, missing_device
-from flamenco_p2p.worker.blender.script_calls import script_call_arguments
 from flamenco_p2p.worker.commands import CommandFailed, run_command
-from flamenco_p2p.worker.programs import BlenderProgram, Programs
+from flamenco_p2p.worker.programs import BlenderProgram, Programs, script_call_arguments
 from tests.forked_blender import OPTIONS, not_forked
 from tests.unit.worker.recording_context import RecordingContext
 

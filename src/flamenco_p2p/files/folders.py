@@ -1,23 +1,88 @@
-"""Keep other users of this machine from reading the data folder. Everything here blocks.
-
-They must still reach a shared storage in it. On Windows they can pass through a closed folder;
-elsewhere it stays open, and its entries are closed. A umask would also close delivered frames.
-"""
+"""A folder that exists only for a while."""
 
 from __future__ import annotations
 
+import asyncio
 import logging
+import os
 import re
+import shutil
 import stat
+import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+import tempfile
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
+from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.system.node_search import ADDRESS_FILE
 
 log = logging.getLogger(__name__)
+
+
+@asynccontextmanager
+async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
+    """Yield a new folder, in `parent` or the system's folder for such; delete it at the end."""
+
+    def create() -> tempfile.TemporaryDirectory[str]:
+        return tempfile.TemporaryDirectory(
+            prefix="flamenco-p2p-", dir=parent, ignore_cleanup_errors=True
+        )
+
+    creating = asyncio.get_running_loop().run_in_executor(None, create)
+    try:
+        yield Path((await asyncio.shield(creating)).name)
+    finally:  # also if the caller was cancelled before the folder existed
+        await asyncio.to_thread((await creating).cleanup)
+
+
+# --- Opens folders in the system's file manager.
+
+
+def delete_folder(path: str) -> None:
+    """Delete a folder with its content, if it exists. An interrupted call can be repeated.
+
+    Links in it are deleted, never followed.
+    """
+
+    def retry(action: Callable[..., Any], target: str, error: Any) -> None:
+        if isinstance(error[1], FileNotFoundError):
+            return
+        with suppress(OSError):
+            if not os.path.islink(target):
+                os.chmod(target, stat.S_IRWXU)  # our files are read-only; tasks may do the same
+            if target != path:
+                os.chmod(os.path.dirname(target), stat.S_IRWXU)
+            if action in (os.unlink, os.rmdir):
+                action(target)
+
+    shutil.rmtree(path, onerror=retry)
+
+
+def open_folder(folder: Path) -> None:
+    """Open a folder, or the next existing one above it. Blocks."""
+    existing = next((one for one in (folder, *folder.parents) if one.is_dir()), None)
+    if existing is None:
+        raise Refused(
+            f"The folder {folder} does not exist.", remedy="Is its disk or network drive connected?"
+        )
+    try:
+        if sys.platform == "win32":
+            os.startfile(existing)  # noqa: S606 -- a folder
+        else:
+            program = "open" if sys.platform == "darwin" else "xdg-open"
+            subprocess.run([program, str(existing)], check=True, capture_output=True)  # noqa: S603
+    except (OSError, subprocess.CalledProcessError) as error:
+        raise Refused(
+            "The file manager could not be started.", remedy=f"Open {existing} yourself."
+        ) from error
+
+
+# --- Keep other users of this machine from reading the data folder. Everything here blocks.
+# They must still reach a shared storage in it. On Windows they can pass through a closed folder;
+# elsewhere it stays open, and its entries are closed. A umask would also close delivered frames.
 
 OWN_STORAGE: Final = "shared-storage"
 

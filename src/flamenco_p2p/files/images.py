@@ -1,0 +1,408 @@
+"""Check whether an image file is complete.
+
+The check notices interrupted writes; it does not judge the picture. It reads the whole file, and
+decodes most formats, so call it in a thread.
+"""
+
+from __future__ import annotations
+
+import errno
+import hashlib
+import logging
+import os
+import shutil
+import struct
+import zlib
+from collections.abc import Callable, Iterable
+from enum import Enum
+from functools import partial
+from importlib.util import find_spec
+from pathlib import Path
+from typing import BinaryIO, Final
+from uuid import uuid4
+
+from flamenco_p2p.farm.patterns import lazy_pattern
+from flamenco_p2p.system import disk
+
+log = logging.getLogger(__name__)
+
+TRIES: Final = 3  # NFS may forget which file it was about to read
+
+IMAGE_FORMATS: Final = (
+    *("PNG", "JPEG", "TIFF", "WEBP", "BMP", "TGA", "JPEG2000", "SGI", "GIF"),
+    *(("AVIF",) if find_spec("PIL.AvifImagePlugin") else ()),  # since Pillow 11.3
+)
+"""Formats of rendered frames. For others Pillow may start programs, such as Ghostscript for EPS."""
+
+# DPX and Cineon contain their file size: by magic number, its offset and byte order.
+_SIZES: Final = {
+    b"SDPX": (16, ">I"),
+    b"XPDS": (16, "<I"),
+    b"\x80\x2a\x5f\xd7": (20, ">I"),
+    b"\xd7\x5f\x2a\x80": (20, "<I"),
+}
+_HDR_SIZE: Final = lazy_pattern(rb"\n\n-Y ([0-9]+) \+X ([0-9]+)\n")
+_HDR_CODED: Final = range(8, 32768)  # widths with run-length encoding
+_PNG_MAGIC: Final = b"\x89PNG\r\n\x1a\n"
+_READ_BYTES: Final = 1024 * 1024
+_EXR_MAGIC: Final = b"\x76\x2f\x31\x01"
+# Rows per chunk, indexed by compression method.
+_EXR_ROWS: Final = (1, 1, 1, 16, 32, 16, 32, 32, 32, 256)
+_EXR_TILED, _EXR_DEEP, _EXR_MULTIPART = 0x200, 0x800, 0x1000
+
+
+class ImageState(Enum):
+    """The result of a check."""
+
+    ABSENT = "absent"
+    WHOLE = "whole"
+    BROKEN = "broken"  # empty, cut off, or damaged
+    UNKNOWN = "unknown"  # not empty, but of a kind that cannot be checked here
+
+
+def check_image(path: Path) -> ImageState:
+    """Check the file at `path`. Never raises.
+
+    A file that a network disk cannot show at the moment does not count as broken.
+    """
+    for _ in range(TRIES):
+        try:
+            return _check(path)
+        except FileNotFoundError:
+            return ImageState.ABSENT
+        except OSError as error:
+            if error.errno in (errno.EIO, errno.EISDIR):
+                return ImageState.BROKEN
+            log.debug("%s cannot be read: %s", path, error)
+    return ImageState.UNKNOWN
+
+
+def _check(path: Path) -> ImageState:
+    """Check a file. Raises `OSError` if the system cannot read it."""
+    with path.open("rb") as file:
+        head = file.read(4)
+        if not head:
+            return ImageState.BROKEN
+        if head == _EXR_MAGIC:
+            return _check_exr(file, path.stat().st_size)
+        if head in _SIZES:
+            return _check_size(file, *_SIZES[head])
+        if head == b"#?RA":
+            return _check_hdr(head + file.read())
+        if head == _PNG_MAGIC[:4]:
+            return _check_png(file)
+        file.seek(0)
+        return _check_by_decoding(file)
+
+
+def _check_by_decoding(file: BinaryIO) -> ImageState:
+    from PIL import Image, UnidentifiedImageError  # slow to import, and seldom needed
+
+    try:
+        with Image.open(file, formats=IMAGE_FORMATS) as image:
+            image.load()
+    except (UnidentifiedImageError, Image.DecompressionBombError, Image.DecompressionBombWarning):
+        return ImageState.UNKNOWN
+    except OSError as error:
+        if error.errno is not None:
+            raise
+        return ImageState.BROKEN
+    except (SyntaxError, ValueError, EOFError, struct.error):
+        return ImageState.BROKEN
+    return ImageState.WHOLE
+
+
+def _check_png(file: BinaryIO) -> ImageState:
+    """Compare the checksums of all chunks, which takes a fiftieth of the time of decoding."""
+    file.seek(0)
+    if file.read(len(_PNG_MAGIC)) != _PNG_MAGIC:
+        return ImageState.BROKEN
+    has_pixels = False
+    while len(head := file.read(8)) == 8:
+        left, kind = struct.unpack(">I4s", head)
+        checksum = zlib.crc32(kind)
+        while left and (data := file.read(min(left, _READ_BYTES))):
+            checksum, left = zlib.crc32(data, checksum), left - len(data)
+        if left or file.read(4) != checksum.to_bytes(4, "big"):
+            return ImageState.BROKEN
+        has_pixels |= kind == b"IDAT"
+        if kind == b"IEND":
+            return ImageState.WHOLE if has_pixels else ImageState.BROKEN
+    return ImageState.BROKEN
+
+
+def _check_size(file: BinaryIO, offset: int, format: str) -> ImageState:
+    file.seek(offset)
+    stored_size = file.read(4)
+    is_whole = len(stored_size) == 4 and file.seek(0, 2) >= struct.unpack(format, stored_size)[0]
+    return ImageState.WHOLE if is_whole else ImageState.BROKEN
+
+
+def _check_hdr(data: bytes) -> ImageState:
+    """Follow the run-length encoding of a Radiance picture to its last row."""
+    if (size := _HDR_SIZE.search(data)) is None:
+        return ImageState.BROKEN
+    rows, width, at = int(size[1]), int(size[2]), size.end()
+    if width not in _HDR_CODED:
+        return ImageState.WHOLE if at + 4 * rows * width <= len(data) else ImageState.BROKEN
+    try:
+        for _ in range(rows):
+            at, left = at + 4, 4 * width  # after the row's header: red, green, blue and exponent
+            while left > 0:
+                count = data[at]
+                is_run = count > 128
+                at += 2 if is_run else count + 1
+                left -= count - 128 if is_run else count
+    except IndexError:
+        return ImageState.BROKEN
+    return ImageState.WHOLE if at <= len(data) else ImageState.BROKEN
+
+
+def _check_exr(file: BinaryIO, size: int) -> ImageState:
+    """Check the chunk table, which OpenEXR writes last: until then it is full of zeros."""
+    try:
+        flags = _number(file)
+        chunks = 0
+        while (header := _exr_header(file)) or not chunks:
+            count = _exr_chunks(header, tiled=bool(flags & _EXR_TILED))
+            if count is None:
+                return ImageState.UNKNOWN
+            chunks += count
+            if not flags & _EXR_MULTIPART:
+                break
+        table = struct.unpack(f"<{chunks}Q", file.read(8 * chunks))
+        if not all(file.tell() <= offset < size for offset in table):
+            return ImageState.BROKEN
+        if flags & (_EXR_MULTIPART | _EXR_TILED | _EXR_DEEP):
+            return ImageState.WHOLE
+        file.seek(max(table) + 4)  # after the row number of the last chunk
+        return ImageState.WHOLE if file.tell() + 4 + _number(file) <= size else ImageState.BROKEN
+    except (struct.error, KeyError, IndexError, EOFError):
+        return ImageState.BROKEN
+
+
+def _exr_header(file: BinaryIO) -> dict[str, bytes]:
+    """Return the attributes of one part; empty after the last part."""
+    attributes = {}
+    while name := _text(file):
+        _text(file)  # its type
+        attributes[name] = file.read(_number(file))
+    return attributes
+
+
+def _exr_chunks(header: dict[str, bytes], *, tiled: bool) -> int | None:
+    """Return how many chunks a part has; None where that is too complicated to compute."""
+    if "chunkCount" in header:
+        return int.from_bytes(header["chunkCount"], "little")
+    if tiled:
+        return None
+    compression = header["compression"][0]
+    if compression >= len(_EXR_ROWS):
+        return None
+    _, top, _, bottom = struct.unpack("<4i", header["dataWindow"])
+    return -(-int(bottom - top + 1) // _EXR_ROWS[compression])
+
+
+def _number(file: BinaryIO) -> int:
+    number: int = struct.unpack("<I", file.read(4))[0]
+    return number
+
+
+def _text(file: BinaryIO) -> str:
+    """Read text up to a zero byte."""
+    text = bytearray()
+    while (char := file.read(1)) != b"\0":
+        if not char:
+            raise EOFError
+        text += char
+    return text.decode("latin-1")
+
+
+# --- Edit the metadata of saved frames, and compute digests without it.
+# Blender always writes the path of the file that it has open. The pixels are copied as they are.
+
+_LABEL: Final = b"File "
+_JPEG_COMMENT: Final = b"\xff\xfe"
+_MOST_BYTES: Final = 1 << 26  # of one attribute; a damaged file may claim any size
+
+_Change = Callable[[bytes, bytes], list[tuple[bytes, bytes]]]
+"""Returns the keys and texts that take the place of one."""
+
+
+def name_artists_file(
+    saved: Iterable[str], *, outputs: str, opened: str, shown: str, flushes: bool
+) -> None:
+    """Change those saved files that are in the folder `outputs`, as far as possible. Blocks.
+
+    `opened`: the .blend on this machine. `shown`: the command's `shownFile`.
+    """
+    change = partial(_changed, Path(opened), shown.encode(errors="replace").removeprefix(_LABEL))
+    folder = disk.real_path(outputs)
+    for path in {*map(disk.real_path, saved)}:
+        if not (path.is_relative_to(folder) and path.is_file()):
+            continue
+        part = folder.with_name(f"{uuid4()}.part")  # inside, it would count as a result
+        try:
+            if _copy(path, part, change):
+                if flushes:
+                    disk.flush(part)
+                disk.replace(part, path)
+        except (OSError, ValueError, struct.error):  # the picture matters more
+            part.unlink(missing_ok=True)
+
+
+def _changed(opened: Path, artists: bytes, key: bytes, text: bytes) -> list[tuple[bytes, bytes]]:
+    if key == b"File" and Path(text.decode(errors="replace")) == opened:
+        return [(key, artists)]
+    first, _, note = text.partition(b"\n")
+    if key == b"Note" and first.removeprefix(_LABEL) == artists:  # see `scene_settings`
+        return [(b"File", artists), *([(key, note)] if note else [])]
+    return [(key, text)]
+
+
+def _copy(path: Path, part: Path, change: _Change) -> bool:
+    """Copy a picture with other metadata; return False if it has none to change."""
+    with path.open("rb") as file:
+        read = {
+            b"\x89P": _edited_png_header,
+            b"\xff\xd8": _edited_jpeg_header,
+            b"v/": _edited_exr_header,
+        }.get(file.read(2))
+        if read is None:
+            return False
+        file.seek(0)
+        header, size = read(file, change), file.tell()
+        file.seek(0)
+        if file.read(size) == header:
+            return False
+        with part.open("xb") as copy:
+            copy.write(header)
+            shutil.copyfileobj(file, copy, disk.PIECE_BYTES)
+    return True
+
+
+def _read(file: BinaryIO, size: int) -> bytes:
+    if not 0 <= size <= _MOST_BYTES or len(content := file.read(size)) < size:
+        raise ValueError("the file is damaged")
+    return content
+
+
+def _edited_png_header(file: BinaryIO, change: _Change) -> bytes:
+    header = _read(file, 8)
+    while (head := _read(file, 8))[4:] != b"IDAT":
+        chunk = _read(file, int.from_bytes(head[:4]) + 4)
+        if head[4:] != b"tEXt":
+            header += head + chunk
+            continue
+        key, text = chunk[:-4].split(b"\0", 1)
+        for new in (b"tEXt%s\0%s" % one for one in change(key, text)):
+            header += (len(new) - 4).to_bytes(4) + new + zlib.crc32(new).to_bytes(4)
+    return header + head
+
+
+def _edited_jpeg_header(file: BinaryIO, change: _Change) -> bytes:
+    header = _read(file, 2)
+    while (head := _read(file, 4))[1] in JPEG_METADATA:
+        segment = _read(file, int.from_bytes(head[2:]) - 2)
+        if head[:2] != _JPEG_COMMENT or not segment.startswith(b"Blender:"):
+            header += head + segment
+            continue
+        _, key, text = segment.rstrip(b"\0").split(b":", 2)
+        end = b"\0" * segment.endswith(b"\0")
+        for new in (b"Blender:%s:%s" % one + end for one in change(key, text)):
+            header += _JPEG_COMMENT + struct.pack(">H", len(new) + 2) + new
+    return header + head
+
+
+def _edited_exr_header(file: BinaryIO, change: _Change) -> bytes:
+    """Return the headers, and the positions of the pixels' blocks, which move with their size."""
+    header = _read(file, 8)
+    has_parts = int.from_bytes(header[4:], "little") & EXR_MULTIPART
+    while True:
+        start = len(header)
+        while name := read_exr_name(file):
+            kind, value = read_exr_name(file), _read(file, int.from_bytes(file.read(4), "little"))
+            for key, text in change(name, value):
+                header += b"%s\0%s\0%s%s" % (key, kind, struct.pack("<i", len(text)), text)
+        header += b"\0"
+        if not has_parts or len(header) == start + 1:
+            break
+    shift, first, positions = len(header) - file.tell(), os.fstat(file.fileno()).st_size, []
+    while file.tell() < first:
+        positions.append(int.from_bytes(_read(file, 8), "little"))
+        first = min(first, positions[-1])
+    if file.tell() != first:
+        raise ValueError("the file is unfinished")
+    return header + struct.pack(f"<{len(positions)}Q", *(one + shift for one in positions))
+
+
+# --- Digests of saved frames without their metadata, which holds the date and the render time.
+# Equal digests mean equal pixels. Files of other formats than PNG, JPEG and OpenEXR count as a
+# whole.
+
+_BLOCK: Final = 1 << 20
+_PNG_METADATA: Final = (b"tEXt", b"zTXt", b"iTXt", b"tIME", b"eXIf")
+JPEG_METADATA: Final = (*range(0xE0, 0xF0), 0xFE)
+EXR_MULTIPART: Final = 0x1000
+
+_Add = Callable[[bytes], None]
+
+
+def pixel_digests(folder: str) -> dict[Path, bytes]:
+    """Return the digests of all files below a folder. Blocks. Raises `OSError`."""
+    return {path: pixel_digest(path) for path in Path(folder).rglob("*") if path.is_file()}
+
+
+def pixel_digest(path: Path) -> bytes:
+    """Return the digest of a picture. Blocks. Raises `OSError`."""
+    digest = hashlib.sha256()
+    with path.open("rb") as file:
+        start = file.read(8)
+        if start.startswith(b"\x89PNG"):
+            _add_png_chunks(file, digest.update)
+        elif start.startswith(b"v/1\x01"):
+            _skip_exr_headers(file, int.from_bytes(start[4:], "little"))
+        elif start.startswith(b"\xff\xd8"):
+            _skip_jpeg_metadata(file)
+        else:
+            file.seek(0)
+        while block := file.read(_BLOCK):
+            digest.update(block)
+    return digest.digest()
+
+
+def _add_png_chunks(file: BinaryIO, add: _Add) -> None:
+    while head := file.read(8):
+        chunk = file.read(int.from_bytes(head[:4], "big") + 4)
+        if head[4:] not in _PNG_METADATA:
+            add(head + chunk)
+
+
+def _skip_jpeg_metadata(file: BinaryIO) -> None:
+    file.seek(2)
+    while len(head := file.read(4)) == 4 and head[1] in JPEG_METADATA:
+        file.seek(max(0, int.from_bytes(head[2:], "big") - 2), os.SEEK_CUR)
+
+
+def _skip_exr_headers(file: BinaryIO, flags: int) -> None:
+    """Go to the pixels: behind the headers, and behind the positions of their blocks."""
+    while _skip_exr_header(file) and flags & EXR_MULTIPART:
+        pass
+    first = os.fstat(file.fileno()).st_size
+    while file.tell() < first and (position := file.read(8)):
+        first = min(first, int.from_bytes(position, "little"))
+
+
+def _skip_exr_header(file: BinaryIO) -> bool:
+    """Return whether the header has attributes; an empty one ends a list of headers."""
+    has_attributes = False
+    while read_exr_name(file):
+        read_exr_name(file)  # its type
+        file.seek(int.from_bytes(file.read(4), "little"), os.SEEK_CUR)
+        has_attributes = True
+    return has_attributes
+
+
+def read_exr_name(file: BinaryIO) -> bytes:
+    """Read a name in the header of an OpenEXR file."""
+    return b"".join(iter(lambda: file.read(1).strip(b"\0"), b""))

@@ -1,0 +1,253 @@
+"""Check whether a folder can be the farm's shared storage, and mark it for other machines.
+
+The check writes a test file and deletes it. There is one check at a time for each folder, as a disk
+that hangs blocks its thread.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import secrets
+import tempfile
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import msgspec
+
+from flamenco_p2p import clock
+from flamenco_p2p.autostart.windows import has_no_login
+from flamenco_p2p.client.peer_session import PeerSession
+from flamenco_p2p.client.peer_shared_folders import ask_for_view
+from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.farm.files import FolderView, ReturnCause, StorageUnfit
+from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
+from flamenco_p2p.rules.files.transfer_mode import folders_in, is_shared, windows_drives_in
+from flamenco_p2p.system.disk import read_json, real_path, write_atomically
+from flamenco_p2p.system.errors import file_error_text
+from flamenco_p2p.transfers.file_locations import Peer
+
+PROGRAM_FOLDER: Final = Path(__file__).parents[1]
+_PROBE: Final = "Ελπίδα → 希望\n".encode()
+DISK_S: Final = 10.0
+NO_ANSWER: Final = "The disk does not answer. Check the network and the file server."
+
+
+ANSWER_LIMIT_S: Final = 3.0
+COMPARE_EVERY_S: Final = 60.0
+PROVEN_FILE: Final = "shared-folders.json"
+
+
+class NotShared(StorageUnfit):
+    """A folder that all machines should see is another one on this machine."""
+
+    cause = ReturnCause.NOT_SHARED
+
+    def __init__(self, folder: str) -> None:
+        super().__init__(
+            f"On this machine, “{folder}” is not the folder that other machines see.",
+            remedy="Check that its network drive is mounted, on all machines at the same place.",
+        )
+
+
+class NoNetworkDrive(StorageUnfit):
+    """Windows has started the node without its user's password, which network drives need."""
+
+    cause = ReturnCause.NOT_SHARED
+
+    def __init__(self, drive: str) -> None:
+        super().__init__(
+            f"This machine cannot open “{drive}”: its node was started before a login.",
+            remedy="Log in there and use `flamenco-p2p autostart on`, or let the farm copy the "
+            "job's files.",
+        )
+
+
+class _Compared(NamedTuple):
+    """The mark in a folder that others saw, and until when this counts."""
+
+    mark: str
+    until_s: float
+
+
+class SharedStorage:
+    """`folders` returns the shared folders by name, as paths here; `peers` the connected nodes.
+
+    `memory`: the folder in which proven marks are remembered.
+    """
+
+    def __init__(
+        self,
+        node: NodeId,
+        folders: Callable[[], Mapping[str, str]],
+        peers: Callable[[], Sequence[Peer]],
+        session: PeerSession,
+        memory: Path,
+    ) -> None:
+        self._node = node
+        self._folders = folders
+        self._peers = peers
+        self._session = session
+        self._memory = memory / PROVEN_FILE
+        self._compared: dict[str, _Compared] = {}  # by folder
+
+    async def view(self, name: str, asking: NodeId) -> FolderView | None:
+        """Return what this machine sees in a shared folder; None if it does not have it."""
+        folders = self._folders()
+        if name not in folders:
+            return None
+        return await asyncio.to_thread(
+            view_folder, folders[name], folders.values(), self._node, asking
+        )
+
+    async def require_shared(self, texts: Iterable[str]) -> None:
+        """Raise `StorageUnfit` if one of these paths is not in the folder that others see."""
+        texts = list(texts)
+        for drive in windows_drives_in(texts) if has_no_login() else ():
+            if not await asyncio.to_thread(os.path.isdir, drive):
+                raise NoNetworkDrive(drive)
+        for name, folder in folders_in(texts, self._folders()).items():
+            mark = await asyncio.to_thread(own_mark, folder, self._node)
+            known = self._compared.get(folder, _Compared("", 0.0))
+            is_known = mark == known.mark and clock.steady_s() < known.until_s
+            if not is_known and not await self._prove(name, folder):
+                raise NotShared(folder)
+
+    async def _prove(self, name: str, folder: str) -> bool:
+        """Compare a folder with what the others see; return whether it may be used."""
+        folders = self._folders().values()
+        own = await asyncio.to_thread(view_folder, folder, folders, self._node)
+        views = await self._views_of_others(name)
+        if own is None:
+            return not views  # else programs would create it on this machine's own disk
+        proven = await asyncio.to_thread(self._read_proven)
+        mark = own.marks.get(self._node, "")
+        if not views:
+            return proven.get(folder, mark) == mark
+        if not is_shared(own, views):
+            return False
+        if mark:  # else this machine can only read the folder
+            self._compared[folder] = _Compared(mark, clock.steady_s() + COMPARE_EVERY_S)
+            if proven.get(folder) != mark:
+                content = msgspec.json.encode({**proven, folder: mark})
+                with suppress(OSError):
+                    await asyncio.to_thread(write_atomically, self._memory, content, private=True)
+        return True
+
+    async def _views_of_others(self, name: str) -> list[FolderView]:
+        views: list[FolderView] = []
+
+        async def ask(peer: Peer) -> None:
+            with suppress(FarmError, TimeoutError):  # then it says nothing against this folder
+                async with asyncio.timeout(ANSWER_LIMIT_S):
+                    view = await ask_for_view(self._session, peer.url, name)
+                if view is not None:
+                    views.append(view)
+
+        async with asyncio.TaskGroup() as group:
+            for peer in self._peers():
+                group.create_task(ask(peer))
+        return views
+
+    def _read_proven(self) -> dict[str, str]:
+        return read_json(self._memory, dict[str, str]) or {}
+
+
+class StorageChecks:
+    """The running checks, by folder. Callers that ask for the same folder share one check."""
+
+    def __init__(self) -> None:
+        self._under_way: dict[str, asyncio.Future[str]] = {}
+
+    async def why_unusable(self, path: str) -> str:
+        """Return why jobs cannot be stored in a folder, as a sentence; "" if they can."""
+        if (check := self._under_way.get(path)) is None:
+            check = asyncio.get_running_loop().run_in_executor(None, why_unusable, path)
+            self._under_way[path] = check
+            check.add_done_callback(lambda _: self._under_way.pop(path))
+        try:
+            async with asyncio.timeout(DISK_S):
+                return await asyncio.shield(check)
+        except TimeoutError:
+            return NO_ANSWER
+
+
+def why_unusable(path: str) -> str:
+    """Return why jobs cannot be stored in a folder, as a sentence; "" if they can. Blocks."""
+    folder = Path(path)
+    try:
+        if not folder.exists():
+            return "The folder does not exist."
+        if not folder.is_dir():
+            return "This is not a folder."
+        if real_path(folder).is_relative_to(PROGRAM_FOLDER):
+            return "The program itself is in this folder. Choose another one."
+    except (OSError, ValueError) as error:
+        return f"The folder cannot be opened: {file_error_text(error)}."
+    try:
+        with tempfile.NamedTemporaryFile(
+            dir=folder, prefix="flamenco-writability-test-", suffix=".txt"
+        ) as probe:
+            probe.write(_PROBE)
+            probe.flush()
+    except OSError as error:
+        return f"Files cannot be written there: {file_error_text(error)}."
+    return ""
+
+
+# --- The marks by which machines recognize a shared folder: `.flamenco-p2p/<node id>`.
+# Everything here blocks, as long as a network drive hangs.
+
+MARKS: Final = ".flamenco-p2p"
+_MARK_BYTES: Final = 16
+
+
+def own_mark(folder: str, node: NodeId) -> str:
+    """Return the mark that this node has left in a folder; "" if there is none."""
+    try:
+        return Path(folder, MARKS, format_id(node)).read_text(encoding="ascii")
+    except (OSError, ValueError):
+        return ""
+
+
+def view_folder(
+    folder: str, shared_folders: Iterable[str], node: NodeId, asking: NodeId | None = None
+) -> FolderView | None:
+    """Return what is in a shared folder, and leave a mark if possible; None if there is no folder.
+
+    `asking`: a node whose mark is looked for by name, as network drives list new files later.
+    """
+    try:
+        disk = Path(folder).stat().st_dev
+        is_empty = not any(_has_files(one, disk) for one in {folder, *shared_folders})
+        if not own_mark(folder, node):
+            _leave_mark(folder, node)
+        marks = {one: own_mark(folder, one) for one in _marked_by(folder) | {asking or node}}
+    except OSError:
+        return None
+    return FolderView({one: mark for one, mark in marks.items() if mark}, is_empty)
+
+
+def _has_files(folder: str, disk: int) -> bool:
+    """Return whether a folder is on this disk and contains more than marks."""
+    path = Path(folder)
+    try:
+        return path.stat().st_dev == disk and any(one.name != MARKS for one in path.iterdir())
+    except OSError:
+        return False
+
+
+def _leave_mark(folder: str, node: NodeId) -> None:
+    mark = secrets.token_hex(_MARK_BYTES).encode()
+    with suppress(OSError):  # the folder may be read-only here
+        write_atomically(Path(folder, MARKS, format_id(node)), mark)
+
+
+def _marked_by(folder: str) -> set[NodeId]:
+    try:
+        ids = [parse_id(path.name) for path in Path(folder, MARKS).iterdir()]
+    except OSError:
+        return set()
+    return {NodeId(id_) for id_ in ids if id_ is not None}
