@@ -15,7 +15,7 @@ import pytest
 import zstandard
 
 from flamenco_p2p import __version__
-from flamenco_p2p.cli.demo import command as demo
+from flamenco_p2p.cli import demo
 from tests.integration.terminal import LIMIT_S, ORRERY, Farm, read_until
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")

@@ -14,12 +14,12 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.cli.doctor.facts import inspect_machine
+from flamenco_p2p.cli.doctor import inspect_machine
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.distribution.own_wheel import wheel_contents
 from flamenco_p2p.features.software import copies, updates
 from flamenco_p2p.node import RunningNode
-from flamenco_p2p.rules.doctor.checks import run_checks
+from flamenco_p2p.rules.doctor import run_checks
 from flamenco_p2p.system.node_search import read_address
 from tests.integration.api.requests import eventually
 from tests.integration.nodes import node

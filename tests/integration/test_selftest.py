@@ -14,7 +14,7 @@ import pytest
 from flamenco_p2p.cli import selftest
 from flamenco_p2p.cli.selftest import STEPS
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.doctor.facts import DoctorFacts
+from flamenco_p2p.rules.doctor import DoctorFacts
 from flamenco_p2p.worker.programs import Programs
 from tests.integration.terminal import Farm
 

@@ -105,7 +105,7 @@ def _report(context: click.Context, error: Exception) -> None:
     message = str(farm_error) if farm_error is not None else _save_traceback(context, error)
     print_note(message[:1].upper() + message[1:])  # messages of job types may begin in lower case
     if context.params.get("open_page"):
-        from flamenco_p2p.cli.dialog import show_failure  # commands start without it
+        from flamenco_p2p.cli.app import show_failure  # commands start without it
 
         show_failure(message)
 

@@ -23,15 +23,15 @@ from msgspec import Raw
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.bundled_files import example_scene, is_standalone
-from flamenco_p2p.cli.demo.command import picture_size
-from flamenco_p2p.cli.demo.local_farm import (
+from flamenco_p2p.cli.demo import (
     AnyLiveNode,
     DemoNode,
     ignored_interrupts,
+    picture_size,
     require_blender,
     stop_nodes_on_exit,
 )
-from flamenco_p2p.cli.doctor.facts import inspect_machine
+from flamenco_p2p.cli.doctor import inspect_machine
 from flamenco_p2p.cli.errors import find_farm_error
 from flamenco_p2p.cli.farm_requests import AnyJson, connected_node
 from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay, TaskFailure
@@ -55,7 +55,7 @@ from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.submission import prepare_job, submitted_id
 from flamenco_p2p.presence.person import user_name
-from flamenco_p2p.rules.doctor.checks import run_checks
+from flamenco_p2p.rules.doctor import run_checks
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import real_path

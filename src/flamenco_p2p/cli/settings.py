@@ -8,9 +8,14 @@ from typing import Any, Final
 import click
 from rich.text import Text
 
-from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options
+from flamenco_p2p.cli.farm_requests import (
+    AnyJson,
+    call_farm,
+    complete_setting,
+    complete_variable,
+    farm_options,
+)
 from flamenco_p2p.cli.output import print_json, print_line, print_result
-from flamenco_p2p.cli.shell_completion import complete_setting, complete_variable
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.farm_client import FarmClient

@@ -12,19 +12,17 @@ import click
 from flamenco_p2p import clock
 from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options, label
 from flamenco_p2p.cli.jobs.conditions import waiting_lines
-from flamenco_p2p.cli.jobs.summary import (
+from flamenco_p2p.cli.output import age_text, print_json, print_line
+from flamenco_p2p.cli.summary import (
     failure_lines,
     offers_speed_up,
-    progress_text,
-    speed_up_lines,
-    why_waiting,
-)
-from flamenco_p2p.cli.output import age_text, print_json, print_line
-from flamenco_p2p.cli.workers.summary import (
     presence_line,
     print_if_disconnected,
+    progress_text,
+    speed_up_lines,
     state_of,
     trouble_line,
+    why_waiting,
 )
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState

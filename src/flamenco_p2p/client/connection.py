@@ -18,7 +18,7 @@ from flamenco_p2p import __version__
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.rules.errors.remedies import certificate_problem
+from flamenco_p2p.rules.errors import certificate_problem
 from flamenco_p2p.system.errors import connection_error_text
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 from flamenco_p2p.wire.older_nodes import may_need_update, update_advice, with_advice

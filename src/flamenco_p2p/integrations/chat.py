@@ -16,7 +16,7 @@ from msgspec import DecodeError, json
 from flamenco_p2p.integrations.notifier import Audience, DeliveryFailed, MessageRefused
 from flamenco_p2p.integrations.routes import route_to
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.rules.errors.remedies import explain_certificate_error
+from flamenco_p2p.rules.errors import explain_certificate_error
 from flamenco_p2p.rules.notifications import (
     WELCOME_MESSAGE,
     ChatService,

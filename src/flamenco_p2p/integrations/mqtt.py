@@ -22,7 +22,7 @@ from flamenco_p2p.farm.events import Event, LifeCycle, TaskLogged
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.state_sync import event_payloads
-from flamenco_p2p.rules.errors.remedies import explain_connection_error
+from flamenco_p2p.rules.errors import explain_connection_error
 from flamenco_p2p.rules.notifications import parse_mqtt_address
 from flamenco_p2p.wire.events import Message
 

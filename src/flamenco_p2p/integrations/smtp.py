@@ -11,7 +11,7 @@ from email.message import EmailMessage
 from typing import Any, Final
 
 from flamenco_p2p.integrations.notifier import DeliveryFailed
-from flamenco_p2p.rules.errors.remedies import explain_certificate_error
+from flamenco_p2p.rules.errors import explain_certificate_error
 from flamenco_p2p.rules.notifications import MailServer, explain_login_error, refusal_remedy
 from flamenco_p2p.rules.settings.validation import shorten
 

@@ -16,7 +16,7 @@ from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs.control import JobRemoval
 from flamenco_p2p.manager.workers.machines import Machines
-from flamenco_p2p.rules.farm_status import farm_status
+from flamenco_p2p.rules.jobs.status import farm_status
 
 log = logging.getLogger(__name__)
 

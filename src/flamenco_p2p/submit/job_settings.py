@@ -25,7 +25,7 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import OverrideValue
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.rules.errors.remedies import quote_error
+from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.system.process_activity import idle_timeout

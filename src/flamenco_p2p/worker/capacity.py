@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 import psutil
 
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.rules.errors.remedies import is_out_of_memory
+from flamenco_p2p.rules.errors import is_out_of_memory
 from flamenco_p2p.rules.frames.batches import wanted_size
 
 MOST: Final = 16

@@ -9,7 +9,7 @@ from pathlib import Path, PurePosixPath, PureWindowsPath
 
 import pytest
 
-from flamenco_p2p.cli.dialog import dialog_command, has_only_a_desktop
+from flamenco_p2p.cli.app import dialog_command, has_only_a_desktop
 from flamenco_p2p.cli.hints import as_typed, with_command
 from tests.integration.api.requests import eventually
 

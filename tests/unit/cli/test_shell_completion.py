@@ -8,7 +8,7 @@ from typing import Any
 import click
 import pytest
 
-from flamenco_p2p.cli import shell_completion
+from flamenco_p2p.cli import farm_requests
 from flamenco_p2p.farm.errors import Refused
 
 Complete = Callable[[click.Context, click.Parameter, str], list[str]]
@@ -22,23 +22,23 @@ def answer_with(monkeypatch: pytest.MonkeyPatch, answer: list[dict[str, Any]] | 
             raise answer
         return answer
 
-    monkeypatch.setattr(shell_completion, "call_node", call_node)
+    monkeypatch.setattr(farm_requests, "call_node", call_node)
 
 
 def test_jobs_are_completed_by_unique_name_or_id(monkeypatch: pytest.MonkeyPatch) -> None:
     jobs = [{"id": "1a", "name": "moon"}, {"id": "1b", "name": "shot"}, {"id": "2", "name": "shot"}]
     answer_with(monkeypatch, jobs)
-    assert shell_completion.complete_job(CONTEXT, PARAMETER, "") == ["last", "moon"]
-    assert shell_completion.complete_job(CONTEXT, PARAMETER, "1") == ["1a", "1b"]
+    assert farm_requests.complete_job(CONTEXT, PARAMETER, "") == ["last", "moon"]
+    assert farm_requests.complete_job(CONTEXT, PARAMETER, "1") == ["1a", "1b"]
 
 
 @pytest.mark.parametrize(
     ("complete", "field"),
     [
-        (shell_completion.complete_job_type, "name"),
-        (shell_completion.complete_worker, "name"),
-        (shell_completion.complete_setting, "key"),
-        (shell_completion.complete_variable, "name"),
+        (farm_requests.complete_job_type, "name"),
+        (farm_requests.complete_worker, "name"),
+        (farm_requests.complete_setting, "key"),
+        (farm_requests.complete_variable, "name"),
     ],
 )
 def test_names_are_completed_by_their_beginning(
@@ -52,8 +52,6 @@ def test_without_a_node_only_bundled_job_types_are_completed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     answer_with(monkeypatch, Refused("No node is running on this machine."))
-    assert shell_completion.complete_job(CONTEXT, PARAMETER, "") == []
-    assert shell_completion.complete_worker(CONTEXT, PARAMETER, "") == []
-    assert "simple-blender-render" in shell_completion.complete_job_type(
-        CONTEXT, PARAMETER, "simple"
-    )
+    assert farm_requests.complete_job(CONTEXT, PARAMETER, "") == []
+    assert farm_requests.complete_worker(CONTEXT, PARAMETER, "") == []
+    assert "simple-blender-render" in farm_requests.complete_job_type(CONTEXT, PARAMETER, "simple")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.cli.workers.administration import _request_text
+from flamenco_p2p.cli.workers import _request_text
 
 ANNA = {
     "id": "019c23db-8b14-7000-8000-000000000000", "name": "anna", "status": "awake",

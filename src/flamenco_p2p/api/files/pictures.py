@@ -41,7 +41,7 @@ from flamenco_p2p.rules.frames.blender_arguments import (
     render_commands_of_task,
 )
 from flamenco_p2p.rules.frames.overrides import view_overrides
-from flamenco_p2p.rules.frames.video_inputs import VIDEO_COMMAND
+from flamenco_p2p.rules.jobs.worker_commands import VIDEO_COMMAND
 from flamenco_p2p.wire.files.artifacts import Picture, Pictures
 from flamenco_p2p.worker.blender.pictures import Conversion, convert
 from flamenco_p2p.worker.programs import BlenderProgram, find_blenders

@@ -9,11 +9,17 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import AnyJson, call_farm, farm_options, find_job, label
+from flamenco_p2p.cli.farm_requests import (
+    AnyJson,
+    call_farm,
+    complete_job,
+    farm_options,
+    find_job,
+    label,
+)
 from flamenco_p2p.cli.jobs.condition_options import condition_options
-from flamenco_p2p.cli.jobs.summary import state_phrase
 from flamenco_p2p.cli.output import print_json, print_line, short_id
-from flamenco_p2p.cli.shell_completion import complete_job
+from flamenco_p2p.cli.summary import state_phrase
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.text import is_or_has, list_some
 from flamenco_p2p.library.conditions import TypedConditions

@@ -11,6 +11,7 @@ import click
 from flamenco_p2p.cli.farm_requests import (
     AnyJson,
     call_farm,
+    complete_job,
     farm_options,
     find_job,
     find_tag,
@@ -20,7 +21,6 @@ from flamenco_p2p.cli.farm_requests import (
     yes_option,
 )
 from flamenco_p2p.cli.jobs.conditions import waiting_note
-from flamenco_p2p.cli.jobs.summary import state_phrase
 from flamenco_p2p.cli.output import (
     confirm,
     print_json,
@@ -29,7 +29,7 @@ from flamenco_p2p.cli.output import (
     print_result,
     short_id,
 )
-from flamenco_p2p.cli.shell_completion import complete_job
+from flamenco_p2p.cli.summary import state_phrase
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid

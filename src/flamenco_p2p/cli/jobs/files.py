@@ -11,11 +11,11 @@ import click
 from flamenco_p2p.cli.farm_requests import (
     AnyJson,
     call_farm,
+    complete_job,
     farm_options,
     find_job_or_deleted,
     label,
 )
-from flamenco_p2p.cli.jobs.summary import state_text
 from flamenco_p2p.cli.output import (
     ProgressNotes,
     count_text,
@@ -24,7 +24,7 @@ from flamenco_p2p.cli.output import (
     print_note,
     short_id,
 )
-from flamenco_p2p.cli.shell_completion import complete_job
+from flamenco_p2p.cli.summary import state_text
 from flamenco_p2p.cli.tables import print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.farm_client import FarmClient

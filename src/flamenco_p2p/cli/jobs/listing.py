@@ -10,6 +10,8 @@ import click
 from flamenco_p2p.cli.farm_requests import (
     AnyJson,
     call_farm,
+    complete_job,
+    complete_job_type,
     farm_options,
     find_job,
     find_tag,
@@ -18,7 +20,8 @@ from flamenco_p2p.cli.farm_requests import (
     title,
 )
 from flamenco_p2p.cli.jobs.conditions import condition_lines
-from flamenco_p2p.cli.jobs.summary import (
+from flamenco_p2p.cli.output import ago, duration, print_json, print_line, print_note, short_id
+from flamenco_p2p.cli.summary import (
     StateFilter,
     activity_text,
     failure_lines,
@@ -27,8 +30,6 @@ from flamenco_p2p.cli.jobs.summary import (
     state_text,
     why_waiting,
 )
-from flamenco_p2p.cli.output import ago, duration, print_json, print_line, print_note, short_id
-from flamenco_p2p.cli.shell_completion import complete_job, complete_job_type
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.farm_client import FarmClient

@@ -16,13 +16,13 @@ from flamenco_p2p.cli.farm_requests import (
     AnyJson,
     NoMatch,
     call_farm,
+    complete_job,
     farm_options,
     find_job,
     find_task,
     task_names,
 )
 from flamenco_p2p.cli.output import LogOutput, print_json, print_note
-from flamenco_p2p.cli.shell_completion import complete_job
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode, target_node
 from flamenco_p2p.client.errors import FarmSaid

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, Display, JobProgress, Task, TaskFailure
-from flamenco_p2p.cli.jobs.summary import offers_speed_up, speed_up_lines, why_waiting
+from flamenco_p2p.cli.summary import offers_speed_up, speed_up_lines, why_waiting
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text
@@ -21,7 +21,7 @@ from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.library.members import NO_NODE_NOTICE, Event, event_queue, polling_pause_s
 from flamenco_p2p.library.target import Connectable
-from flamenco_p2p.rules.errors.groups import cause_in
+from flamenco_p2p.rules.errors import cause_in
 
 MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are followed
 

@@ -22,7 +22,6 @@ from flamenco_p2p import __version__, clock
 from flamenco_p2p.autostart.windows import continue_without_window
 from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, find_farm_error
 from flamenco_p2p.cli.libraries import use_less_memory
-from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
 from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
 from flamenco_p2p.cli.node.signals import StopSignals, wake_loop_on_signals
 from flamenco_p2p.cli.output import print_line, print_note
@@ -34,7 +33,13 @@ from flamenco_p2p.config import (
     secrets_withheld,
     write_template,
 )
-from flamenco_p2p.data_folder import DataFolder
+from flamenco_p2p.data_folder import (
+    LOCK_FILE,
+    NODE_FILE,
+    DataFolder,
+    default_folder,
+    was_on_this_computer,
+)
 from flamenco_p2p.distribution.installation import installation, program_command
 from flamenco_p2p.farm.cluster import ClusterView, NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError, NodeRestarting, Refused
@@ -47,10 +52,10 @@ from flamenco_p2p.features.software.updates import delete_unused_builds, read_st
 from flamenco_p2p.library.target import NodeNotResponding
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
 from flamenco_p2p.rules.units import describe_duration, parse_duration
-from flamenco_p2p.system import networks
+from flamenco_p2p.system import disk, networks
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.errors import is_disk_full
-from flamenco_p2p.system.node_search import read_address
+from flamenco_p2p.system.node_search import OWN_FOLDER, read_address
 
 if TYPE_CHECKING:
     from flamenco_p2p.node import RunningNode
@@ -468,3 +473,27 @@ def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) ->
             remedy="Give the temporary one a folder of its own with --data-dir.",
         )
     mark.touch()
+
+
+# --- Continues with the data folder of an earlier system on this computer.
+# The default folder has a name of its own under each system, as machines may share a home folder.
+
+
+def adopt_data_folder(folder: Path) -> None:
+    """Rename an earlier system's folder to this one, if this is the default and does not exist."""
+    if folder.exists() or folder.parent.name != OWN_FOLDER or folder != default_folder():
+        return
+    for path in sorted(folder.parent.glob(f"*/{NODE_FILE}")):
+        if was_on_this_computer(path.parent) and not _is_in_use(path.parent):
+            disk.replace(path.parent, folder)
+            print_note("This computer's node continues with the data of the earlier system.")
+            return
+
+
+def _is_in_use(folder: Path) -> bool:
+    """Return whether a node runs there, such as that of the host of a container."""
+    file = (folder / LOCK_FILE).open("a+b")
+    try:
+        return not disk.lock(file)
+    finally:
+        disk.unlock(file)

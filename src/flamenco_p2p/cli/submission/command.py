@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 def _complete_job_type(
     context: click.Context, parameter: click.Parameter, incomplete: str
 ) -> list[str]:
-    from flamenco_p2p.cli.shell_completion import complete_job_type  # slow to import
+    from flamenco_p2p.cli.farm_requests import complete_job_type  # slow to import
 
     return complete_job_type(context, parameter, incomplete)
 

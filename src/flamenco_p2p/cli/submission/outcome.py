@@ -14,9 +14,9 @@ from flamenco_p2p.cli.farm_requests import call_node, connected_node
 from flamenco_p2p.cli.hints import typed_command
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
-from flamenco_p2p.cli.jobs.summary import failure_lines, speed_up_lines
 from flamenco_p2p.cli.jobs.watch import follow
 from flamenco_p2p.cli.output import duration, print_line, print_note, short_id
+from flamenco_p2p.cli.summary import failure_lines, speed_up_lines
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.answers import Job
 from flamenco_p2p.client.farm_client import FarmClient

@@ -26,7 +26,7 @@ from flamenco_p2p.features.hooks.wire import HookMessage
 from flamenco_p2p.features.provider.wire import MachineRequest
 from flamenco_p2p.integrations.notifier import DeliveryFailed
 from flamenco_p2p.integrations.routes import route_to
-from flamenco_p2p.rules.errors.remedies import explain_certificate_error
+from flamenco_p2p.rules.errors import explain_certificate_error
 from flamenco_p2p.rules.units import format_duration
 from flamenco_p2p.worker import process
 

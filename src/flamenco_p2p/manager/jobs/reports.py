@@ -34,15 +34,18 @@ from flamenco_p2p.manager.work.one_blender import with_processors
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import FileAvailability, WorkerAvailability
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
-from flamenco_p2p.rules.errors.groups import describe_failure, group_errors, tasks_to_describe
+from flamenco_p2p.rules.errors import describe_failure, group_errors, tasks_to_describe
 from flamenco_p2p.rules.jobs.approval import NOT_APPROVED, PAUSE, PendingPause
 from flamenco_p2p.rules.jobs.estimates import rendering_report
 from flamenco_p2p.rules.jobs.job_summary import was_stopped
 from flamenco_p2p.rules.jobs.one_blender import other_choice, version_remark
 from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
-from flamenco_p2p.rules.jobs.waiting_reasons import job_waiting_reasons, task_waiting_reasons
-from flamenco_p2p.rules.jobs.worker_eligibility import FarmContext
+from flamenco_p2p.rules.jobs.waiting_reasons import (
+    FarmContext,
+    job_waiting_reasons,
+    task_waiting_reasons,
+)
 from flamenco_p2p.rules.workers.presence import use_text
 from flamenco_p2p.store.reads.history import Timeline
 from flamenco_p2p.wire.jobs.job_reports import JobDetails, render_details

@@ -29,9 +29,13 @@ from flamenco_p2p.manager.work.second_attempts import SecondAttempts
 from flamenco_p2p.manager.workers.availability import Trials
 from flamenco_p2p.rules.frames.batches import MOST_FRAMES, following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices
-from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_video
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, is_outdated, reserved_attempt
-from flamenco_p2p.rules.jobs.worker_commands import commands_for_worker, has_braces_in_path
+from flamenco_p2p.rules.jobs.worker_commands import (
+    add_rendered_frames,
+    commands_for_worker,
+    has_braces_in_path,
+    makes_video,
+)
 from flamenco_p2p.store.reads.farm import RejectionReason
 from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING, MayKeepRunning
 

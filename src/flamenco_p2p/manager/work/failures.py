@@ -19,7 +19,7 @@ from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers, FileAvailability, Trials
-from flamenco_p2p.rules.errors.groups import normalize_message
+from flamenco_p2p.rules.errors import normalize_message
 from flamenco_p2p.rules.jobs.blender_needs import (
     blender_fits,
     common_device_need,

@@ -38,9 +38,13 @@ from flamenco_p2p.rules.frames.frame_faults import (
     FALSE_ALARMS_WHILE_IDLE,
     Choice,
     choose_picture,
-    is_slow,
 )
-from flamenco_p2p.rules.jobs.estimates import MIN_SUSPICIOUS_MS, suspicious_reason, usual_step_ms
+from flamenco_p2p.rules.jobs.estimates import (
+    MIN_SUSPICIOUS_MS,
+    is_slow,
+    suspicious_reason,
+    usual_step_ms,
+)
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, can_render, is_schedulable
 
 log = logging.getLogger(__name__)

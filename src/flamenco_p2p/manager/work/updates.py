@@ -33,8 +33,8 @@ from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.live_state import Lease
 from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.workers.availability import CapableWorkers, FileAvailability, Trials
-from flamenco_p2p.rules.frames.video_inputs import is_automatic_preview
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
+from flamenco_p2p.rules.jobs.worker_commands import is_automatic_preview
 from flamenco_p2p.wire.jobs.tasks import (
     BatchLog,
     add_times,

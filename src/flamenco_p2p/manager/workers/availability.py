@@ -25,9 +25,9 @@ from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.rules.jobs.retry_policy import NO_STREAK, LosingStreak, losing_streak
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
 from flamenco_p2p.rules.workers.machine_use import is_own_job, submitter_name
-from flamenco_p2p.rules.workers.worker_status import NO_STREAK, LosingStreak, losing_streak
 from flamenco_p2p.store.reads.history import FailureReads
 
 log = logging.getLogger(__name__)

@@ -11,7 +11,6 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Callable, Mapping, Sequence
-from itertools import pairwise
 from typing import Any, Final
 
 import msgspec
@@ -19,15 +18,12 @@ import msgspec
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import Overrides, OverrideValue
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.rules.frames.video_inputs import VIDEO_COMMAND
 
 MAX_OVERRIDES: Final = 100
 MAX_VALUE_CHARS: Final = 1000
 LARGEST_SIZE: Final = 65536  # in pixels, as in Blender
-SCRIPT_PARAMETER: Final = "overrides"  # of the command for a video
 _ENGINES: Final = {"cycles": "CYCLES", "workbench": "BLENDER_WORKBENCH"}
 _MARK: Final = "# The job's overrides"
-_CHOSEN_SCENE: Final = "bpy.context.window.scene = "
 _OUTPUT_PATH: Final = "render.filepath"
 # A job's tasks are made of these settings, which are read from the scene at submission.
 _SETTINGS: Final = {
@@ -167,35 +163,6 @@ def describe_overrides(overrides: Mapping[str, OverrideValue]) -> str:
 def _as_typed(value: OverrideValue) -> str:
     is_clear = isinstance(value, str) and _typed(value) == value == value.strip() != ""
     return str(value) if is_clear and " " not in str(value) else msgspec.json.encode(value).decode()
-
-
-def apply_overrides(
-    commands: Sequence[Mapping[str, Any]], overrides: Mapping[str, OverrideValue]
-) -> list[dict[str, Any]]:
-    """Return a task's commands, of which those that open a .blend in Blender set the overrides."""
-    changed = [dict(command) for command in commands]
-    for command in changed:
-        parameters = command.get("parameters")
-        if command.get("name") == "blender-render" and isinstance(parameters, dict):
-            args = parameters.get("args")
-            if overrides and parameters.get("blendfile") and isinstance(args, list):
-                command["parameters"] = parameters | {"args": _with_script(args, overrides)}
-        elif command.get("name") == VIDEO_COMMAND and isinstance(parameters, dict) and overrides:
-            command["parameters"] = parameters | {SCRIPT_PARAMETER: override_script(overrides)}
-    return changed
-
-
-def _with_script(args: Sequence[Any], overrides: Mapping[str, OverrideValue]) -> list[Any]:
-    """Return Blender's arguments with the script, after the choice of the scene."""
-    scenes = [
-        at + 1
-        for at, (option, value) in enumerate(pairwise(map(str, args)), 1)
-        if option in ("-S", "--scene") or (option == "--python-expr" and _CHOSEN_SCENE in value)
-    ]
-    at = scenes[0] if scenes else 0
-    # Without an exit code, Blender would render after an error, too.
-    script = ["--python-exit-code", "1", "--python-expr", override_script(overrides)]
-    return [*args[:at], *script, "--python-exit-code", "0", *args[at:]]
 
 
 def override_script(overrides: Mapping[str, OverrideValue]) -> str:

@@ -278,3 +278,20 @@ def _failures(failures: Mapping[WorkerId, int], worker_name: Callable[[WorkerId]
     if most < count:
         return f"{text}, {most} of them on {name}"
     return f"{text} on {name}"
+
+
+_TIMES_THE_USUAL: Final = 1.5
+_PATIENCE_MS: Final = 1000
+
+
+def is_slow(*, ran_ms: int, steps_done: int, steps_total: int, usual_ms: int) -> bool:
+    """Return whether another worker would probably complete a task earlier.
+
+    `usual_ms`: for a step; 0: unknown. Without a finished step, nobody knows how long the task
+    will go on; then half of its time has probably passed.
+    """
+    whole_ms = usual_ms * steps_total
+    if not usual_ms or ran_ms < _TIMES_THE_USUAL * whole_ms + _PATIENCE_MS:
+        return False
+    left_ms = ran_ms * (steps_total - steps_done) / steps_done if steps_done else ran_ms
+    return left_ms > whole_ms

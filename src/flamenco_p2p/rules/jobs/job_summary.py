@@ -16,8 +16,7 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import end_sentence
-from flamenco_p2p.rules.errors.groups import normalize_message
-from flamenco_p2p.rules.errors.remedies import needs_new_file, remedy_for
+from flamenco_p2p.rules.errors import needs_new_file, normalize_message, remedy_for
 from flamenco_p2p.rules.frames.frame_ranges import count_frames, format_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs.repairs import Obstacle, first_sentence, repair_of_failure

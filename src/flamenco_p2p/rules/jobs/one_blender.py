@@ -23,9 +23,9 @@ from flamenco_p2p.farm.job_decisions import ChooseBlender
 from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, Job
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.rules.farm_status import UNAVAILABLE
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, version_fits
 from flamenco_p2p.rules.jobs.scheduling import can_render
+from flamenco_p2p.rules.jobs.status import UNAVAILABLE
 
 
 def is_settled(job: Job) -> bool:

@@ -19,8 +19,7 @@ from flamenco_p2p.farm.jobs import Job, Overrides
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.rules.errors.groups import normalize_message
-from flamenco_p2p.rules.errors.remedies import repair_kinds
+from flamenco_p2p.rules.errors import normalize_message, repair_kinds
 from flamenco_p2p.rules.jobs.scheduling import can_render
 
 _LABELS: Final = {

@@ -24,13 +24,21 @@ are requests, not states: one decision carries out each of them.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from enum import Enum, auto
 
 from flamenco_p2p.farm.errors import Refused, Unfitting
-from flamenco_p2p.farm.jobs import Tally
-from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus
+from flamenco_p2p.farm.jobs import Job, Tally
+from flamenco_p2p.farm.statuses import (
+    DesiredState,
+    FarmStatus,
+    JobStatus,
+    TaskState,
+    TaskStatus,
+    WorkerStatus,
+)
 from flamenco_p2p.farm.text import is_or_has
+from flamenco_p2p.farm.workers import Worker
 
 FAILED_PERCENT = 10
 
@@ -249,3 +257,23 @@ def task_action(requested: TaskStatus, now: TaskStatus) -> TaskAction | None:
             remedy="Cancel the task and requeue it later, or pause the whole job.",
         )
     return action
+
+
+# --- Summarize the farm's state in one word, for the corner of a page.
+
+UNAVAILABLE = frozenset({WorkerStatus.NEW, WorkerStatus.OFFLINE, WorkerStatus.ERROR})
+
+
+def farm_status(jobs: Iterable[Job], workers: Iterable[Worker]) -> FarmStatus:
+    """Return the farm's status, given its jobs that have not ended and its workers."""
+    job_statuses = {job.status for job in jobs}
+    worker_statuses = {worker.status for worker in workers}
+    if worker_statuses <= UNAVAILABLE:
+        return FarmStatus.INOPERATIVE
+    if JobStatus.ACTIVE in job_statuses and WorkerStatus.AWAKE in worker_statuses:
+        return FarmStatus.ACTIVE
+    if job_statuses & {JobStatus.ACTIVE, JobStatus.QUEUED}:
+        return FarmStatus.WAITING
+    if WorkerStatus.AWAKE not in worker_statuses and WorkerStatus.ASLEEP in worker_statuses:
+        return FarmStatus.ASLEEP
+    return FarmStatus.IDLE

@@ -11,11 +11,16 @@ folders; `tasks/batch`, `tasks/image_range` and `tasks/comparison` say what to r
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import pairwise
+from typing import Any, Final
 
 import msgspec
 
-from flamenco_p2p.farm.jobs import Overrides
-from flamenco_p2p.rules.frames.overrides import apply_overrides
+from flamenco_p2p.farm.jobs import Overrides, OverrideValue
+from flamenco_p2p.rules.frames.blender_arguments import render_commands_of_task
+from flamenco_p2p.rules.frames.frame_ranges import format_frames
+from flamenco_p2p.rules.frames.overrides import override_script
 from flamenco_p2p.rules.settings.variables import VariableTable
 
 
@@ -41,3 +46,97 @@ def commands_for_worker(
                 parameters, platform=platform, job_name=job_name
             )
     return msgspec.json.encode(changed)
+
+
+SCRIPT_PARAMETER: Final = "overrides"  # of the command for a video
+_CHOSEN_SCENE: Final = "bpy.context.window.scene = "
+
+
+def apply_overrides(
+    commands: Sequence[Mapping[str, Any]], overrides: Mapping[str, OverrideValue]
+) -> list[dict[str, Any]]:
+    """Return a task's commands, of which those that open a .blend in Blender set the overrides."""
+    changed = [dict(command) for command in commands]
+    for command in changed:
+        parameters = command.get("parameters")
+        if command.get("name") == "blender-render" and isinstance(parameters, dict):
+            args = parameters.get("args")
+            if overrides and parameters.get("blendfile") and isinstance(args, list):
+                command["parameters"] = parameters | {"args": _with_script(args, overrides)}
+        elif command.get("name") == VIDEO_COMMAND and isinstance(parameters, dict) and overrides:
+            command["parameters"] = parameters | {SCRIPT_PARAMETER: override_script(overrides)}
+    return changed
+
+
+def _with_script(args: Sequence[Any], overrides: Mapping[str, OverrideValue]) -> list[Any]:
+    """Return Blender's arguments with the script, after the choice of the scene."""
+    scenes = [
+        at + 1
+        for at, (option, value) in enumerate(pairwise(map(str, args)), 1)
+        if option in ("-S", "--scene") or (option == "--python-expr" and _CHOSEN_SCENE in value)
+    ]
+    at = scenes[0] if scenes else 0
+    # Without an exit code, Blender would render after an error, too.
+    script = ["--python-exit-code", "1", "--python-expr", override_script(overrides)]
+    return [*args[:at], *script, "--python-exit-code", "0", *args[at:]]
+
+
+# --- Add the frames of a video to its command when a worker gets the task.
+# Job types only name the folder of the frames. Frames of other jobs, earlier attempts, the other
+# eye and other passes may be there, too. The tasks on which the video depends tell exactly which
+# frames it shows, including frames that were added to the job later.
+
+VIDEO_COMMAND: Final = "frames-to-video"
+PATHS_PARAMETER: Final = "renderedPaths"
+FRAMES_PARAMETER: Final = "renderedFrames"
+RENDERED_BY_PARAMETER: Final = "renderedBy"
+IS_PREVIEW_PARAMETER: Final = "isPreview"
+_PREVIEW: Final = "preview"
+
+
+def makes_video(commands: bytes) -> bool:
+    """Return whether a task turns frames into a video. `commands`: JSON text."""
+    return f'"{VIDEO_COMMAND}"'.encode() in commands
+
+
+def is_automatic_preview(name: str, commands: bytes) -> bool:
+    """Return whether a task only makes a preview video that nobody requested."""
+    if not makes_video(commands) or _PREVIEW not in name.lower():
+        return False
+    parsed = msgspec.json.decode(commands)
+    return all(
+        one["name"] == VIDEO_COMMAND and one["parameters"].get(IS_PREVIEW_PARAMETER, True)
+        for one in parsed
+    )
+
+
+def add_rendered_frames(name: str, commands: bytes, dependency_commands: Iterable[bytes]) -> bytes:
+    """Return a video's commands with the frames of the tasks on which it depends.
+
+    `name`: the task's name. All of Flamenco's job types call an unrequested video `preview-video`;
+    a job that has its frames is complete without it. `dependency_commands`: the commands of those
+    tasks.
+
+    Two of the added lists belong together, item by item: Blender's output path, such as
+    `/shot/######`, and the frames that were rendered to it. The third has the Blender, its
+    arguments, the file and the scene.
+    """
+    frames: dict[str, set[int]] = {}
+    rendered_by: list[str] = []
+    for render in (
+        render for task in dependency_commands for render in render_commands_of_task(task)
+    ):
+        options = render.command.options
+        if (output := options.get("output")) and render.command.frames:
+            frames.setdefault(output, set()).update(render.command.frames)
+            rendered_by = rendered_by or [*render[1:], options.get("scene", "")]
+    parsed = msgspec.json.decode(commands)
+    for command in parsed:
+        if command["name"] == VIDEO_COMMAND and isinstance(command["parameters"], dict):
+            command["parameters"] = {
+                IS_PREVIEW_PARAMETER: bool(frames) and _PREVIEW in name.lower(),
+                PATHS_PARAMETER: list(frames),
+                FRAMES_PARAMETER: [format_frames(path_frames) for path_frames in frames.values()],
+                RENDERED_BY_PARAMETER: rendered_by,
+            } | command["parameters"]
+    return msgspec.json.encode(parsed)

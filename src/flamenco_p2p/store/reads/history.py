@@ -26,10 +26,10 @@ from flamenco_p2p.farm.job_reports import (
 )
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
-from flamenco_p2p.rules.errors.groups import normalize_message
+from flamenco_p2p.rules.errors import normalize_message
 from flamenco_p2p.rules.jobs.estimates import PHASES, TaskDuration, split_phases
 from flamenco_p2p.rules.jobs.job_summary import task_groups
-from flamenco_p2p.rules.jobs.retry_policy import FailedTry
+from flamenco_p2p.rules.jobs.retry_policy import FailedTry, FailureInARow
 from flamenco_p2p.rules.jobs.status import task_status
 from flamenco_p2p.rules.jobs.waiting_reasons import Dependency, TaskFacts
 from flamenco_p2p.rules.queue.shares import HISTORY_S, SLOT_S, Ledger, PastWork, account_of, recount
@@ -40,7 +40,6 @@ from flamenco_p2p.rules.workers.timeline import (
     build_timeline,
     relative_speeds,
 )
-from flamenco_p2p.rules.workers.worker_status import FailureInARow
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.rows import JobRow

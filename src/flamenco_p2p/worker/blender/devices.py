@@ -31,7 +31,7 @@ from flamenco_p2p.farm.devices import (
     RenderDevices,
 )
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.rules.errors.remedies import quote_error
+from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.system import hardware
 from flamenco_p2p.system.hardware import GraphicsDrivers, card_memory_mib, graphics_drivers
 from flamenco_p2p.system.process_activity import idle_timeout

@@ -19,7 +19,7 @@ from msgspec import Struct
 from flamenco_p2p.farm.devices import DENOISER, FEATURES
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.rules.errors.remedies import error_in, is_out_of_memory, quote_error
+from flamenco_p2p.rules.errors import error_in, is_out_of_memory, quote_error
 
 # Blender 5 puts a time and a category before the message: `00:00.327  render           | Saved: …`.
 _LINE_PREFIX: Final = r"(?:^\s*|render +\| +)"

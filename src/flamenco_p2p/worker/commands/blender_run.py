@@ -19,7 +19,7 @@ from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, with_frame
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.images import name_artists_file
-from flamenco_p2p.rules.errors.remedies import LIKELY_MEMORY
+from flamenco_p2p.rules.errors import LIKELY_MEMORY
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.frame_files import (
     check_saved_frames,

@@ -26,12 +26,12 @@ from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.files.file_names import split_number
 from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
-from flamenco_p2p.rules.frames.overrides import SCRIPT_PARAMETER
-from flamenco_p2p.rules.frames.video_inputs import (
+from flamenco_p2p.rules.jobs.worker_commands import (
     FRAMES_PARAMETER,
     IS_PREVIEW_PARAMETER,
     PATHS_PARAMETER,
     RENDERED_BY_PARAMETER,
+    SCRIPT_PARAMETER,
 )
 from flamenco_p2p.system import disk
 from flamenco_p2p.worker.blender.frame_files import file_identity, mark_as_farms

@@ -20,7 +20,7 @@ from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.artifacts.previews import ShownRange
-from flamenco_p2p.rules.errors.remedies import add_memory_use
+from flamenco_p2p.rules.errors import add_memory_use
 from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.system.disk import flush
 from flamenco_p2p.wire.blender_versions import BlenderNeed

@@ -14,8 +14,8 @@ from typing import cast
 import psutil
 import pytest
 
-from flamenco_p2p.cli.demo import local_farm
-from flamenco_p2p.cli.demo.local_farm import AnyLiveNode, DemoNode
+from flamenco_p2p.cli import demo as local_farm
+from flamenco_p2p.cli.demo import AnyLiveNode, DemoNode
 from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.system.node_search import ADDRESS_FILE
 
@@ -46,7 +46,7 @@ async def test_a_node_that_does_not_start_reports_the_reason(tmp_path: Path) -> 
 START_NODE = """
 import asyncio, sys
 from pathlib import Path
-from flamenco_p2p.cli.demo.local_farm import DemoNode
+from flamenco_p2p.cli.demo import DemoNode
 
 async def main():
     node = await DemoNode.start("demo-1", Path(sys.argv[1]), "--no-worker", "--solo")

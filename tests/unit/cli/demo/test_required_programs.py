@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.cli.demo import local_farm
+from flamenco_p2p.cli import demo
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.job_builder import Scene
 from flamenco_p2p.worker.programs import LIBRARIES_DEBIAN, BlenderProgram, FfmpegProgram, Programs
@@ -28,7 +28,7 @@ def machine(monkeypatch: pytest.MonkeyPatch, *found: Programs, root: bool) -> No
     async def find_programs() -> Programs:
         return next(answers)
 
-    monkeypatch.setattr(local_farm, "find_programs", find_programs)
+    monkeypatch.setattr(demo, "find_programs", find_programs)
     monkeypatch.setattr("os.geteuid", lambda: 0 if root else 1000, raising=False)
 
 
@@ -49,7 +49,7 @@ def test_root_gets_missing_libraries_installed(
     apt_calls: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     machine(monkeypatch, LIBRARIES_MISSING, COMPLETE, root=True)
-    programs, blender = asyncio.run(local_farm.programs_for_scene(SCENE))
+    programs, blender = asyncio.run(demo.programs_for_scene(SCENE))
     assert programs is COMPLETE
     assert blender == "5.0.1 (embedded), embedded in this program"
     assert apt_calls.read_text().splitlines() == ["update", f"install -y {LIBRARIES_DEBIAN}"]
@@ -63,7 +63,7 @@ def test_a_failed_installation_of_libraries_is_reported_with_the_reason(
     monkeypatch.setenv("APT", "100")
     machine(monkeypatch, LIBRARIES_MISSING, root=True)
     with pytest.raises(Refused, match="no such package"):
-        asyncio.run(local_farm.programs_for_scene(SCENE))
+        asyncio.run(demo.programs_for_scene(SCENE))
 
 
 @pytest.mark.posix
@@ -72,7 +72,7 @@ def test_nothing_is_installed_without_root(
 ) -> None:
     machine(monkeypatch, LIBRARIES_MISSING, root=False)
     with pytest.raises(Refused, match=r"libX\.so is missing"):
-        asyncio.run(local_farm.programs_for_scene(SCENE))
+        asyncio.run(demo.programs_for_scene(SCENE))
     assert not apt_calls.exists()
 
 
@@ -81,4 +81,4 @@ def test_without_blender_the_error_says_how_to_install_it(
 ) -> None:
     machine(monkeypatch, Programs(ffmpeg=FFMPEG), root=True)
     with pytest.raises(Refused, match=r"-m pip install bpy"):
-        asyncio.run(local_farm.programs_for_scene(SCENE))
+        asyncio.run(demo.programs_for_scene(SCENE))

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.cli.doctor import facts
-from flamenco_p2p.cli.doctor.facts import inspect_machine
+from flamenco_p2p.cli import doctor
+from flamenco_p2p.cli.doctor import inspect_machine
 
 
 def test_the_facts_need_neither_root_nor_an_existing_data_folder(tmp_path: Path) -> None:
@@ -22,7 +22,7 @@ def test_the_network_is_left_alone_if_only_the_farm_may_be_contacted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for probe in ("probe_multicast", "probe_broadcast", "_gateway_answers"):
-        monkeypatch.delattr(facts, probe)
+        monkeypatch.delattr(doctor, probe)
     machine, _ = inspect_machine(tmp_path, 8080, asks_network=False)
     assert machine.farm_interfaces
     assert (machine.multicast, machine.broadcast, machine.gateway_answers) == ((), (), None)
@@ -34,6 +34,6 @@ def test_the_network_is_not_asked_if_the_node_would_not(
 ) -> None:
     monkeypatch.setenv(f"FLAMENCO_P2P_{name}", value)
     for probe in ("probe_multicast", "probe_broadcast", "_gateway_answers"):
-        monkeypatch.delattr(facts, probe)
+        monkeypatch.delattr(doctor, probe)
     machine, _ = inspect_machine(tmp_path, 8080)
     assert not machine.searches

@@ -10,10 +10,10 @@ from typing import Any
 from aiohttp import web
 
 from flamenco_p2p import clock
-from flamenco_p2p.cli.doctor.facts import probe_peers, query_own_node
+from flamenco_p2p.cli.doctor import probe_peers, query_own_node
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.doctor.facts import DoctorFacts
+from flamenco_p2p.rules.doctor import DoctorFacts
 from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, ManagerNode
 from flamenco_p2p.wire.json import rfc3339
 from tests.unit.loopback import served

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.cli.jobs.progress import JobProgress
-from flamenco_p2p.cli.jobs.summary import progress_text
+from flamenco_p2p.cli.summary import progress_text
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.cli.jobs.summary import StateFilter, failure_lines, progress_text, state_text
+from flamenco_p2p.cli.summary import StateFilter, failure_lines, progress_text, state_text
 
 
 def job(status: str, state: str = "") -> dict[str, object]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.cli.jobs.summary import reasons_text
+from flamenco_p2p.cli.summary import reasons_text
 
 SOON = {"code": "soon", "sentence": "anna is free.", "workers": []}
 ASLEEP = {

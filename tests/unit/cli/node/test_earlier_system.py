@@ -12,7 +12,7 @@ import platformdirs
 import pytest
 
 from flamenco_p2p import data_folder
-from flamenco_p2p.cli.node.earlier_system import adopt_data_folder
+from flamenco_p2p.cli.node.run import adopt_data_folder
 from flamenco_p2p.data_folder import DataFolder, Identity, default_folder
 from flamenco_p2p.system import node_search
 

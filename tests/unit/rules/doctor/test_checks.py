@@ -11,17 +11,17 @@ import pytest
 from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.devices import DENOISER, Drawing, RenderDevices
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.doctor.checks import run_checks
-from flamenco_p2p.rules.doctor.facts import (
+from flamenco_p2p.rules.doctor import (
     BlenderDevices,
     BroadcastEcho,
     DataDisk,
     DoctorFacts,
     FailingWorker,
-    Firewall,
     OtherNode,
     OwnNode,
+    run_checks,
 )
+from flamenco_p2p.rules.firewalls import Firewall
 from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
 
 LAN = Interface("eth0", "192.168.7.2", 24)

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.rules.doctor.facts import Firewall
-from flamenco_p2p.rules.doctor.firewalls import (
+from flamenco_p2p.rules.firewalls import (
+    Firewall,
     iptables_drops_input,
     nftables_drops_input,
     read_macos_firewall,

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from flamenco_p2p.rules.doctor.checks import run_checks
-from flamenco_p2p.rules.doctor.facts import DoctorFacts, OtherNode
+from flamenco_p2p.rules.doctor import DoctorFacts, OtherNode, run_checks
 
 MACHINE = DoctorFacts(all_interfaces=(), farm_interfaces=())
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.errors.remedies import explain_certificate_error, explain_connection_error
+from flamenco_p2p.rules.errors import explain_certificate_error, explain_connection_error
 
 
 @pytest.mark.parametrize(

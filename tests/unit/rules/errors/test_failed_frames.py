@@ -6,7 +6,7 @@ import pytest
 
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure
-from flamenco_p2p.rules.errors.groups import describe_failure, group_errors, tasks_to_describe
+from flamenco_p2p.rules.errors import describe_failure, group_errors, tasks_to_describe
 from tests.unit.wire import examples as the
 
 

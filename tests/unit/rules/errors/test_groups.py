@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Failure
-from flamenco_p2p.rules.errors.groups import MAX_MESSAGE_LENGTH, group_errors, normalize_message
+from flamenco_p2p.rules.errors import MAX_MESSAGE_LENGTH, group_errors, normalize_message
 
 ANNA, BERTA = WorkerId(b"a" * 16), WorkerId(b"b" * 16)
 

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.errors.groups import normalize_message
-from flamenco_p2p.rules.errors.remedies import add_memory_use, needs_new_file, remedy_for
+from flamenco_p2p.rules.errors import add_memory_use, needs_new_file, normalize_message, remedy_for
 
 NEWER = "Blender cannot read /s/a.blend: it is damaged, or was saved by a newer Blender than this."
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.rules.errors.remedies import remedy_for
+from flamenco_p2p.rules.errors import remedy_for
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.rules.files.checkout_layout import CheckoutLayout
 from flamenco_p2p.rules.files.file_names import PlatformFileNames, short_result_path

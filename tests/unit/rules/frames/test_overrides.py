@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.rules.frames.overrides import (
-    apply_overrides,
     check_against_settings,
     check_changed_overrides,
     check_overrides,
@@ -20,6 +19,7 @@ from flamenco_p2p.rules.frames.overrides import (
     override_script,
     parse_overrides,
 )
+from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.worker.commands.blender import only_sets_up
 from tests.sweeps import FEWER_EXAMPLES
 

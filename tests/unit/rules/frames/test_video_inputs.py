@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from flamenco_p2p.rules.frames.video_inputs import add_rendered_frames, makes_video
+from flamenco_p2p.rules.jobs.worker_commands import add_rendered_frames, makes_video
 
 
 def task(name: str, **parameters: object) -> bytes:

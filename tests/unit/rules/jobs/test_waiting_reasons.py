@@ -20,11 +20,12 @@ from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
 from flamenco_p2p.rules.jobs.waiting_reasons import (
     Dependency,
+    FarmContext,
     TaskFacts,
     job_waiting_reasons,
     task_waiting_reasons,
+    worker_eligibility,
 )
-from flamenco_p2p.rules.jobs.worker_eligibility import FarmContext, worker_eligibility
 
 THIS, OTHER = JobId(b"j" * 13 + bytes(3)), JobId(b"o" * 13 + bytes(3))
 GPU = TagId(b"t" * 16)

@@ -4,8 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.farm.devices import Drawing, GraphicsCard, RenderDevices
-from flamenco_p2p.rules.workers.render_devices import describe_cycles, describe_eevee
+from flamenco_p2p.farm.devices import (
+    Drawing,
+    GraphicsCard,
+    RenderDevices,
+    describe_cycles,
+    describe_eevee,
+)
 
 A4000 = GraphicsCard(type="OPTIX", name="RTX A4000", memory_mib=16376)
 

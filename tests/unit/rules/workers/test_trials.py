@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from flamenco_p2p.farm.ids import JobId, TaskKey
-from flamenco_p2p.rules.workers.worker_status import NO_STREAK, FailureInARow, losing_streak
+from flamenco_p2p.rules.jobs.retry_policy import NO_STREAK, FailureInARow, losing_streak
 
 JOB = JobId(bytes(16))
 

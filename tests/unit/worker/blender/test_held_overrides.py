@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.rules.errors.remedies import remedy_for
-from flamenco_p2p.rules.frames.overrides import apply_overrides, parse_overrides
+from flamenco_p2p.rules.errors import remedy_for
+from flamenco_p2p.rules.frames.overrides import parse_overrides
+from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.context import CommandFailed
 from flamenco_p2p.worker.programs import BlenderProgram, Programs

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.rules.frames.overrides import apply_overrides
+from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.context import CommandFailed
 from flamenco_p2p.worker.commands.ffmpeg import sound_runs

@@ -1,8 +1,4 @@
-"""Find problems in a machine's connection to the farm, and say how to fix them.
-
-`cli/doctor` collects the facts. A fact that could not be determined is None or missing, and its
-checks report nothing.
-"""
+"""Find problems in a machine's connection to the farm, and say how to fix them."""
 
 from __future__ import annotations
 
@@ -10,23 +6,143 @@ import ipaddress
 import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from flamenco_p2p.farm.cluster import Finding, Verdict
-from flamenco_p2p.farm.devices import CYCLES, DENOISER, Drawing, feature_names
+from flamenco_p2p.farm.devices import (
+    CYCLES,
+    DENOISER,
+    Drawing,
+    RenderDevices,
+    describe_cycles,
+    describe_eevee,
+    feature_names,
+)
 from flamenco_p2p.features.software.rules import NOEXEC_REMEDY
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.doctor.facts import (
-    MDNS_PORT,
-    BroadcastEcho,
-    DoctorFacts,
-    OtherNode,
-)
-from flamenco_p2p.rules.doctor.firewalls import firewall_remedy
+from flamenco_p2p.rules.firewalls import Firewall, firewall_remedy
 from flamenco_p2p.rules.units import size_text
-from flamenco_p2p.rules.workers.machine_use import REMEDIES
-from flamenco_p2p.rules.workers.render_devices import describe_cycles, describe_eevee
+from flamenco_p2p.rules.workers.machine_use import REMEDIES, Presence
 from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE, MAY_FALL_ASLEEP
+
+MDNS_PORT: Final = 5353
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BroadcastEcho:
+    """Whether a message to all machines on one network came back; `error`: why it was not sent."""
+
+    interface: Interface
+    heard: bool
+    error: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DataDisk:
+    """The disk of the data folder. `network`: its file system's name if it is a network drive."""
+
+    path: str
+    free: int
+    network: str | None = None
+    noexec: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BlenderDevices:
+    """A Blender of this machine, and what it can render with."""
+
+    version: str
+    devices: RenderDevices
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OwnNode:
+    """This machine's node. `notes`: its warnings about the farm.
+
+    `connects_to_all`: false for most nodes of a large farm. `foreign_nodes`: names of nodes of
+    other farms.
+    """
+
+    name: str
+    port: int
+    version: str
+    manager_known: bool
+    unreachable_addresses: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+    connects_to_all: bool = True
+    foreign_nodes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OtherNode:
+    """Another node of the farm, as seen from this machine.
+
+    `online`: our own node is connected to it. `seen_s`: how long ago it was last seen. `reached`:
+    it answers here. `can_call_back`: it can connect to our node; None: not tested. `clock_skew_s`:
+    its clock minus ours. `multicast`: its mDNS answers arrive here. `has_moved`: something else
+    answers at its address.
+    """
+
+    name: str
+    host: str
+    port: int
+    online: bool
+    seen_s: float | None
+    version: str = ""
+    reached: bool = False
+    unreachable_reason: str = ""
+    can_call_back: bool | None = None
+    call_back_error: str = ""
+    clock_skew_s: float | None = None
+    multicast: bool = False
+    has_moved: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FailingWorker:
+    """A worker that fails what others complete. `wake_command`: lets it get tasks again."""
+
+    name: str
+    trouble: str
+    wake_command: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DoctorFacts:
+    """All facts about a machine. `farm_interfaces`: those of `all_interfaces` that the farm uses.
+
+    `default_interface`: the interface to the internet, or "". `gateway_answers`, `firewalls`: None:
+    unknown. `other_local_nodes`: names of further nodes on this machine. `may_stay_awake`: whether
+    logind lets the node prevent sleep; None: there is no logind. `macos`: its version, else 0.
+    `searches`: whether the node is set to look for others on the network.
+    """
+
+    all_interfaces: tuple[Interface, ...]
+    farm_interfaces: tuple[Interface, ...]
+    searches: bool = True
+    default_interface: str = ""
+    gateway_answers: bool | None = None
+    multicast: tuple[BroadcastEcho, ...] = ()
+    broadcast: tuple[BroadcastEcho, ...] = ()
+    firewalls: tuple[Firewall, ...] | None = ()
+    disk: DataDisk | None = None
+    blenders: tuple[BlenderDevices, ...] = ()
+    unusable_blenders: tuple[str, ...] = ()  # why, in sentences
+    presence: Presence | None = None
+    may_stay_awake: bool | None = None
+    macos: int = 0
+    failing_workers: tuple[FailingWorker, ...] = ()
+    own_node: OwnNode | None = None
+    other_nodes: tuple[OtherNode, ...] = ()
+    other_local_nodes: tuple[str, ...] = ()
+    tcp_port: int = 8080
+    udp_port: int = 8079
+
+
+# --- Find problems in a machine's connection to the farm, and say how to fix them.
+# `cli/doctor` collects the facts. A fact that could not be determined is None or missing, and its
+# checks report nothing.
 
 LOW_DISK_BYTES: Final = 1 << 30
 FULL_DISK_BYTES: Final = 100 << 20

@@ -1,4 +1,4 @@
-"""A job's state and progress in the words that the page and the add-on use, too."""
+"""Describe jobs and machines in the words that the page and the add-on use, too."""
 
 from __future__ import annotations
 
@@ -6,11 +6,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from flamenco_p2p.cli.farm_requests import AnyJson
-from flamenco_p2p.cli.output import short_id
+from flamenco_p2p.cli.output import print_line, short_id
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.farm.workers import MachineState
+from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.jobs import job_summary
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.rules.jobs.repairs import first_sentence
@@ -139,3 +141,39 @@ def reason_text(reason: AnyJson) -> str:
     """Return a reason with its remedy; a terminal has a command in place of the button."""
     remedy = reason.get("remedy", "").replace("choose Render All", "run `flamenco-p2p resume JOB`")
     return f"{reason['sentence']} {remedy}".rstrip()
+
+
+# --- Describe workers in words: whether they are there, and whether they keep failing.
+
+
+def state_of(worker: AnyJson) -> str:
+    """Return a machine's state; older nodes only tell the status of its worker."""
+    return str(worker["presence"]["state"] if "presence" in worker else worker["status"])
+
+
+def presence_line(worker: AnyJson) -> str:
+    """Return why a machine does not render; empty if it does, or could."""
+    if "presence" not in worker or state_of(worker) in (MachineState.RENDERING, MachineState.READY):
+        return ""
+    return f"{worker['name']} is {worker['presence']['text']}."
+
+
+def print_if_disconnected(cluster: AnyJson) -> None:
+    """Say that this machine has no network, before other lines seem to blame the others."""
+    if sentence := cluster.get("disconnected"):
+        print_line(sentence)
+
+
+# --- Say which workers fail what others complete, and how to use them again.
+
+
+def trouble_line(worker: AnyJson) -> str:
+    """Return what people should know about a worker's failures, with the command that helps."""
+    if "trouble" not in worker:
+        return ""
+    return f"{worker['name']}: {worker['trouble']} To use it again: {wake_command(worker)}"
+
+
+def wake_command(worker: AnyJson) -> str:
+    """Return the command that wakes a worker."""
+    return shell_words.join(("flamenco-p2p", "worker", worker["name"], "wake"))

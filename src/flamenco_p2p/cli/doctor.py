@@ -1,7 +1,6 @@
-"""Gather the doctor's facts: from this machine, its firewalls and the farm's nodes.
+"""`doctor`: gathers facts about this machine, its firewalls and the farm's nodes.
 
-These functions block and raise nothing; what cannot be read counts as unknown. They change nothing
-and need no root.
+It gathers facts; rules/doctor judges them. It changes nothing.
 """
 
 from __future__ import annotations
@@ -23,43 +22,157 @@ from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
 from urllib.parse import urlsplit
 
+import click
 import msgspec
 import psutil
 
-from flamenco_p2p import clock
-from flamenco_p2p.cli.farm_requests import AnyJson
+from flamenco_p2p import __version__, clock
+from flamenco_p2p.cli.farm_requests import AnyJson, as_json_option
+from flamenco_p2p.cli.hints import with_command
+from flamenco_p2p.cli.output import print_json, print_line, print_note
+from flamenco_p2p.cli.summary import wake_command
+from flamenco_p2p.cli.tables import coloured, console
+from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.discovery.discovery import UDP_PORT
 from flamenco_p2p.cluster.discovery.mdns import SERVICE
 from flamenco_p2p.cluster.membership.upkeep import FULL_MESH_BELOW_NODES
-from flamenco_p2p.config import load_config
+from flamenco_p2p.config import DEFAULT_PORT, load_config
 from flamenco_p2p.data_folder import read_start_options
+from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.errors import FarmError, Locked, Unknown, WrongNode
 from flamenco_p2p.farm.ids import NodeId, format_id
+from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.features.software.copy_folder import CopyFolder
+from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
-from flamenco_p2p.rules.doctor.facts import (
+from flamenco_p2p.rules.doctor import (
     MDNS_PORT,
+    BlenderDevices,
     BroadcastEcho,
     DataDisk,
     DoctorFacts,
-    Firewall,
+    FailingWorker,
     OtherNode,
     OwnNode,
+    run_checks,
 )
-from flamenco_p2p.rules.doctor.firewalls import (
+from flamenco_p2p.rules.files.network_filesystems import network_filesystem
+from flamenco_p2p.rules.firewalls import (
+    Firewall,
     iptables_drops_input,
     nftables_drops_input,
     read_macos_firewall,
     read_windows_firewall,
 )
-from flamenco_p2p.rules.files.network_filesystems import network_filesystem
+from flamenco_p2p.rules.workers.machine_use import Presence
 from flamenco_p2p.system import networks
 from flamenco_p2p.system.disk import mounts, real_path
 from flamenco_p2p.system.errors import connection_error_text, forbids_programs
 from flamenco_p2p.system.sockets import udp_socket
 from flamenco_p2p.system.tools import answer_of, output_of, text_of, user_id
 from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, Reach
+from flamenco_p2p.worker.blender.devices import with_known_devices
+from flamenco_p2p.worker.programs import find_programs, format_version
+
+
+@click.command()
+@as_json_option
+@data_dir_option()
+@click.option(
+    "--farm-only", is_flag=True, help="Contact only the farm's own machines, not the network."
+)
+def doctor(*, as_json: bool, farm_only: bool) -> None:
+    """Find out why machines do not find each other, with remedies.
+
+    The doctor checks this machine, its networks and its firewall, and asks the other nodes to
+    connect back. The exit status is 1 if there is a problem.
+    """
+    if not as_json:
+        print_note("Checking this machine and its networks; this takes a few seconds.")
+    findings = run_checks(asyncio.run(_collect_facts(target_node(), farm_only=farm_only)))
+    if as_json:
+        print_json({"version": __version__, "findings": findings})
+    else:
+        _print_findings(findings)
+    if any(finding.verdict == "problem" for finding in findings):
+        click.get_current_context().exit(1)
+
+
+async def _collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
+    url = await asyncio.to_thread(target.url)
+    cluster = await query_own_node(url)
+    port = DEFAULT_PORT if cluster is None else port_of(url)
+    facts, responders = await asyncio.to_thread(
+        inspect_machine, target.data_dir, port, asks_network=not farm_only
+    )
+    if cluster is not None:
+        facts = await probe_peers(cluster, facts, responders)
+        facts = replace(facts, failing_workers=await _failing_workers(url))
+    return replace(
+        await _with_blenders(facts, target), presence=await _presence(),
+        may_stay_awake=await asyncio.to_thread(may_stay_awake),
+        macos=await asyncio.to_thread(macos_version),
+    )  # fmt: skip
+
+
+async def _failing_workers(url: str) -> tuple[FailingWorker, ...]:
+    """Return the farm's workers that fail what others complete."""
+    try:
+        async with asyncio.timeout(ANSWER_TIMEOUT_S), FarmClient(url) as farm:
+            workers = await farm.workers({"search": ""})
+    except (FarmError, TimeoutError):  # other checks report it
+        return ()
+    return tuple(
+        FailingWorker(name=one["name"], trouble=one["trouble"], wake_command=wake_command(one))
+        for one in workers
+        if "trouble" in one
+    )
+
+
+async def _presence() -> Presence:
+    sensor = PresenceSensor()
+    try:
+        return await sensor.look(())
+    finally:
+        await sensor.close()
+
+
+async def _with_blenders(facts: DoctorFacts, target: TargetNode) -> DoctorFacts:
+    """Add the Blenders that do not start, and those whose devices are known without asking."""
+    settings = await asyncio.to_thread(load_config, target.data_dir, {}, {})
+    copies = await asyncio.to_thread(CopyFolder(target.data_dir).blenders)
+    programs = await with_known_devices(await find_programs((*settings.config.blenders, *copies)))
+    blenders = tuple(
+        BlenderDevices(version=format_version(one.version), devices=one.devices)
+        for one in programs.blenders
+        if one.devices is not None
+    )
+    return replace(facts, blenders=blenders, unusable_blenders=programs.missing)
+
+
+def _print_findings(findings: tuple[Finding, ...]) -> None:
+    target = console()
+    for finding in findings:
+        target.print(coloured(f"{finding.verdict:8}"), f"{finding.name}: {finding.finding}")
+        if finding.remedy:
+            advice, *commands = with_command(finding.remedy).splitlines()
+            target.print(f"         → {advice}")
+            for command in commands:  # on one line, so that it can be copied
+                target.print(command, soft_wrap=True)
+    problems = sum(finding.verdict == "problem" for finding in findings)
+    warnings = sum(finding.verdict == "warning" for finding in findings)
+    print_line(f"{_counted(problems, 'problem').capitalize()}, {_counted(warnings, 'warning')}.")
+
+
+def _counted(number: int, noun: str) -> str:
+    return count_noun(number, noun) if number else f"no {noun}s"
+
+
+# --- Gather the doctor's facts: from this machine, its firewalls and the farm's nodes.
+# These functions block and raise nothing; what cannot be read counts as unknown. They change
+# nothing and need no root.
 
 
 def inspect_machine(
@@ -283,7 +396,7 @@ def _host(url: str) -> str:
     return urlsplit(url).hostname or ""
 
 
-# --- Queries the firewalls of this machine; rules/doctor/firewalls interprets their answers.
+# --- Queries the firewalls of this machine; rules/firewalls interprets their answers.
 # A firewall that does not answer in time, or only to root, counts as unknown.
 
 _ACTIVE_PROFILES_COMMAND: Final = (

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Final
+from dataclasses import dataclass
+from typing import Final, Literal
 
-from flamenco_p2p.rules.doctor.facts import Firewall, FirewallObstacle
 from flamenco_p2p.rules.shell_words import join
 
 _DROPS_ALL: Final = re.compile(
@@ -16,6 +16,23 @@ _NETWORKS_OF_WINDOWS: Final = {1: "Domain", 2: "Private", 4: "Public"}
 _TCP: Final = "6"
 _STATE_OF_MACOS: Final = re.compile(r"State = (\d)")
 _APP_OF_MACOS: Final = re.compile(r"^\s*\d+\s*:\s*(/.*?)\s*\n\s*\(\s*(Allow|Block)\b", re.MULTILINE)
+FirewallObstacle = Literal[
+    "all is blocked", "public network", "program blocked", "program not allowed"
+]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Firewall:
+    """An active firewall. `allows`: its rules are known to allow the farm's port.
+
+    The firewalls of Windows and macOS have rules for programs: `program` is ours, `obstacles` are
+    the reasons why it is blocked.
+    """
+
+    kind: Literal["ufw", "firewalld", "nftables", "iptables", "Windows Firewall", "macOS Firewall"]
+    allows: bool = False
+    program: str = ""
+    obstacles: tuple[FirewallObstacle, ...] = ()
 
 
 def nftables_drops_input(rules: str) -> bool:

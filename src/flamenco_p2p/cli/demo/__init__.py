@@ -1,1 +1,0 @@
-"""The command `demo`: a farm of several nodes on one machine."""

@@ -1,1 +1,0 @@
-"""What went wrong in a job: the same errors together, each with a remedy."""
