@@ -16,7 +16,6 @@ import socket
 import sys
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
-from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
@@ -25,6 +24,7 @@ from urllib.parse import urlsplit
 import click
 import msgspec
 import psutil
+from msgspec.structs import replace
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.cli.farm_requests import AnyJson, as_json_option
@@ -327,7 +327,7 @@ async def _probe_peer(node: ClusterNode, port: int, heard_at: str) -> OtherNode:
     """Call one node, compare the clocks, and ask it to connect back."""
     if heard_at and not node.online:  # the known address may be outdated
         its_port = port_of(node.url) if node.url else port
-        node = msgspec.structs.replace(node, url=f"http://{heard_at}:{its_port}")
+        node = replace(node, url=f"http://{heard_at}:{its_port}")
     host = _host(node.url)
     known = OtherNode(
         name=node.name, host=host, port=port_of(node.url), online=node.online, seen_s=node.seen_s,

@@ -159,8 +159,6 @@ def feature_names(features: Iterable[str]) -> str:
     return ", ".join(FEATURES.get(one, one) for one in features)
 
 
-# --- Describe in words what a Blender renders with.
-
 PROCESSOR: Final = "processor"
 _TYPE_NAMES: Final = {"OPTIX": "OptiX", "ONEAPI": "oneAPI", "METAL": "Metal"}
 

@@ -172,7 +172,7 @@ class WorkerEligibility(Struct, frozen=True, kw_only=True):
     until_ms: int | None = None
 
 
-class Reason(Struct, frozen=True, kw_only=True):
+class Reason(Struct, frozen=True):
     """One reason. `remedy`: what people can do; "": they only have to wait."""
 
     code: Code

@@ -146,6 +146,11 @@ class Tally(Struct, frozen=True, kw_only=True):
     failed: int = 0
     canceled: int = 0
 
+    @property
+    def blocked(self) -> int:
+        """How many tasks wait for others."""
+        return self.total - self.ready - self.active - self.done - self.failed - self.canceled
+
 
 class Job(Struct, frozen=True, kw_only=True):
     """The present state of a job.

@@ -1,4 +1,8 @@
-"""Find problems in a machine's connection to the farm, and say how to fix them."""
+"""Find problems in a machine's connection to the farm, and say how to fix them.
+
+`cli/doctor` collects the facts. A fact that could not be determined is None or missing, and its
+checks report nothing.
+"""
 
 from __future__ import annotations
 
@@ -6,8 +10,10 @@ import ipaddress
 import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
 from typing import Final
+
+from msgspec import Struct
 
 from flamenco_p2p.farm.cluster import Finding, Verdict
 from flamenco_p2p.farm.devices import (
@@ -28,9 +34,19 @@ from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE, MAY_FALL_ASLEEP
 
 MDNS_PORT: Final = 5353
 
+LOW_DISK_BYTES: Final = 1 << 30
+FULL_DISK_BYTES: Final = 100 << 20
+CLOCK_WARNING_S: Final = 2.0
+CLOCK_PROBLEM_S: Final = 300.0
+_DRIVER_REMEDY: Final = (
+    "Update or install the graphics driver, then restart the machine: Blender is then asked again."
+)
+RECENTLY_SEEN_S: Final = 60.0  # a machine seen since then is probably still on
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BroadcastEcho:
+_FIRST_MACOS_THAT_ASKS: Final = 15
+
+
+class BroadcastEcho(Struct, frozen=True, kw_only=True):
     """Whether a message to all machines on one network came back; `error`: why it was not sent."""
 
     interface: Interface
@@ -38,8 +54,7 @@ class BroadcastEcho:
     error: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class DataDisk:
+class DataDisk(Struct, frozen=True, kw_only=True):
     """The disk of the data folder. `network`: its file system's name if it is a network drive."""
 
     path: str
@@ -48,16 +63,12 @@ class DataDisk:
     noexec: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BlenderDevices:
-    """A Blender of this machine, and what it can render with."""
-
+class BlenderDevices(Struct, frozen=True, kw_only=True):
     version: str
     devices: RenderDevices
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class OwnNode:
+class OwnNode(Struct, frozen=True, kw_only=True):
     """This machine's node. `notes`: its warnings about the farm.
 
     `connects_to_all`: false for most nodes of a large farm. `foreign_nodes`: names of nodes of
@@ -74,8 +85,7 @@ class OwnNode:
     foreign_nodes: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class OtherNode:
+class OtherNode(Struct, frozen=True, kw_only=True):
     """Another node of the farm, as seen from this machine.
 
     `online`: our own node is connected to it. `seen_s`: how long ago it was last seen. `reached`:
@@ -98,9 +108,16 @@ class OtherNode:
     multicast: bool = False
     has_moved: bool = False
 
+    @property
+    def was_seen_recently(self) -> bool:
+        return self.seen_s is not None and self.seen_s < RECENTLY_SEEN_S
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FailingWorker:
+    @property
+    def is_silent(self) -> bool:
+        return not (self.reached or self.multicast or self.online or self.has_moved)
+
+
+class FailingWorker(Struct, frozen=True, kw_only=True):
     """A worker that fails what others complete. `wake_command`: lets it get tasks again."""
 
     name: str
@@ -108,8 +125,7 @@ class FailingWorker:
     wake_command: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class DoctorFacts:
+class DoctorFacts(Struct, frozen=True, kw_only=True):
     """All facts about a machine. `farm_interfaces`: those of `all_interfaces` that the farm uses.
 
     `default_interface`: the interface to the internet, or "". `gateway_answers`, `firewalls`: None:
@@ -140,35 +156,20 @@ class DoctorFacts:
     udp_port: int = 8079
 
 
-# --- Find problems in a machine's connection to the farm, and say how to fix them.
-# `cli/doctor` collects the facts. A fact that could not be determined is None or missing, and its
-# checks report nothing.
-
-LOW_DISK_BYTES: Final = 1 << 30
-FULL_DISK_BYTES: Final = 100 << 20
-CLOCK_WARNING_S: Final = 2.0
-CLOCK_PROBLEM_S: Final = 300.0
-_DRIVER_REMEDY: Final = (
-    "Update or install the graphics driver, then restart the machine: Blender is then asked again."
-)
-RECENTLY_SEEN_S: Final = 60.0  # a machine seen since then is probably still on
-
-
 def run_checks(facts: DoctorFacts) -> tuple[Finding, ...]:
     """Return all findings: about the machine, then its network, then the other nodes."""
     checks = (
         _check_node, _check_disk, _check_rendering, _check_failing_workers, _check_presence,
-        check_sleep, check_local_network,
-        _check_single_node, _check_interfaces, _check_ignored_interfaces, _check_multicast,
-        _check_broadcast, _check_firewall, _check_own_port, _check_client_isolation,
-        _check_outgoing_connections, _check_incoming_connections, _check_clocks, _check_versions,
+        _check_sleep, _check_local_network, _check_single_node, _check_interfaces,
+        _check_ignored_interfaces, _check_multicast, _check_broadcast, _check_firewall,
+        _check_own_port, _check_client_isolation, _check_outgoing_connections,
+        _check_incoming_connections, _check_clocks, _check_versions,
     )  # fmt: skip
     return tuple(finding for check in checks for finding in check(facts))
 
 
 def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
-    own = facts.own_node
-    if own is None:
+    if (own := facts.own_node) is None:
         yield Finding(
             "node", "warning",
             "flamenco-p2p is not running here, so only the machine itself was checked.",
@@ -194,8 +195,7 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _check_disk(facts: DoctorFacts) -> Iterator[Finding]:
-    disk = facts.disk
-    if disk is None:
+    if (disk := facts.disk) is None:
         return
     where = f"The data folder {disk.path}"
     if disk.network is not None:
@@ -248,8 +248,7 @@ def _check_failing_workers(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _check_presence(facts: DoctorFacts) -> Iterator[Finding]:
-    presence = facts.presence
-    if presence is None:
+    if (presence := facts.presence) is None:
         return
     if presence.idle_s is None:
         yield Finding(
@@ -263,6 +262,27 @@ def _check_presence(facts: DoctorFacts) -> Iterator[Finding]:
     else:
         now = f" At present: {presence.occupied_by}." if presence.occupied_by else ""
         yield Finding("use", "ok", f"It is known when somebody uses this machine.{now}")
+
+
+def _check_sleep(facts: DoctorFacts) -> Iterator[Finding]:
+    if facts.may_stay_awake:
+        yield Finding("sleep", "ok", "The node may keep this machine awake while it renders.")
+    elif facts.may_stay_awake is not None:
+        yield Finding("sleep", "warning", MAY_FALL_ASLEEP, ALLOW_AWAKE)
+
+
+def _check_local_network(facts: DoctorFacts) -> Iterator[Finding]:
+    """Name the permission that a Mac's node may lack, unless it is connected to another one.
+
+    Programs in a terminal need none, so the doctor's own tests of the network say nothing about it.
+    """
+    if facts.macos >= _FIRST_MACOS_THAT_ASKS and not any(one.online for one in facts.other_nodes):
+        yield Finding(
+            "local network", "warning",
+            "macOS lets the node find other machines only if it may use the local network.",
+            "In System Settings > Privacy & Security > Local Network, switch on “Render Farm” or "
+            "“Python”, or “Blender” if the add-on starts the node. Then start the node again.",
+        )  # fmt: skip
 
 
 def _check_single_node(facts: DoctorFacts) -> Iterator[Finding]:
@@ -326,12 +346,10 @@ def _check_multicast(facts: DoctorFacts) -> Iterator[Finding]:
             )  # fmt: skip
     if not facts.multicast:
         return  # nobody was asked
-    answering = [other.name for other in facts.other_nodes if other.multicast]
-    if answering:
-        yield Finding("mDNS", "ok", f"Other nodes answer by mDNS: {', '.join(answering)}.")
-    elif silent := [
-        other for other in facts.other_nodes if other.reached and _is_on_local_network(other, facts)
-    ]:
+    silent = [one for one in _on_local_network(facts) if one.reached]
+    if answering := [one for one in facts.other_nodes if one.multicast]:
+        yield Finding("mDNS", "ok", f"Other nodes answer by mDNS: {_list_nodes(answering)}.")
+    elif silent:
         yield Finding(
             "mDNS", "warning",
             f"No mDNS answer from {_list_nodes(silent)}; only direct connections work.",
@@ -388,8 +406,7 @@ def _check_firewall(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _check_own_port(facts: DoctorFacts) -> Iterator[Finding]:
-    own = facts.own_node
-    if own is None:
+    if (own := facts.own_node) is None:
         return
     if not own.unreachable_addresses:
         yield Finding(
@@ -404,8 +421,8 @@ def _check_own_port(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _check_client_isolation(facts: DoctorFacts) -> Iterator[Finding]:
-    nearby = [other for other in facts.other_nodes if _is_on_local_network(other, facts)]
-    silent = [other for other in nearby if _is_silent(other) and _was_seen_recently(other)]
+    nearby = list(_on_local_network(facts))
+    silent = [other for other in nearby if other.is_silent and other.was_seen_recently]
     if silent and len(silent) == len(nearby) and facts.gateway_answers:
         yield Finding(
             "client isolation", "problem",
@@ -427,7 +444,7 @@ def _check_outgoing_connections(facts: DoctorFacts) -> Iterator[Finding]:
                 f"{other.name} and another machine have the same address, {other.host}.",
                 "Let both get their addresses automatically (DHCP), or give one another address.",
             )  # fmt: skip
-        elif other.multicast and not (other.reached or _is_on_local_network(other, facts)):
+        elif other.multicast and not (other.reached or other in _on_local_network(facts)):
             yield Finding(
                 "reaching", "problem",
                 f"{other.name} is running, but its address, {other.host}, is in another subnet.",
@@ -448,7 +465,7 @@ def _check_outgoing_connections(facts: DoctorFacts) -> Iterator[Finding]:
                 f"{other.name} is not found; another machine now has its address, {address}.",
                 "It is probably off or asleep. If not, name its new address with --join HOST.",
             )  # fmt: skip
-        elif other.online or other.multicast or _was_seen_recently(other):
+        elif other.online or other.multicast or other.was_seen_recently:
             yield Finding(
                 "reaching", "problem", f"{other.name} is running, but does not answer at {address} "
                 f"({other.unreachable_reason}).",
@@ -494,8 +511,7 @@ def _check_clocks(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _check_versions(facts: DoctorFacts) -> Iterator[Finding]:
-    own = facts.own_node
-    if own is None:
+    if (own := facts.own_node) is None:
         return
     others = [other for other in facts.other_nodes if other.version]
     different = [other for other in others if other.version != own.version]
@@ -509,21 +525,12 @@ def _check_versions(facts: DoctorFacts) -> Iterator[Finding]:
         yield Finding("version", "ok", f"All machines have version {own.version}.")
 
 
-def _is_on_local_network(other: OtherNode, facts: DoctorFacts) -> bool:
-    """Return whether a node is on a network of this machine."""
-    try:
-        ip = ipaddress.ip_address(other.host)
-    except ValueError:
-        return False
-    return any(ip in each.network for each in facts.farm_interfaces if not each.loopback)
-
-
-def _is_silent(other: OtherNode) -> bool:
-    return not (other.reached or other.multicast or other.online or other.has_moved)
-
-
-def _was_seen_recently(other: OtherNode) -> bool:
-    return other.seen_s is not None and other.seen_s < RECENTLY_SEEN_S
+def _on_local_network(facts: DoctorFacts) -> Iterator[OtherNode]:
+    for other in facts.other_nodes:
+        with suppress(ValueError):  # a host name
+            ip = ipaddress.ip_address(other.host)
+            if any(ip in each.network for each in facts.farm_interfaces if not each.loopback):
+                yield other
 
 
 def _list_interfaces(interfaces: Sequence[Interface]) -> str:
@@ -532,30 +539,3 @@ def _list_interfaces(interfaces: Sequence[Interface]) -> str:
 
 def _list_nodes(nodes: Iterable[OtherNode]) -> str:
     return ", ".join(node.name for node in nodes)
-
-
-# --- The doctor's checks of what the system has to allow the node.
-
-_FIRST_MACOS_THAT_ASKS: Final = 15
-
-
-def check_sleep(facts: DoctorFacts) -> Iterator[Finding]:
-    """Say whether the machine stays awake while it renders."""
-    if facts.may_stay_awake:
-        yield Finding("sleep", "ok", "The node may keep this machine awake while it renders.")
-    elif facts.may_stay_awake is not None:
-        yield Finding("sleep", "warning", MAY_FALL_ASLEEP, ALLOW_AWAKE)
-
-
-def check_local_network(facts: DoctorFacts) -> Iterator[Finding]:
-    """Name the permission that a Mac's node may lack, unless it is connected to another one.
-
-    Programs in a terminal need none, so the doctor's own tests of the network say nothing about it.
-    """
-    if facts.macos >= _FIRST_MACOS_THAT_ASKS and not any(one.online for one in facts.other_nodes):
-        yield Finding(
-            "local network", "warning",
-            "macOS lets the node find other machines only if it may use the local network.",
-            "In System Settings > Privacy & Security > Local Network, switch on “Render Farm” or "
-            "“Python”, or “Blender” if the add-on starts the node. Then start the node again.",
-        )  # fmt: skip

@@ -1,6 +1,7 @@
 """Find the cause in an error's text, group failures by it, and suggest a remedy.
 
 Two failures have the same cause if their messages differ only in frames, files or addresses.
+Remedies are looked up for messages without paths, since a file may have any name.
 """
 
 from __future__ import annotations
@@ -18,8 +19,6 @@ from flamenco_p2p.farm.text import end_sentence, join_names
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 
 MAX_MESSAGE_LENGTH: Final = 300
-_CONSEQUENCE: Final = "Not rendered, because an earlier frame that is needed has failed."
-_CAME_EARLIER: Final = "This happened in an earlier frame that is needed."
 
 _PLACEHOLDERS: Final = (
     (lazy_pattern(UUID, re.IGNORECASE), "<id>"),
@@ -31,6 +30,131 @@ _PLACEHOLDERS: Final = (
     (lazy_pattern(r"(?!(?<=[A-Z])\d[A-Z])\d+(?:[.,:]\d+)*"), "#"),  # not in a name like P2P
     (lazy_pattern(r"(?:# (?:day|hour|minute|second)s?\b(?:,? (?:and )?(?=#))?)+"), "<time>"),
 )
+
+_MAX_TASKS: Final = 100  # of an error, for `describe_failure`
+_MAX_RANGES: Final = 8
+_MAX_NAMES: Final = 3
+
+_MEMORY_MESSAGES: Final = r"out of memory|memoryerror|bad_alloc"
+_GPU_MESSAGES: Final = r"\b(?:cuda|optix|oneapi|hip|gpus?|graphics card)\b"
+_MISSING_FILE: Final = r"no such file|file is missing|cannot find the (?:file|path)|not there"
+LIKELY_MEMORY: Final = ", most likely because the machine ran out of memory"
+_LITTLE_MEMORY: Final = 400_000_000  # bytes; Blender with a plain scene
+_THAT_MACHINE: Final = "that machine"  # replaced by the names of machines
+_WORTH_MENTIONING: Final = 10_000_000  # bytes; less was measured before the program had begun
+
+
+# `Error: …`, `ERROR (bke.modifier): …`, since Blender 5 also `00:05.274  cycles  | ERROR …`, and
+# after a crash `  what():  …` or Windows' `Error   : …`. Tracebacks follow messages about Python.
+_ERROR: Final = lazy_pattern(
+    r"^(?:(?:Error|ERROR)(?: \([\w.]+\))? *:|[\d:.]+ +[\w.]+ +\| ERROR|  what\(\): ) "
+    r"(?!Python|Not freed memory)(.+)"
+)
+_EXCEPTION: Final = lazy_pattern(r"^(?:Error: Python: )?[\w.]*(?:\wError|Exception): ")
+# Blender's last lines are often only about its clean-up.
+_EPILOGUE: Final = lazy_pattern(r"^Blender quit|^Error: (?:Not freed memory|script failed)|^\s*$")
+
+STRICT_CHECK_MESSAGES: Final = (
+    "basic constraints", "key usage", "authority key identifier", "subject key identifier",
+    "serial number", "not marked critical",
+)  # fmt: skip
+"""Parts of OpenSSL's messages about certificates that only newer versions of Python reject."""
+_VERIFY_FAILED: Final = lazy_pattern(
+    r"certificate verify failed: (.*?)(?: \(_ssl\.c.*)?$", re.DOTALL
+)
+
+
+class _FileChange(NamedTuple):
+    """A remedy that needs a new file: what to do in Blender."""
+
+    what: str
+
+    def __str__(self) -> str:
+        return f"In Blender, {self.what}, save the file, and submit the job again."
+
+
+class _ByMachines(NamedTuple):
+    """A remedy that depends on how many machines have had the error."""
+
+    unknown: str
+    one: str
+    several: str
+
+
+# The first pattern that matches wins; case is ignored.
+_REMEDIES: Final = {
+    r"the override .+ does not hold": (
+        "Change or remove the override, in the job's details or with `flamenco-p2p override`."
+    ),
+    r"the override .+ was removed": "Set it again, or submit the job again without it.",
+    r"has no camera": _FileChange("choose the scene's camera"),
+    r"has no scene": _FileChange("choose one of the file's scenes"),
+    r"python code failed|python script of the job|driver in the file": _FileChange(
+        "fix the script"
+    ),
+    r"this blender lacks openimagedenoise": (
+        "Render without denoising, or install Blender from blender.org on that machine."
+    ),
+    r"this blender lacks": (
+        "On that machine, install Blender from blender.org; others may leave parts out."
+    ),
+    r"has no render engine": (
+        "On that machine, install the add-on with this engine. Or submit the job with add-ons, "
+        "or with `--override engine=eevee`."
+    ),
+    r"does not know the render format": _FileChange("choose another format"),
+    r"has no graphics card|memory of this machine's graphics card": (
+        "Let processors render the job, or add a machine with a suitable graphics card."
+    ),
+    _MEMORY_MESSAGES: ("Give the job the tag of machines with more memory, or simplify the scene."),
+    r"ended from outside": (
+        "On that machine, find what ends Blender: a person, a script, a virus scanner, or "
+        "other programs that fill the memory."
+    ),
+    r"no space left|disk (?:is )?full|\bdisk\b.* is full|no room left|quota exceeded": (
+        "Free disk space on that machine and in the output folder."
+    ),
+    r"\bnewer blender\b|not a blend file": (
+        "On that machine, install the Blender version that saved the file."
+    ),
+    r"windows forbids a name": "Give the job or its output another name, and submit again.",
+    r"too long for windows": (
+        "Shorten the job's name or its output path, or enable long paths on that machine."
+    ),
+    r"permission denied|access is denied|read-only file system|operation not permitted": (
+        "On that machine, let the user read the job's files and write to the output folder."
+    ),
+    r"could not write|said it saved": (
+        "Check that the machine can reach the output folder, and that its disk is not full."
+    ),
+    r"cannot start": "Install the program on that machine, or correct the variable with its path.",
+    r"no module named": "On that machine, install the add-on that the file needs.",
+    rf"{_MISSING_FILE}|no files found": (
+        "Make the file available on that machine, or pack it into the .blend."
+    ),
+    _GPU_MESSAGES: ("Restart that machine and update the graphics driver, or render on the CPU."),
+    r"longer than the limit": (
+        "Render with fewer samples, or raise the time limit in the farm's settings."
+    ),
+    r"nothing was heard of it|it is frozen|it was silent for|it stalled": (
+        "Read the end of its log, and check that the machine is still on."
+    ),
+    r"blender crashed": _ByMachines(
+        "Render a failed frame in Blender itself, to see whether the scene is the cause.",
+        "Only that machine has had this. If the frame renders in Blender elsewhere, update "
+        "Blender and the graphics driver there; if not, the scene is the cause.",
+        "As that machine had this, the scene is the likely cause. In Blender, look "
+        "at what changes in that frame, and at the file's scripts.",
+    ),
+}
+_REPAIRS: Final = {
+    RepairKind.CAMERA: r"has no camera",
+    RepairKind.DENOISER: r"this blender lacks openimagedenoise",
+    RepairKind.CPU: _GPU_MESSAGES,
+    RepairKind.MEMORY: _MEMORY_MESSAGES,
+    RepairKind.SAMPLES: r"longer than the limit",
+    RepairKind.AGAIN: rf"\A(?!.*(?:cannot start|windows forbids a name))(?s:.*)(?:{_MISSING_FILE})",
+}
 
 
 def normalize_message(message: str) -> str:
@@ -68,7 +192,9 @@ def _error_group(
     text, is_consequence = end_sentence(error_text(latest.message)), False
     if IN_AN_EARLIER_FRAME in latest.message:
         is_consequence = cause_in(latest.message) in causes
-        text = _CONSEQUENCE if is_consequence else f"{text} {_CAME_EARLIER}"
+        text += " This happened in an earlier frame that is needed."
+        if is_consequence:
+            text = "Not rendered, because an earlier frame that is needed has failed."
     elif (frame := split_frame(min(failures, key=lambda one: one.task.no).message)[1]) is not None:
         text += f" It {'happened' if len(tasks) == 1 else 'began'} at frame {frame}."
     machines = sorted(filter(None, map(name_of, per_worker)))
@@ -88,22 +214,15 @@ def _error_group(
     )
 
 
-# --- Say which frames have failed and why, so that people need not look them up.
-
-_MAX_TASKS: Final = 100  # of an error
-_MAX_RANGES: Final = 8
-_MAX_NAMES: Final = 3
-
-
 def tasks_to_describe(error: ErrorGroup) -> list[int]:
     """Return the numbers of an error's tasks that `describe_failure` wants to know more about."""
     return parse_frames(error.task_numbers)[:_MAX_TASKS]
 
 
 def describe_failure(error: ErrorGroup, names: Sequence[str], frames: Collection[str]) -> str:
-    """Return "Frames 7-9, 12: The scene has no camera."; "" if no task has failed for good.
+    """Return "Frames 7-9, 12: The scene has no camera."; "" if no task has failed permanently.
 
-    `names`: of the error's tasks that have; `frames`: what they render, such as "7-9".
+    `names`: of the error's failed tasks; `frames`: what they render, such as "7-9".
     """
     if not names:
         return ""
@@ -116,162 +235,13 @@ def describe_failure(error: ErrorGroup, names: Sequence[str], frames: Collection
     return f"{noun}{', '.join(parts[:most])}{rest}: {error.text}"
 
 
-# --- Find the cause in an error's text, and suggest a remedy.
-# Messages come in without paths, since a file may have any name.
-
-_MEMORY_MESSAGES: Final = r"out of memory|memoryerror|bad_alloc"
-_OUT_OF_MEMORY: Final = lazy_pattern(_MEMORY_MESSAGES, re.IGNORECASE)
-
-_WHOLE_SCENE: Final = lazy_pattern(
-    r"has no camera|has no scene|does not know the render format", re.IGNORECASE
-)
-
-LIKELY_MEMORY: Final = ", most likely because the machine ran out of memory"
-_LITTLE_MEMORY: Final = 400_000_000  # bytes; Blender with a plain scene
-_THAT_MACHINE: Final = "that machine"  # in remedies, it gives way to names
-_WORTH_MENTIONING: Final = 10_000_000  # bytes; less was measured before the program had begun
-
-
-class _FileChange(NamedTuple):
-    """A remedy that needs a new file: what to do in Blender."""
-
-    what: str
-
-    def __str__(self) -> str:
-        return f"In Blender, {self.what}, save the file, and submit the job again."
-
-
-class _ByMachines(NamedTuple):
-    """A remedy that depends on how many machines have had the error."""
-
-    unknown: str
-    one: str
-    several: str
-
-
-_REMEDIES: Final = tuple(
-    (lazy_pattern(pattern, re.IGNORECASE), remedy)
-    for pattern, remedy in (
-        (
-            r"the override .+ does not hold",
-            "Change or remove the override, in the job's details or with `flamenco-p2p override`.",
-        ),
-        (r"the override .+ was removed", "Set it again, or submit the job again without it."),
-        (r"has no camera", _FileChange("choose the scene's camera")),
-        (r"has no scene", _FileChange("choose one of the file's scenes")),
-        (
-            r"python code failed|python script of the job|driver in the file",
-            _FileChange("mend the script"),
-        ),
-        (
-            r"this blender lacks openimagedenoise",
-            "Render without denoising, or install Blender from blender.org on that machine.",
-        ),
-        (
-            r"this blender lacks",
-            "On that machine, install Blender from blender.org; others may leave parts out.",
-        ),
-        (
-            r"has no render engine",
-            "On that machine, install the add-on with this engine. Or submit the job with add-ons, "
-            "or with `--override engine=eevee`.",
-        ),
-        (r"does not know the render format", _FileChange("choose another format")),
-        (
-            r"has no graphics card|memory of this machine's graphics card",
-            "Let processors render the job, or add a machine with a suitable graphics card.",
-        ),
-        (
-            _MEMORY_MESSAGES,
-            "Give the job the tag of machines with more memory, or simplify the scene.",
-        ),
-        (
-            r"ended from outside",
-            "On that machine, find what ends Blender: a person, a script, a virus scanner, or "
-            "other programs that fill the memory.",
-        ),
-        (
-            r"no space left|disk (?:is )?full|\bdisk\b.* is full|no room left|quota exceeded",
-            "Free disk space on that machine and in the output folder.",
-        ),
-        (
-            r"\bnewer blender\b|not a blend file",
-            "On that machine, install the Blender version that saved the file.",
-        ),
-        (r"windows forbids a name", "Give the job or its output another name, and submit again."),
-        (
-            r"too long for windows",
-            "Shorten the job's name or its output path, or enable long paths on that machine.",
-        ),
-        (
-            r"permission denied|access is denied|read-only file system|operation not permitted",
-            "On that machine, let the user read the job's files and write to the output folder.",
-        ),
-        (
-            r"could not write|said it saved",
-            "Check that the machine can reach the output folder, and that its disk is not full.",
-        ),
-        (
-            r"cannot start",
-            "Install the program on that machine, or correct the variable with its path.",
-        ),
-        (
-            r"no module named",
-            "On that machine, install the add-on that the file needs.",
-        ),
-        (
-            r"no such file|file is missing|cannot find the (?:file|path)|not there|no files found",
-            "Make the file available on that machine, or pack it into the .blend.",
-        ),
-        (
-            r"\b(?:cuda|optix|oneapi|hip|gpus?|graphics card)\b",
-            "Restart that machine and update the graphics driver, or render on the CPU.",
-        ),
-        (
-            r"longer than the limit",
-            "Render with fewer samples, or raise the time limit in the farm's settings.",
-        ),
-        (
-            r"nothing was heard of it|it is frozen|it was silent for|it stalled",
-            "Read the end of its log, and check that the machine is still on.",
-        ),
-        (
-            r"blender crashed",
-            _ByMachines(
-                "Render a failed frame in Blender itself, to see whether the scene is the cause.",
-                "Only that machine has had this. If the frame renders in Blender elsewhere, update "
-                "Blender and the graphics driver there; if not, the scene is the cause.",
-                "As that machine had this, the scene is the likely cause. In Blender, look "
-                "at what changes in that frame, and at the file's scripts.",
-            ),
-        ),
-    )
-)
-
-_REPAIRS: Final = tuple(
-    (lazy_pattern(pattern, re.IGNORECASE), kind)
-    for pattern, kind in (
-        (r"has no camera", RepairKind.CAMERA),
-        (r"this blender lacks openimagedenoise", RepairKind.DENOISER),
-        (r"\b(?:cuda|optix|oneapi|hip|gpus?|graphics card)\b", RepairKind.CPU),
-        (_MEMORY_MESSAGES, RepairKind.MEMORY),
-        (r"longer than the limit", RepairKind.SAMPLES),
-        (
-            r"\A(?!.*(?:cannot start|windows forbids a name))(?s:.*)"
-            r"(?:no such file|file is missing|cannot find the (?:file|path)|not there)",
-            RepairKind.AGAIN,
-        ),
-    )
-)
-
-
 def repair_kinds(message: str) -> tuple[RepairKind, ...]:
-    """Return what may remove the cause of an error message without another file, the best first."""
-    return tuple(kind for pattern, kind in _REPAIRS if pattern.search(message))
+    """Return the repairs that may fix an error without a new file, the best first."""
+    return tuple(kind for kind, pattern in _REPAIRS.items() if _mentions(message, pattern))
 
 
 def remedy_for(message: str, machines: Sequence[str] = ()) -> str:
-    """Return what most likely helps against an error message, or "". `machines`: have had it."""
+    """Return the likeliest remedy for an error, or "". `machines`: where it occurred."""
     if isinstance(remedy := _remedy(message), _ByMachines):
         remedy = remedy[min(len(machines), 2)]
     names = " and ".join(machines) if len(machines) <= 2 else join_names(machines, 3)
@@ -279,7 +249,11 @@ def remedy_for(message: str, machines: Sequence[str] = ()) -> str:
 
 
 def _remedy(message: str) -> object:
-    return next((remedy for pattern, remedy in _REMEDIES if pattern.search(message)), "")
+    return next((fix for pattern, fix in _REMEDIES.items() if _mentions(message, pattern)), "")
+
+
+def _mentions(message: str, pattern: str) -> bool:
+    return re.search(pattern, message, re.IGNORECASE) is not None
 
 
 def needs_new_file(message: str) -> bool:
@@ -289,12 +263,11 @@ def needs_new_file(message: str) -> bool:
 
 def concerns_whole_scene(message: str) -> bool:
     """Return whether all frames of the scene fail for this reason."""
-    return _WHOLE_SCENE.search(message) is not None
+    return _mentions(message, r"has no camera|has no scene|does not know the render format")
 
 
 def is_out_of_memory(message: str) -> bool:
-    """Return whether a program has failed as its machine has too little memory."""
-    return _OUT_OF_MEMORY.search(message) is not None
+    return _mentions(message, _MEMORY_MESSAGES)
 
 
 def add_memory_use(why: str, used_bytes: int, installed_bytes: int) -> str:
@@ -305,18 +278,6 @@ def add_memory_use(why: str, used_bytes: int, installed_bytes: int) -> str:
         why = why.replace(LIKELY_MEMORY, "")
     used, installed = used_bytes / 1e9, installed_bytes / 1e9
     return f"{why} It used up to {used:.2f} GB of memory; this machine has {installed:.2f} GB."
-
-
-# --- Find the error in Blender's output. Its last line is often only about how it has cleaned up.
-
-# `Error: …`, `ERROR (bke.modifier): …`, since Blender 5 also `00:05.274  cycles  | ERROR …`, and
-# after a crash `  what():  …` or Windows' `Error   : …`. Tracebacks follow messages about Python.
-_ERROR: Final = lazy_pattern(
-    r"^(?:(?:Error|ERROR)(?: \([\w.]+\))? *:|[\d:.]+ +[\w.]+ +\| ERROR|  what\(\): ) "
-    r"(?!Python|Not freed memory)(.+)"
-)
-_EXCEPTION: Final = lazy_pattern(r"^(?:Error: Python: )?[\w.]*(?:\wError|Exception): ")
-_EPILOGUE: Final = lazy_pattern(r"^Blender quit|^Error: (?:Not freed memory|script failed)|^\s*$")
 
 
 def error_in(line: str) -> str:
@@ -336,20 +297,6 @@ def quote_error(lines: Iterable[str]) -> str:
     """Return `error_line` as a sentence."""
     line = error_line(lines)
     return f"Its output: {line.removesuffix('.')}." if line else "It printed nothing."
-
-
-# --- Explain why another machine's certificate is rejected, and what to do about it.
-
-STRICT_CHECK_MESSAGES: Final = (
-    "basic constraints", "key usage", "authority key identifier", "subject key identifier",
-    "serial number", "not marked critical",
-)  # fmt: skip
-"""Parts of OpenSSL's messages about certificates that only newer versions of Python reject."""
-
-
-_VERIFY_FAILED: Final = lazy_pattern(
-    r"certificate verify failed: (.*?)(?: \(_ssl\.c.*)?$", re.DOTALL
-)
 
 
 def explain_connection_error(message: str) -> str:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Final, Literal
 
-from flamenco_p2p.rules.shell_words import join
+from msgspec import Struct
 
 _DROPS_ALL: Final = re.compile(
     r"(counter (packets \d+ bytes \d+ )?)?(drop|reject( with .*)?)( comment .*)?"
@@ -20,9 +20,26 @@ FirewallObstacle = Literal[
     "all is blocked", "public network", "program blocked", "program not allowed"
 ]
 
+_AS_ROOT: Final = "Open the ports, as root:"
+_WINDOWS_ALLOW_COMMAND: Final = (
+    'netsh advfirewall firewall add rule name="flamenco-p2p" dir=in action=allow '
+    'profile=private,domain program="{program}"'
+)
+_WINDOWS_REMEDIES: Final[dict[FirewallObstacle, str]] = {
+    "all is blocked": "It blocks all incoming connections, even for allowed apps. Turn that off in "
+    "Windows Security > Firewall & network protection, at the network in use.",
+    "public network": "Windows treats this network as public. If it is your own, set it to "
+    "private: Settings > Network & internet, in the network's properties.",
+    "program blocked": "A rule blocks the program: Windows adds one after “Cancel” in its firewall "
+    "prompt. Replace it, in a terminal opened as administrator:\n"
+    'netsh advfirewall firewall delete rule name=all dir=in program="{program}"\n'
+    + _WINDOWS_ALLOW_COMMAND,
+    "program not allowed": "Allow the program, in a terminal opened as administrator:\n"
+    + _WINDOWS_ALLOW_COMMAND,
+}
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Firewall:
+
+class Firewall(Struct, frozen=True, kw_only=True):
     """An active firewall. `allows`: its rules are known to allow the farm's port.
 
     The firewalls of Windows and macOS have rules for programs: `program` is ours, `obstacles` are
@@ -49,12 +66,7 @@ def nftables_drops_input(rules: str) -> bool:
 
 def iptables_drops_input(rules: str) -> bool:
     """Return whether rules, as `iptables -S INPUT` prints them, drop incoming traffic."""
-    lines = rules.splitlines()
-    return any(
-        line in ("-P INPUT DROP", "-P INPUT REJECT")
-        or line.startswith(("-A INPUT -j DROP", "-A INPUT -j REJECT"))
-        for line in lines
-    )
+    return bool(re.search(r"(?m)^(-P INPUT|-A INPUT -j) (DROP|REJECT)", rules))
 
 
 def read_windows_firewall(
@@ -71,9 +83,8 @@ def read_windows_firewall(
     """
     if not any("EnableFirewall" in each for each in settings.values()):
         return None
-    networks = [name for bit, name in _NETWORKS_OF_WINDOWS.items() if active_networks & bit] or [
-        "Private"
-    ]
+    in_use = [name for bit, name in _NETWORKS_OF_WINDOWS.items() if active_networks & bit]
+    networks = in_use or ["Private"]
     if not any(settings[name].get("EnableFirewall") for name in networks):
         return ()
     concerning = [rule for rule in map(_WindowsRule, rules) if rule.allows_or_blocks(program, port)]
@@ -108,7 +119,6 @@ class _WindowsRule:
         self.action = self._fields.get("Action", [""])[0]
 
     def applies_to_network(self, network: str) -> bool:
-        """Return whether the rule applies to this kind of network."""
         return network in self._fields.get("Profile", [network])
 
     def allows_or_blocks(self, program: str, port: int) -> bool:
@@ -152,26 +162,6 @@ def read_macos_firewall(state: str, apps: str, program: str) -> tuple[Firewall, 
     return (Firewall(kind="macOS Firewall", allows=allows, program=program, obstacles=obstacles),)
 
 
-_AS_ROOT: Final = "Open the ports, as root:"
-
-_WINDOWS_ALLOW_COMMAND: Final = (
-    'netsh advfirewall firewall add rule name="flamenco-p2p" dir=in action=allow '
-    'profile=private,domain program="{program}"'
-)
-_WINDOWS_REMEDIES: Final[dict[FirewallObstacle, str]] = {
-    "all is blocked": "It blocks all incoming connections, even for allowed apps. Turn that off in "
-    "Windows Security > Firewall & network protection, at the network in use.",
-    "public network": "Windows treats this network as public. If it is your own, set it to "
-    "private: Settings > Network & internet, in the network's properties.",
-    "program blocked": "A rule blocks the program: Windows adds one after “Cancel” in its firewall "
-    "prompt. Replace it, in a terminal opened as administrator:\n"
-    'netsh advfirewall firewall delete rule name=all dir=in program="{program}"\n'
-    + _WINDOWS_ALLOW_COMMAND,
-    "program not allowed": "Allow the program, in a terminal opened as administrator:\n"
-    + _WINDOWS_ALLOW_COMMAND,
-}
-
-
 def firewall_remedy(firewall: Firewall, tcp: int, udp: Sequence[int]) -> str:
     """Return how to open a firewall for the farm's ports, or for its program."""
     ports = (f"{tcp}/tcp", *(f"{port}/udp" for port in udp))
@@ -204,7 +194,7 @@ def _macos_remedy(firewall: Firewall) -> str:
     where = "System Settings > Network > Firewall > Options"
     if "all is blocked" in firewall.obstacles:
         return f"Turn off “Block all incoming connections” in {where}."
-    program = join([firewall.program])
+    program = shlex.quote(firewall.program)
     return (
         f"Allow incoming connections for the program in {where}, or in a terminal:\n"
         "sudo /usr/libexec/ApplicationFirewall/socketfilterfw "

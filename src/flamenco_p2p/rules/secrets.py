@@ -78,7 +78,7 @@ def _is_distinct(secret: str) -> bool:
 
 
 class Secrets:
-    """Masks these secrets, and the keys of links, of which `access` has only the digests."""
+    """Masks these secrets, and the keys of access links, of which `access` has only the digests."""
 
     def __init__(self, secrets: Iterable[str], access: Access) -> None:
         forms = {form for secret in secrets for form in (secret, unquote(secret))}
@@ -87,7 +87,6 @@ class Secrets:
         self._access = access
 
     def including(self, secret: str) -> Secrets:
-        """Return these secrets and one more."""
         return Secrets((*self._secrets, secret), self._access)
 
     def mask(self, text: str, *, follows_cut: bool = True) -> str:

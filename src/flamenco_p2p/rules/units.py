@@ -61,9 +61,6 @@ def describe_duration(milliseconds: int) -> str:
     return " ".join(f"{n} {unit}{'s' if n > 1 else ''}" for n, unit in parts if n)
 
 
-# --- Describe sizes in bytes as text.
-
-
 def size_text(count: float) -> str:
     """Return a size such as `532 bytes`, `1.2 MB` or `34 GB`."""
     for unit, length in (("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3)):

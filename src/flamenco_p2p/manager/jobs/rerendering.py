@@ -32,7 +32,7 @@ from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.rerendering import (
     CompiledTask,
     PackedTask,
-    TaskBatch,
+    TaskPage,
     first_task_number,
     plan_rerender,
 )
@@ -87,10 +87,10 @@ class Rerendering(ManagerPart):
                 activity = f"Frame {text} was requested"
             else:
                 activity = f"Frames {text} were requested"
-            for number, batch in enumerate(plan.batches):
+            for number, page in enumerate(plan.pages):
                 requeued = () if number else tuple(sorted({*plan.requeued, *tests}))
                 part_request = derive_request_id(request, number.to_bytes(4, "big"))
-                await self._extend(job_id, batch, requeued, activity, part_request)
+                await self._extend(job_id, page, requeued, activity, part_request)
             if tests:
                 await resume_for_test(self._proposer, job_id, request)
             return RerenderResult(
@@ -141,12 +141,12 @@ class Rerendering(ManagerPart):
     async def _extend(
         self,
         job_id: JobId,
-        batch: TaskBatch,
+        page: TaskPage,
         requeued: tuple[int, ...],
         activity: str,
         request: RequestId,
     ) -> None:
-        payload = msgspec.msgpack.encode(batch)
+        payload = msgspec.msgpack.encode(page)
         for _ in range(MAX_ATTEMPTS):
             job = await find_job(self._reads, job_id)
             _require_extendable(job)

@@ -45,11 +45,9 @@ class AwaitedJob(Struct, frozen=True, kw_only=True):
 
     @property
     def path(self) -> str:
-        """`root` as text."""
         return self.root.decode(errors="surrogateescape").rstrip("/")
 
     def saves_into(self, folder: str) -> bool:
-        """Return whether it may save files into a folder of this machine."""
         return self.among_results(folder) is not None
 
     def among_results(self, folder: str) -> str | None:
@@ -80,7 +78,6 @@ class AwaitedFiles(Struct, frozen=True, kw_only=True):
 
     @property
     def job(self) -> JobId:
-        """The job that makes them."""
         return JobId(parse_id(self.job_id) or b"")
 
 

@@ -10,7 +10,7 @@ from typing import Final, Literal
 from flamenco_p2p.farm.patterns import lazy_pattern
 
 HEADER_BYTES: Final = 17
-"""So many bytes of the decompressed file are enough."""
+"""Bytes of the decompressed file that contain the version."""
 
 Compression = Literal["none", "zstd", "gzip"]
 
@@ -39,5 +39,4 @@ def blender_version_of(head: bytes) -> tuple[int, int] | None:
     header = _HEADER.match(head)
     if header is None:
         return None
-    major, minor = divmod(int(header[1] or header[2]), 100)
-    return major, minor
+    return divmod(int(header[1] or header[2]), 100)

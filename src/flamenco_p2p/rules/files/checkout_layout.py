@@ -74,8 +74,7 @@ class CheckoutLayout:
     def file_path(self, path: str) -> str:
         """Return the place of a file, or of a name that stands for all tiles of a picture."""
         *folder, name = self._parts(path)
-        above = self._folder(tuple(folder))
-        return posixpath.join(above, self._unique_name(tuple(folder), name))
+        return posixpath.join(self._folder(tuple(folder)), self._unique_name(tuple(folder), name))
 
     def folder_path(self, path: str) -> str:
         """Return the place of a folder; "" is the checkout itself."""
@@ -145,7 +144,7 @@ def _droppable_top(paths: Iterable[str]) -> int:
     folders = [_split_path(path)[:-1] for path in paths]
     excess = max((len(path) for path in paths), default=0) - MAX_PATH_LENGTH
     dropped = 0
-    for name in posixpath.commonprefix(folders) if excess > 0 else ():
+    for name in posixpath.commonprefix(folders):
         if excess <= 0:
             break
         excess -= len(name) + 1

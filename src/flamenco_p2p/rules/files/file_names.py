@@ -24,9 +24,19 @@ from flamenco_p2p.rules.files.windows_names import DEVICE, escaped, with_stand_i
 MAX_PATH_LENGTH: Final = 160  # characters below the checkout; version 0.2.0 submits such paths
 LONG_PATHS_FOLDER: Final = "~long"
 
-_CASE_SENSITIVE_PLATFORMS: Final = frozenset({"linux"})
 RESERVED_NAMES: Final = lazy_pattern(DEVICE)
 _KEPT_END: Final = 40  # characters of a name, with its frame number
+
+MAX_CHECKOUT_PATH_LENGTH: Final = 1024  # characters
+MAX_NAME_BYTES: Final = 255
+MAX_FOLDER_NAME_BYTES: Final = 200  # of a checkout, with room for a unique ending
+_DRIVE: Final = lazy_pattern("[A-Za-z]:")
+_INVALID_CHARACTERS: Final = lazy_pattern(r'[?*:;{}\\"<>|\x00-\x1f\x7f]')
+
+TILE_MARKS: Final = {"<UDIM>": "[0-9]{4}", "<UVTILE>": "u[0-9]+_v[0-9]+"}
+_TILE: Final = lazy_pattern("|".join((*TILE_MARKS, TILE_MARKS["<UVTILE>"])))
+# Longer ones are no frame numbers, and such names must be shortened for some systems.
+_LAST_NUMBER: Final = lazy_pattern("(?<![0-9])[0-9]{1,20}(?=[^0-9]*$)")
 
 
 class _Folder(NamedTuple):
@@ -41,13 +51,13 @@ class PlatformFileNames:
     def __init__(self, platform: str, *, for_results: bool = False) -> None:
         """`for_results`: choose the names by which the commands of a task know its results."""
         self._for_results = for_results
-        self._as_they_are = platform in _CASE_SENSITIVE_PLATFORMS
+        self._keeps_names = platform == "linux"
         self._is_windows = platform == "windows"
         self._open_folders = [_Folder("", "", {collision_key(LONG_PATHS_FOLDER)})]
 
     def __call__(self, path: str) -> str:
         """Return the path of a file below the checkout on this machine."""
-        if self._as_they_are:
+        if self._keeps_names:
             return path
         *folders, name = path.split("/")
         self._enter_folder(folders)
@@ -57,7 +67,7 @@ class PlatformFileNames:
         return local
 
     def _enter_folder(self, folders: list[str]) -> None:
-        """Open a folder, and close all that do not contain it for good."""
+        """Open a folder, and forget the open ones that do not contain it."""
         known = [folder.name for folder in self._open_folders[1:]]
         shared_depth = len(posixpath.commonprefix([known, folders]))
         del self._open_folders[shared_depth + 1 :]
@@ -98,27 +108,12 @@ def collision_key(name: str) -> str:
 
 def _shortened(path: str, name: str) -> str:
     digest = hashlib.sha256(path.encode()).hexdigest()[:20]
-    _, dot, ending = name.rpartition(".")
-    is_ending = bool(dot) and len(ending) < 10 and ending.isascii() and ending.isalnum()
-    return (
-        f"{LONG_PATHS_FOLDER}/{digest}.{ending}" if is_ending else f"{LONG_PATHS_FOLDER}/{digest}"
-    )
-
-
-# --- Check the paths that clients send for checkouts and their files.
-# Only relative paths are valid that stay in their folder on every platform.
-
-MAX_CHECKOUT_PATH_LENGTH: Final = 1024  # characters
-MAX_NAME_BYTES: Final = 255
-MAX_FOLDER_NAME_BYTES: Final = 200  # of a checkout, with room for a unique ending
-
-_DRIVE: Final = lazy_pattern("[A-Za-z]:")
-_INVALID_CHARACTERS: Final = lazy_pattern(r'[?*:;{}\\"<>|\x00-\x1f\x7f]')
-_RESERVED: Final = lazy_pattern(DEVICE)
+    ending = re.search(r"\.[A-Za-z0-9]{1,9}\Z", name)
+    return f"{LONG_PATHS_FOLDER}/{digest}{ending[0] if ending else ''}"
 
 
 class InvalidPath(Refused):
-    """A path that leads out of its folder, or that no file can have."""
+    """A path that leads out of its folder on some platform, or that no file can have."""
 
 
 def validate_file_path(path: str) -> str:
@@ -141,7 +136,6 @@ def safe_checkout_path(wanted: str) -> str:
 
 
 def is_safe_checkout_path(path: str) -> bool:
-    """Return whether `safe_checkout_path` returns this path unchanged."""
     try:
         return safe_checkout_path(path) == path
     except InvalidPath:
@@ -169,7 +163,7 @@ def _safe_folder_name(name: str) -> str:
     name = name.encode("utf-8", "replace")[:MAX_FOLDER_NAME_BYTES].decode("utf-8", "ignore")
     name = name.rstrip(". ")
     stem, dot, ending = name.partition(".")
-    return f"{stem}_{dot}{ending}" if not name or _RESERVED.fullmatch(name) else name
+    return f"{stem}_{dot}{ending}" if not name or RESERVED_NAMES.fullmatch(name) else name
 
 
 def _invalid_path(path: str, why: str) -> InvalidPath:
@@ -179,38 +173,20 @@ def _invalid_path(path: str, why: str) -> InvalidPath:
     )
 
 
-# --- Recognize the frames of a sequence and the tiles of a picture by the number in their names.
-# The rules are Blender's.
+def split_number(name: str) -> tuple[str, str, str]:
+    """Return head, number and tail of a name, by Blender's rules.
 
-TILE_MARKS: Final = {"<UDIM>": "[0-9]{4}", "<UVTILE>": "u[0-9]+_v[0-9]+"}
-
-_TILE: Final = lazy_pattern("|".join((*TILE_MARKS, TILE_MARKS["<UVTILE>"])))
-# Longer ones are no frame numbers, and such names must be shortened for some systems.
-_LAST_NUMBER: Final = lazy_pattern("(?<![0-9])[0-9]{1,20}(?=[^0-9]*$)")
-
-
-class NumberedName(NamedTuple):
-    """A name in three parts. `number`: the frame or tile, a mark that stands for it, or ""."""
-
-    head: str
-    number: str
-    tail: str
-
-
-def split_number(name: str) -> NumberedName:
-    """Split a name at its frame number (the last number before the last dot) or at its tile."""
+    The number is the frame (the last number before the last dot), a tile, a mark for tiles, or "".
+    """
     stem = name.rpartition(".")[0] or name
     match = _TILE.search(name) or _LAST_NUMBER.search(stem)
     if match is None:
-        return NumberedName(name, "", "")
-    return NumberedName(name[: match.start()], match[0], name[match.end() :])
+        return name, "", ""
+    return name[: match.start()], match[0], name[match.end() :]
 
 
 def frame_name_pattern(name: str) -> re.Pattern[str]:
-    """Return a pattern for the names of all frames, given one of them.
-
-    A name without a number matches only itself.
-    """
+    """Return a pattern for all frames of a sequence; a name without a number matches itself."""
     head, number, tail = split_number(name)
     return re.compile(
         re.escape(head) + ("[0-9]+" if number.isdecimal() else number) + re.escape(tail)

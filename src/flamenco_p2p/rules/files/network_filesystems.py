@@ -26,10 +26,7 @@ _UNSTABLE_INODE_FILESYSTEMS: Final = frozenset({"vfat", "msdos", "exfat", "fat32
 
 
 class Mount(Struct, frozen=True):
-    """A mounted disk.
-
-    `point`: its folder; `kind`: its file system; `options`: as the system lists them.
-    """
+    """A mounted disk. `point`: its folder; `kind`: its file system."""
 
     point: str
     kind: str
@@ -55,11 +52,8 @@ def network_filesystem(path: str, mounts: Iterable[Mount]) -> str | None:
 def has_stable_inodes(path: str, mounts: Iterable[Mount]) -> bool:
     """Return whether the file at an absolute path always keeps its inode number."""
     mount = _find_mount(path, mounts)
-    if mount is None:
-        return True
-    return mount.kind.lower() not in _UNSTABLE_INODE_FILESYSTEMS and not mount.kind.startswith(
-        "fuse."
-    )
+    kind = "" if mount is None else mount.kind
+    return kind.lower() not in _UNSTABLE_INODE_FILESYSTEMS and not kind.startswith("fuse.")
 
 
 def _find_mount(path: str, mounts: Iterable[Mount]) -> Mount | None:

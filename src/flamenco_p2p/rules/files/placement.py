@@ -41,7 +41,7 @@ def replica_rank(
     `online_nodes`: nodes that can be reached, this one included. `replica_nodes`: nodes that have
     the content. `output_node`: the node with its output folder, which comes first if it is online.
     `temporary`: nodes that are soon gone, so that their copies do not count. `outside`: nodes
-    behind a slow line, which come last.
+    behind a slow connection, which come last.
     """
     sources = {node for node in replica_nodes if node in online_nodes}
     if not sources or own_node in sources or len(sources.difference(temporary)) >= REPLICAS:
@@ -88,7 +88,6 @@ class DiskQuota(NamedTuple):
 
 
 def disk_quota(*, total_bytes: int, free_bytes: int, used_bytes: int, percent: int) -> DiskQuota:
-    """Return the quota for a share of a disk."""
     return DiskQuota(used_bytes, total_bytes * percent // 100, free_bytes)
 
 

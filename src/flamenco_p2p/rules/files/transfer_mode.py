@@ -20,8 +20,6 @@ from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.files.file_names import InvalidPath, validate_file_path
 from flamenco_p2p.rules.files.windows_names import MAX_PATH, escaped, with_stand_ins
 
-TransferMode = Literal["shared", "peer"]
-
 CHECKOUT_REFERENCE: Final = "{checkout}"
 OUTPUTS_REFERENCE: Final = "{outputs}"
 
@@ -36,9 +34,7 @@ _WINDOWS: Final = lazy_pattern(r"[A-Za-z]:[/\\]|\\\\")
 
 
 class TransferChoice(NamedTuple):
-    """The mode, and a sentence that says why."""
-
-    mode: TransferMode
+    mode: Literal["shared", "peer"]
     reason: str
 
 
@@ -46,21 +42,14 @@ def choose_transfer_mode(
     blendfile: str, shared_folders: Iterable[str], wanted: Literal["auto", "shared", "peer"]
 ) -> TransferChoice:
     """Return how a job's files reach the workers. `shared_folders`: those that all machines see."""
-    shared_folder = next(
-        (folder for folder in shared_folders if is_inside(blendfile, folder)), None
-    )
-    match wanted:
-        case "peer":
-            return TransferChoice(
-                "peer", "The job's files are copied to the machines, as you chose."
-            )
-        case "shared" if shared_folder is None:
-            return TransferChoice(
-                "shared", "All machines can access the file's folder, as you said."
-            )
-    if shared_folder is None:
-        return TransferChoice("peer", USUAL_REASON)
-    return TransferChoice("shared", f"All machines can access the folder {shared_folder}.")
+    if wanted == "peer":
+        return TransferChoice("peer", "The job's files are copied to the machines, as you chose.")
+    for folder in shared_folders:
+        if is_inside(blendfile, folder):
+            return TransferChoice("shared", f"All machines can access the folder {folder}.")
+    if wanted == "shared":
+        return TransferChoice("shared", "All machines can access the file's folder, as you said.")
+    return TransferChoice("peer", USUAL_REASON)
 
 
 def is_windows_path(path: str) -> bool:
@@ -69,7 +58,6 @@ def is_windows_path(path: str) -> bool:
 
 
 def with_forward_slashes(path: str) -> str:
-    """Return a path with slashes, even if it is a Windows path."""
     return path.replace("\\", "/") if is_windows_path(path) else path
 
 
@@ -83,17 +71,10 @@ def is_inside(path: str, folder: str) -> bool:
 
 
 def output_folder(settings: Mapping[str, Any], chosen: str = "") -> str:
-    """Return the folder of a job's results, or "" if it has none. Raises `Refused`.
-
-    `chosen`: the output folder that a person chose.
-    """
-    root, path = (
-        _text_setting(settings, key) for key in (OUTPUT_ROOT_SETTING, OUTPUT_PATH_SETTING)
-    )
-    folder = chosen or root
-    if not path:
-        return folder
-    if folder and is_inside(path, folder):
+    """Return the folder of a job's results, or "". `chosen`: by the user. Raises `Refused`."""
+    path = _text_setting(settings, OUTPUT_PATH_SETTING)
+    folder = chosen or _text_setting(settings, OUTPUT_ROOT_SETTING)
+    if not path or is_inside(path, folder):
         return folder
     if chosen:
         raise Refused(
@@ -153,17 +134,12 @@ def _text_setting(settings: Mapping[str, Any], key: str) -> str:
     return value if isinstance(value, str) else ""
 
 
-# --- Decide whether a folder is the one that other machines see under its name.
-# A setting is no proof: where a network drive is not mounted, there may be an empty folder of this
-# name on the machine's own disk. So each machine leaves a mark in the folder, and the others say
-# which marks they see.
-
-
 def is_shared(own: FolderView, others: Collection[FolderView]) -> bool:
-    """Return whether a machine sees the right folder. `others`: what other machines see there.
+    """Return whether a machine sees the same folder as the others do under its name.
 
-    Without others there is nothing to compare with. If nobody agrees with anybody, it counts who
-    has a folder that was in use, since the place of a drive that is not mounted is empty.
+    Where a network drive is not mounted, an empty local folder may have that name. So each machine
+    leaves a mark there, and reports which marks it sees. If no two machines agree, the one whose
+    folder was in use is right.
     """
     if not others or any(_are_same(own, other) for other in others):
         return True
@@ -201,9 +177,6 @@ def windows_drives_in(texts: Iterable[str]) -> list[str]:
         for text in texts
     )
     return sorted({drive[0].replace("/", "\\") for drive in drives if drive is not None})
-
-
-# --- Adapt the paths in a task's commands to Windows, and explain those that it cannot have.
 
 
 def for_windows(value: object) -> object:

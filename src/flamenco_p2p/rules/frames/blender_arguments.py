@@ -1,6 +1,7 @@
 """Find out which frames a Blender command line renders, and which files it writes.
 
 Options are read in order, as Blender does. Frames that only the blend file defines are unknown.
+Suffixes of stereo views and the `{…}` templates of Blender 5 are not handled here.
 """
 
 from __future__ import annotations
@@ -19,25 +20,33 @@ from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, format_frames,
 _DEFAULT_FRAME_DIGITS: Final = 4  # appended by Blender to a name without "#"
 _MAX_PLAIN_DIGITS: Final = 10  # numbers with fewer digits need no further check
 _OPTIONS: Final = {
-    "-S": "scene",
-    "--scene": "scene",
-    "-a": "animation",
-    "--render-anim": "animation",
-    "-o": "output",
-    "--render-output": "output",
-    "-F": "format",
-    "--render-format": "format",
-    "-x": "extension",
-    "--use-extension": "extension",
-    "-s": "start",
-    "--frame-start": "start",
-    "-e": "end",
-    "--frame-end": "end",
-    "-j": "step",
-    "--frame-jump": "step",
-    "-f": "frames",
-    "--render-frame": "frames",
+    flag: name
+    for name, *flags in (
+        ("scene", "-S", "--scene"),
+        ("animation", "-a", "--render-anim"),
+        ("output", "-o", "--render-output"),
+        ("format", "-F", "--render-format"),
+        ("extension", "-x", "--use-extension"),
+        ("start", "-s", "--frame-start"),
+        ("end", "-e", "--frame-end"),
+        ("step", "-j", "--frame-jump"),
+        ("frames", "-f", "--render-frame"),
+    )
+    for flag in flags
 }
+
+VIDEO_FRAMES: Final = " (farm frames)"
+"""Ends the name of the folder in which the frames of a scene's own video wait for it."""
+_VIDEO: Final = lazy_pattern(
+    r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE
+)
+_LAST_HASHES: Final = lazy_pattern(r"(#+)(?=[^#/\\]*$)")  # those in folder names are literal
+_BACKUP_NAME: Final = lazy_pattern(r"\.(old|unfinished)[0-9]*$")
+# Blender replaces these extensions, and appends its own to other names.
+_IMAGE_EXTENSION: Final = lazy_pattern(
+    r"\.(avif|bmp|cin|dds|dpx|exr|hdr|j2c|jp2|jpe?g|pdd|png|psb|psd|rgba?|sgi|tga|tiff?|tx|webp)$",
+    re.IGNORECASE,
+)
 
 
 class RenderCommand(NamedTuple):
@@ -109,8 +118,6 @@ _commands: Final = msgspec.json.Decoder(tuple[_Command, ...])
 
 
 class FileRenderCommand(NamedTuple):
-    """A render command with its program, the program's own arguments, and the .blend."""
-
     command: RenderCommand
     program: str
     program_args: str
@@ -126,27 +133,15 @@ def render_commands_of_task(commands: bytes) -> Iterator[FileRenderCommand]:
     except msgspec.DecodeError:
         return
     for command in parsed:
-        parameters = command.parameters
-        if command.name == "blender-render" and isinstance(parameters.args, list):
-            context = (
-                str(parameters.exe),
-                str(parameters.exeArgs or ""),
-                str(parameters.blendfile),
-            )
-            yield from (
-                FileRenderCommand(one, *context)
-                for one in render_commands([str(arg) for arg in parameters.args])
-            )
+        args, exe, exe_args, blendfile = msgspec.structs.astuple(command.parameters)
+        if command.name == "blender-render" and isinstance(args, list):
+            for one in render_commands([str(arg) for arg in args]):
+                yield FileRenderCommand(one, str(exe), str(exe_args or ""), str(blendfile))
 
 
 def frames_of_task(commands: bytes) -> str:
-    """Return the frames that a task renders, as text; "" if there are none, or if they are unknown.
-
-    `commands`: JSON text from the job type.
-    """
-    frames = {
-        frame for render in render_commands_of_task(commands) for frame in render.command.frames
-    }
+    """Return the frames that a task's commands render, as text; "" if none are known."""
+    frames = {frame for one in render_commands_of_task(commands) for frame in one.command.frames}
     return str(next(iter(frames))) if len(frames) == 1 else format_frames(frames)
 
 
@@ -164,27 +159,6 @@ def frame_in_name(digits: str, frames: str) -> int | None:
     return None
 
 
-# --- Predict which files Blender writes for a frame, given its output path with `#` characters.
-# The scene's format decides the file extension. Suffixes of stereo views and the `{…}` templates of
-# Blender 5 are not handled here.
-
-VIDEO_FRAMES: Final = " (farm frames)"
-"""Ends the name of the folder in which the frames of a scene's own video wait for it."""
-
-_VIDEO: Final = lazy_pattern(
-    r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE
-)
-_LAST_HASHES: Final = lazy_pattern(r"(#+)(?=[^#/\\]*$)")  # those in folder names are literal
-_DIGITS_WITHOUT_HASHES: Final = 4
-_BACKUP_NAME: Final = lazy_pattern(r"\.(old|unfinished)[0-9]*$")
-
-# Blender replaces these extensions, and appends its own to other names.
-_IMAGE_EXTENSION: Final = lazy_pattern(
-    r"\.(avif|bmp|cin|dds|dpx|exr|hdr|j2c|jp2|jpe?g|pdd|png|psb|psd|rgba?|sgi|tga|tiff?|tx|webp)$",
-    re.IGNORECASE,
-)
-
-
 def frame_path(pattern: str, frame: int) -> str:
     """Return the path of one frame: `shot_####` becomes `shot_0012`.
 
@@ -193,7 +167,7 @@ def frame_path(pattern: str, frame: int) -> str:
     """
     hashes = _LAST_HASHES.search(pattern)
     if hashes is None:
-        return f"{pattern}{frame:0{_DIGITS_WITHOUT_HASHES}d}"
+        return f"{pattern}{frame:0{_DEFAULT_FRAME_DIGITS}d}"
     return f"{pattern[: hashes.start()]}{frame:0{len(hashes[1])}d}{pattern[hashes.end() :]}"
 
 
@@ -203,12 +177,10 @@ def expected_image_paths(pattern: str, frames: Iterable[int]) -> dict[int, str]:
 
 
 def is_image(path: str) -> bool:
-    """Return whether a file has the extension of one of Blender's images."""
     return _IMAGE_EXTENSION.search(path) is not None
 
 
 def is_video(path: str) -> bool:
-    """Return whether a file has the extension of one of Blender's videos."""
     return _VIDEO.search(path) is not None
 
 
@@ -223,5 +195,4 @@ def backup_path(path: str, *, unfinished: bool, number: int) -> str:
 
 
 def is_backup(name: str) -> bool:
-    """Return whether a name is one of those that `backup_path` returns."""
     return _BACKUP_NAME.search(name) is not None

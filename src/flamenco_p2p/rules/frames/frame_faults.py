@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from enum import Enum
 from functools import lru_cache
 from operator import sub
+from statistics import fmean
 from typing import Final, NamedTuple
 
 WIDTH: Final = 16
@@ -30,12 +31,22 @@ _WHITE: Final = 230
 _SAME_SHAPES: Final = 0.6
 _SMOOTH: Final = 0.3
 
+_NOISE: Final = 3.0  # of 255: graphics cards and processors differ by less
+_FEW: Final = 0.0001  # of all pixels: a scene itself may have some that are NaN
+
+BAD_FRAMES: Final = 2
+"""A worker that has made this many bad frames of a job gets no more of its tasks."""
+FALSE_ALARMS: Final = 4
+"""After this many false alarms, a job's doubtful frames wait until a worker is idle."""
+FALSE_ALARMS_WHILE_IDLE: Final = 20
+"""After this many, they are not rendered again: the film is meant to look that way."""
+
 
 class FrameLook(NamedTuple):
     """What a frame looks like.
 
     `cells`: the mean colours, row by row, three bytes each. `size`: of the frame, in pixels; (0, 0)
-    if it is unknown. `invalid`: the share of pixels that are no numbers.
+    if it is unknown. `invalid`: the share of pixels that are NaN.
     """
 
     cells: bytes
@@ -74,20 +85,16 @@ def is_suddenly_black(look: FrameLook, side: Sequence[FrameLook]) -> bool:
     """Return whether a frame is black without a fade. `side`: neighbours, the nearest first."""
     if len(side) < 2 or not is_black(look):
         return False
-    step, before = (_mean(band_differences(*pair)) for pair in ((look, side[0]), side))
+    step, before = (fmean(band_differences(*pair)) for pair in ((look, side[0]), side))
     return step > _TIMES_A_FADE * (before + _STILLNESS)
 
 
 def is_black(look: FrameLook) -> bool:
-    """Return whether nothing is visible in the frame."""
     return max(look.cells) < _BLACK
 
 
 def _is_unlike(
-    look: FrameLook,
-    earlier: Sequence[FrameLook],
-    later: Sequence[FrameLook],
-    tolerance: float,
+    look: FrameLook, earlier: Sequence[FrameLook], later: Sequence[FrameLook], tolerance: float
 ) -> bool:
     """Return whether the frame, or a band of it, differs from both sides."""
     by_side = []
@@ -100,12 +107,12 @@ def _is_unlike(
     (to_before, motion_before), (to_after, motion_after) = by_side
 
     def ratio(at: slice) -> float:
-        before, after = _mean(to_before[at]), _mean(to_after[at])
+        before, after = fmean(to_before[at]), fmean(to_after[at])
         if min(before, after) <= _MIN_DIFFERENCE:
             return 0.0
         return min(
-            before / (_mean(motion_before[at]) + _STILLNESS),
-            after / (_mean(motion_after[at]) + _STILLNESS),
+            before / (fmean(motion_before[at]) + _STILLNESS),
+            after / (fmean(motion_after[at]) + _STILLNESS),
         )
 
     return ratio(slice(None)) > _TIMES_THE_MOTION * tolerance or any(
@@ -123,8 +130,8 @@ def _continues(look: FrameLook, side: Sequence[FrameLook]) -> bool:
         min(255, max(0, 2 * near - far))
         for near, far in zip(nearest.cells, next_one.cells, strict=True)
     )
-    step = _mean(band_differences(look, nearest))
-    return _mean(band_differences(look, FrameLook(expected))) < step / 2
+    step = fmean(band_differences(look, nearest))
+    return fmean(band_differences(look, FrameLook(expected))) < step / 2
 
 
 @lru_cache(4096)  # a new frame changes nothing between its neighbours
@@ -137,10 +144,6 @@ def band_differences(one: FrameLook, other: FrameLook) -> list[float]:
     ]
 
 
-def _mean(values: Sequence[float]) -> float:
-    return sum(values) / len(values)
-
-
 def _is_flash(look: FrameLook, before: FrameLook, after: FrameLook) -> bool:
     """Return whether the frame shows the same as its neighbours, with more light."""
     darkest = [min(pair) for pair in zip(before.cells, after.cells, strict=True)]
@@ -148,14 +151,14 @@ def _is_flash(look: FrameLook, before: FrameLook, after: FrameLook) -> bool:
     if sum(more < -_DARKER for more in added) > 0.03 * len(added):
         return False
     greys = _greys(look.cells)
-    if _mean(greys) > _WHITE or any(
+    if fmean(greys) > _WHITE or any(
         _correlation(greys, _greys(one.cells)) > _SAME_SHAPES for one in (before, after)
     ):
         return True
     light = _greys(added)
     down = [abs(one - other) for one, other in zip(light, light[WIDTH:], strict=False)]
     across = [abs(light[at] - light[at - 1]) for at in range(len(light)) if at % WIDTH]
-    return (_mean(down) + _mean(across)) / 2 < _SMOOTH * _mean(light)
+    return (fmean(down) + fmean(across)) / 2 < _SMOOTH * fmean(light)
 
 
 def _greys(cells: Sequence[int]) -> list[float]:
@@ -163,18 +166,10 @@ def _greys(cells: Sequence[int]) -> list[float]:
 
 
 def _correlation(one: Sequence[float], other: Sequence[float]) -> float:
-    mean, other_mean = _mean(one), _mean(other)
+    mean, other_mean = fmean(one), fmean(other)
     pairs = [(a - mean, b - other_mean) for a, b in zip(one, other, strict=True)]
     together = sum(a * b for a, b in pairs)
     return together / math.sqrt(sum(a * a for a, _ in pairs) * sum(b * b for _, b in pairs) + 1)
-
-
-# --- Decide which of two pictures of the same frame is right, after two machines have rendered it.
-# A machine that makes garbage may still make the same garbage each time. So a picture does not only
-# have to fit its neighbours, but best those that neither of the two machines has made.
-
-_NOISE: Final = 3.0  # of 255: graphics cards and processors differ by less
-_FEW: Final = 0.0001  # of all pixels: a scene itself may have some that are no numbers
 
 
 class Choice(Enum):
@@ -207,9 +202,10 @@ def choose_picture(
     by_first: Neighbours,
     by_second: Neighbours,
 ) -> Choice:
-    """Return which picture of a frame is right.
+    """Return which picture of a frame is right, after two machines have rendered it.
 
-    `by_others`: neighbours from other machines than the two; the others: from the same machine.
+    A faulty machine may make the same garbage each time. So the neighbours from third machines
+    (`by_others`) count most, and then those from the picture's own machine.
     """
     if abs(first.invalid - second.invalid) > _FEW:
         return Choice.FIRST if first.invalid < second.invalid else Choice.SECOND
@@ -224,15 +220,3 @@ def choose_picture(
         if fits in ((True, False), (False, True)):
             return Choice.FIRST if fits[0] else Choice.SECOND
     return Choice.UNKNOWN
-
-
-# --- Decide when an idle worker should begin a task that another one is still working on.
-
-BAD_FRAMES: Final = 2
-"""A worker that has made so many bad frames of a job gets no more of its tasks."""
-
-FALSE_ALARMS: Final = 4
-"""After so many doubtful frames that were right, a job's others wait until a worker is idle."""
-
-FALSE_ALARMS_WHILE_IDLE: Final = 20
-"""After so many, its others are not rendered again: the film is meant to look so."""

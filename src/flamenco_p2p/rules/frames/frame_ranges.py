@@ -58,7 +58,6 @@ def format_frames(frames: Iterable[int]) -> str:
 
 
 def _parse_ranges(text: str) -> list[FrameRange]:
-    """Return the ranges of `text`, sorted and merged."""
     text = text.strip()
     try:
         return read_ranges(text)
@@ -75,7 +74,6 @@ def _parse_ranges(text: str) -> list[FrameRange]:
 
 
 def _remedy_for(part: str) -> str:
-    """Return how to correct an invalid part."""
     if not part:
         return "Remove the extra comma."
     if re.search(THOUSANDS_SEPARATOR, part):

@@ -78,27 +78,25 @@ def _typed(text: str) -> OverrideValue:
     """Return a typed value: number, true, false, list of numbers, or else text."""
     try:
         value: OverrideValue = msgspec.json.decode(_VECTOR.sub(r"[\1]", text), type=OverrideValue)
-    except (msgspec.DecodeError, msgspec.ValidationError):
+    except msgspec.DecodeError:
         return {"True": True, "False": False}.get(text, text)
     return value
 
 
 def check_overrides(overrides: Mapping[str, OverrideValue]) -> Overrides:
-    """Return the overrides in their common form. Raises `Refused`, naming the wrong one."""
+    """Return a copy of the overrides. Raises `Refused`, naming the invalid one."""
     if len(overrides) > MAX_OVERRIDES:
         raise Refused(
             f"These are {len(overrides)} overrides.", remedy=f"Use at most {MAX_OVERRIDES}."
         )
-    checked: Overrides = {}
     for name, value in overrides.items():
         if len(str(value)) > MAX_VALUE_CHARS or len(name) > MAX_VALUE_CHARS:
             raise _invalid(name[:50], "a very long text", f"Use at most {MAX_VALUE_CHARS} letters.")
         try:
             ast.parse("\n".join(_statements(name, value)))
-        except SyntaxError:  # a word of Python in the path
+        except SyntaxError:  # a keyword of Python in the path
             raise _unknown(name) from None
-        checked[name] = value
-    return checked
+    return dict(overrides)
 
 
 def check_changed_overrides(
@@ -174,7 +172,6 @@ def override_script(overrides: Mapping[str, OverrideValue]) -> str:
 
 
 def is_override_script(code: str) -> bool:
-    """Return whether a script in Blender's arguments is one of `override_script`."""
     return code.startswith(f"{_MARK}\n")
 
 
@@ -195,7 +192,7 @@ def _statements(name: str, value: OverrideValue) -> Sequence[str]:
         return [f"{owner}; {owner} = {_expression(value)}"]
     typed = f"type({owner})({value!r})"
     fits = _check(f"{typed} in ({value!r}, '{value!r}')", f"Its type cannot hold {value}.")
-    return [*fits, f"{owner} = {typed}"]
+    return [fits, f"{owner} = {typed}"]
 
 
 def _in_blender(path: str) -> str:
@@ -227,7 +224,7 @@ def _samples(value: OverrideValue) -> Sequence[str]:
             f"max(1, scene['{engine} {name}'] * {int(part[1])} // 100)"
             for engine, name in (("cycles", "samples"), ("eevee", "taa_render_samples"))
         )
-    if not _is_whole(value) or not 1 <= int(str(value)) < 2**24:
+    if type(value) is not int or not 1 <= value < 2**24:
         remedy = "Use a whole number such as 64, or a percentage from 1% to 100%."
         raise _invalid("samples", value, remedy)
     return (
@@ -259,7 +256,7 @@ def _camera(value: OverrideValue) -> Sequence[str]:
     name = str(value)
     return (
         f"found = [o for o in scene.objects if o.name == {name!r} and o.type == 'CAMERA']",
-        *_check("found", f"The scene has no camera {name!r}."),
+        _check("found", f"The scene has no camera {name!r}."),
         # Libraries may have cameras of the same name.
         "found = [o for o in found if not o.library] + found",
         "scene.camera = scene.camera if scene.camera in found else found[0]",
@@ -271,16 +268,10 @@ def _view_layers(value: OverrideValue) -> Sequence[str]:
     names = [one.strip() for one in str(value).split(",")]
     if not all(names):
         raise _invalid("view_layers", value, "Name one or more, separated by commas.")
-    return (
-        *(
-            line
-            for name in names
-            for line in _check(
-                f"{name!r} in scene.view_layers", f"No view layer is named {name!r}."
-            )
-        ),
-        f"for layer in scene.view_layers: layer.use = layer.name in {names!r}",
+    checks = (
+        _check(f"{n!r} in scene.view_layers", f"No view layer is named {n!r}.") for n in names
     )
+    return *checks, f"for layer in scene.view_layers: layer.use = layer.name in {names!r}"
 
 
 def _engine(value: OverrideValue) -> Sequence[str]:
@@ -293,12 +284,8 @@ def _engine(value: OverrideValue) -> Sequence[str]:
     )
 
 
-def _check(condition: str, problem: str) -> Sequence[str]:
-    return (f"if not {condition}: raise ValueError({problem!r})",)
-
-
-def _is_whole(value: OverrideValue) -> bool:
-    return isinstance(value, int) and not isinstance(value, bool)
+def _check(condition: str, problem: str) -> str:
+    return f"if not {condition}: raise ValueError({problem!r})"
 
 
 def _unknown(name: str) -> Refused:

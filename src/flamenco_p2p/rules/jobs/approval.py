@@ -20,7 +20,7 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 
 PAUSE: Final = "pause"
 NOT_APPROVED: Final = Reason(
-    code=Code.DEPENDENCIES, sentence="The other frames wait for the approval of the test frames."
+    Code.DEPENDENCIES, "The other frames wait for the approval of the test frames."
 )
 
 

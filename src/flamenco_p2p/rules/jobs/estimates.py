@@ -3,13 +3,16 @@
 The usual time is the mean of the half in the middle, so that one frame that took all night does not
 distort it. The quick and the slow one lie as far from it as the finished tasks differ, and closer
 the more of them there are. `rules/queue/forecast` makes estimates of this.
+
+Steps, log lines and the samples of a slow frame are signs of life; a program that hangs gives none.
+No task counts as stalled in its first ten minutes, or before a few tasks of its job are finished.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from math import sqrt
-from statistics import median
+from statistics import fmean, median
 from typing import Final, NamedTuple
 
 from msgspec import Struct
@@ -19,29 +22,56 @@ from flamenco_p2p.farm.job_reports import JobEstimate, MachineTime, RenderingRep
 from flamenco_p2p.farm.jobs import Job, Tally
 from flamenco_p2p.rules.units import describe_duration
 
-_MIN_FINISHED: Final = 3
 _MIN_SHARE: Final = 100
-"""At least one of so many tasks must be finished: the first frames are often the quickest."""
+"""At least one in this many tasks must be finished: the first frames are often the quickest."""
 
 FAILING: Final = 2
-"""After so many failed attempts in a row, nobody knows whether a job goes on."""
+"""After this many failed attempts in a row, a job gets no estimate."""
 
 _LEAST_SPREAD: Final = 0.2
 """How much frames may differ although the finished ones do not, as a share of their time."""
 
-_DOUBT: Final = 2.0
-"""So many times quicker or slower than its first frames, or than the job before, a job may be."""
+_UNCERTAINTY: Final = 2.0
+"""The factor by which a job may differ from its first frames, or from the previous job."""
+
+MIN_FINISHED_TASKS: Final = 3
+MINUTE_MS: Final = 60_000
+MIN_SUSPICIOUS_MS: Final = 2 * MINUTE_MS
+MIN_STALLED_MS: Final = 10 * MINUTE_MS
+SILENT_FACTOR: Final = 3
+SLOW_FACTOR: Final = 5
+
+PHASES: Final = (
+    TimeUse.RENDERING, TimeUse.STARTING, TimeUse.REOPENING, TimeUse.COPYING, TimeUse.SAVING,
+)  # fmt: skip
+"""Of tasks that render, by their names in `farm.completion.TaskTimes`."""
+_NEGLIGIBLE: Final = 0.01  # as a share: does not change the percentage that people see
+_HIGH_SHARE: Final = 0.75  # with this much rendering, no advice is needed
+_WORTH_ADVICE_S: Final = 60.0
+_WORTH_ADVICE: Final = 0.1
+_WITHOUT_ADVICE: Final = (TimeUse.RENDERING, TimeUse.REST, TimeUse.UNKNOWN)
+_MORE_FRAMES: Final = "submit the job with a larger chunk size"
+_SENTENCES: Final = {
+    TimeUse.REOPENING: "opening the file again for each chunk of frames, since its scripts or "
+    f"simulations may depend on earlier frames. Bake the simulations, or {_MORE_FRAMES}.",
+    TimeUse.COPYING: "copying the job's files to the machines. A faster network would help.",
+    TimeUse.SAVING: "saving frames. A faster disk or another file format would help.",
+    TimeUse.OTHER_TASKS: "steps that do not render, such as the preview video.",
+    TimeUse.REPEATED: "frames that were rendered again later.",
+    TimeUse.INTERRUPTED: "interrupted attempts: a machine went off, or somebody stopped them.",
+}
+
+_TIMES_THE_USUAL: Final = 1.5
+_PATIENCE_MS: Final = 1000
 
 
 class TaskDuration(Struct, frozen=True):
-    """How long a finished task took, and how many steps it has."""
-
     seconds: float
     steps: int
 
 
 class Pace(NamedTuple):
-    """Seconds per step. `is_sound`: the usual time is worth telling."""
+    """Seconds per step. `is_sound`: the usual time is reliable enough to show."""
 
     quick: float
     usual: float
@@ -52,7 +82,7 @@ class Pace(NamedTuple):
 def is_sound(tally: Tally) -> bool:
     """Return whether enough of a job's tasks are finished to know how long the others take."""
     done, total = tally.done, tally.total
-    return done >= min(_MIN_FINISHED, max(1, total - 1)) and done * _MIN_SHARE >= total
+    return done >= min(MIN_FINISHED_TASKS, max(1, total - 1)) and done * _MIN_SHARE >= total
 
 
 def pace_of(
@@ -64,7 +94,7 @@ def pace_of(
     if not own and not earlier:
         return None
     quick, usual, slow, _ = _pace(earlier or own)
-    return Pace(quick / _DOUBT, usual, slow * _DOUBT, is_sound=bool(earlier))
+    return Pace(quick / _UNCERTAINTY, usual, slow * _UNCERTAINTY, is_sound=bool(earlier))
 
 
 def failing_estimate(failed_in_a_row: int) -> JobEstimate | None:
@@ -77,8 +107,7 @@ def failing_estimate(failed_in_a_row: int) -> JobEstimate | None:
 def _pace(sample: Sequence[TaskDuration]) -> Pace:
     paces = sorted(duration.seconds / max(1, duration.steps) for duration in sample)
     quarter = len(paces) // 4
-    middle = paces[quarter : len(paces) - quarter]
-    usual = sum(middle) / len(middle)
+    usual = fmean(paces[quarter : len(paces) - quarter])
     certainty = max(1.0, sqrt(len(paces)) / 2)
     below = max(usual - paces[quarter], _LEAST_SPREAD * usual) / certainty
     above = max(paces[-1 - quarter] - usual, _LEAST_SPREAD * usual) / certainty
@@ -93,24 +122,9 @@ def remaining_work(job: Job, running: Sequence[int]) -> tuple[int, int]:
     """
     undone = job.tally.total - job.tally.done
     tasks = undone - job.tally.failed - job.tally.canceled
-    steps, longest = (
-        (job.steps_total - job.steps_done) * tasks // max(1, undone),
-        max([1, *running]),
-    )
+    steps = (job.steps_total - job.steps_done) * tasks // max(1, undone)
+    longest = max([1, *running])
     return steps, min(tasks, max(1, steps // longest)) if longest > 1 else tasks
-
-
-# --- Decide when a task has timed out or stalled, and when people should look at it before.
-# Steps, log lines and the samples of a slow frame are signs of life; a program that hangs gives
-# none. The run time limit ignores them. The usual time per step is measured in the same job. Until
-# enough tasks are finished there, and in the first ten minutes, no task counts as stalled.
-
-MIN_FINISHED_TASKS: Final = 3
-MINUTE_MS: Final = 60_000
-MIN_SUSPICIOUS_MS: Final = 2 * MINUTE_MS
-MIN_STALLED_MS: Final = 10 * MINUTE_MS
-SILENT_FACTOR: Final = 3
-SLOW_FACTOR: Final = 5
 
 
 def silence_timeout(*, silent_ms: int, limit_ms: int) -> str:
@@ -132,9 +146,7 @@ def usual_step_ms(finished_tasks: Sequence[TaskDuration]) -> int:
     """Return how long a step usually takes, in milliseconds; 0: too few tasks are finished."""
     if len(finished_tasks) < MIN_FINISHED_TASKS:
         return 0
-    return max(
-        1, round(1000 * median(each.seconds / max(1, each.steps) for each in finished_tasks))
-    )
+    return max(1, round(1000 * median(one.seconds / max(1, one.steps) for one in finished_tasks)))
 
 
 def suspicious_reason(*, silent_ms: int, ran_ms: int, steps_done: int, usual_ms: int) -> str:
@@ -172,29 +184,17 @@ def stalled_reason(
     )
 
 
-# --- Say how much of a job's machine time was rendering, and what would help if it was little.
+def is_slow(*, ran_ms: int, steps_done: int, steps_total: int, usual_ms: int) -> bool:
+    """Return whether another worker would probably complete a task earlier.
 
-PHASES: Final = (
-    TimeUse.RENDERING, TimeUse.STARTING, TimeUse.REOPENING, TimeUse.COPYING, TimeUse.SAVING,
-)  # fmt: skip
-"""Of tasks that render, by their names in `farm.completion.TaskTimes`."""
-
-_NEGLIGIBLE: Final = 0.01  # as a share: does not change the percentage that people see
-_HIGH_SHARE: Final = 0.75  # with this much rendering, no advice is needed
-_WORTH_ADVICE_S: Final = 60.0
-_WORTH_ADVICE: Final = 0.1
-
-_WITHOUT_ADVICE: Final = (TimeUse.RENDERING, TimeUse.REST, TimeUse.UNKNOWN)
-_MORE_FRAMES: Final = "submit the job with a larger chunk size"
-_SENTENCES: Final = {
-    TimeUse.REOPENING: "opening the file again for each chunk of frames, since its scripts or "
-    f"simulations may depend on earlier frames. Bake the simulations, or {_MORE_FRAMES}.",
-    TimeUse.COPYING: "copying the job's files to the machines. A faster network would help.",
-    TimeUse.SAVING: "saving frames. A faster disk or another file format would help.",
-    TimeUse.OTHER_TASKS: "steps that do not render, such as the preview video.",
-    TimeUse.REPEATED: "frames that were rendered again later.",
-    TimeUse.INTERRUPTED: "interrupted attempts: a machine went off, or somebody stopped them.",
-}
+    `usual_ms`: for a step; 0: unknown. Without a finished step, nobody knows how long the task
+    will go on; then half of its time has probably passed.
+    """
+    whole_ms = usual_ms * steps_total
+    if not usual_ms or ran_ms < _TIMES_THE_USUAL * whole_ms + _PATIENCE_MS:
+        return False
+    left_ms = ran_ms * (steps_total - steps_done) / steps_done if steps_done else ran_ms
+    return left_ms > whole_ms
 
 
 def split_phases(
@@ -215,24 +215,14 @@ def split_phases(
     return split
 
 
-def _rendering_share(time: MachineTime) -> float | None:
-    """Return which share of the ended attempts' time was rendering, from 0 to 1.
-
-    None if that is unknown, for instance because Flamenco's own workers rendered, or if no task of
-    the job renders.
-    """
-    total = sum(time.uses.values())
-    rendering = time.uses.get(TimeUse.RENDERING, 0.0)
-    is_known = time.uses.get(TimeUse.UNKNOWN, 0.0) <= _NEGLIGIBLE * total
-    return rendering / total if rendering and is_known else None
-
-
 def rendering_report(
     time: MachineTime, worker_name: Callable[[WorkerId], str]
 ) -> RenderingReport | None:
     """Return how much of a job's time was rendering; None if that is unknown."""
-    if (share := _rendering_share(time)) is None:
-        return None
+    total, rendering = sum(time.uses.values()), time.uses.get(TimeUse.RENDERING, 0.0)
+    if not rendering or time.uses.get(TimeUse.UNKNOWN, 0.0) > _NEGLIGIBLE * total:
+        return None  # no task renders, or Flamenco's own workers did
+    share = rendering / total
     advice = "" if share >= _HIGH_SHARE else _advice(time, worker_name)
     return RenderingReport(share, f"{_percentage(share)} of it rendering", advice)
 
@@ -242,10 +232,7 @@ def _percentage(share: float) -> str:
 
 
 def _advice(time: MachineTime, worker_name: Callable[[WorkerId], str]) -> str:
-    """Return what most of the other time was needed for, and what would help.
-
-    Returns "" if no use stands out.
-    """
+    """Return where most of the other time went and what would help; "" if nothing stands out."""
     total = sum(time.uses.values())
     others = {use: time.uses[use] for use in time.uses if use not in _WITHOUT_ADVICE}
     use = max(others, key=others.__getitem__, default=None)
@@ -278,20 +265,3 @@ def _failures(failures: Mapping[WorkerId, int], worker_name: Callable[[WorkerId]
     if most < count:
         return f"{text}, {most} of them on {name}"
     return f"{text} on {name}"
-
-
-_TIMES_THE_USUAL: Final = 1.5
-_PATIENCE_MS: Final = 1000
-
-
-def is_slow(*, ran_ms: int, steps_done: int, steps_total: int, usual_ms: int) -> bool:
-    """Return whether another worker would probably complete a task earlier.
-
-    `usual_ms`: for a step; 0: unknown. Without a finished step, nobody knows how long the task
-    will go on; then half of its time has probably passed.
-    """
-    whole_ms = usual_ms * steps_total
-    if not usual_ms or ran_ms < _TIMES_THE_USUAL * whole_ms + _PATIENCE_MS:
-        return False
-    left_ms = ran_ms * (steps_total - steps_done) / steps_done if steps_done else ran_ms
-    return left_ms > whole_ms

@@ -38,6 +38,9 @@ _FIRST_EPOCH: Final = 1  # adding frames begins another
 _TEST_FRAMES: Final = 3
 _NUMBERS: Final = ("no", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine")
 
+MAX_GROUPS: Final = 40
+_NUMBERS_IN_NAME: Final = lazy_pattern(r"\d+(?:[-.,_ ]+\d+)*")
+
 
 class _Frames(NamedTuple):
     """What a job's settings say about its frames. `test`: "" for none, "small" or "full" size."""
@@ -48,10 +51,7 @@ class _Frames(NamedTuple):
 
     def lacks_test_frame(self, job: Job) -> bool:
         """Return whether the pause waits for a frame; only it and the video depend on tasks."""
-        tally = job.tally
-        ended = tally.done + tally.failed + tally.canceled
-        waiting = tally.total - ended - tally.ready - tally.active
-        return bool(self.test) and waiting == self.has_video + 1
+        return bool(self.test) and job.tally.blocked == self.has_video + 1
 
     def done_after(self, steps: int, job: Job) -> int:
         """Return how many frames of a job are done after this number of steps.
@@ -70,10 +70,7 @@ class _Frames(NamedTuple):
 
 
 def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> JobSummary:
-    """Return a job's state and progress.
-
-    `machines`: how many work on it. `obstacle`: why none can.
-    """
+    """Return a job's state and progress. `machines`: at work on it. `obstacle`: why none can be."""
     before = int(job.spec.type == BAKES_FIRST)
     frames = _read_frames(job.spec.settings, job.steps_total - before)
     if job.spec.type in (_RENDERS_FRAMES, BAKES_FIRST) and job.epoch > _FIRST_EPOCH:
@@ -153,7 +150,6 @@ def was_stopped(job: Job) -> bool:
 
 @lru_cache(1024)
 def _stop_reason(activity: str) -> str:
-    """Return why a job was stopped, as sentences, with what helps."""
     return f"{end_sentence(stop_text(activity))} {remedy_for(normalize_message(activity))}".strip()
 
 
@@ -161,12 +157,9 @@ def job_state(job: Job, machines: int) -> JobState:
     """Return a job's state for people; `machines`: how many work on it."""
     if job.status is JobStatus.ACTIVE:
         return JobState.RENDERING if machines else JobState.WAITING
-    if (
-        job.status in (JobStatus.PAUSED, JobStatus.PAUSE_REQUESTED)
-        and job.cause is Cause.TEST_FRAMES
-    ):
-        return JobState.APPROVAL
-    return _STATES.get(job.status, JobState.WAITING)
+    state = _STATES.get(job.status, JobState.WAITING)
+    is_paused = state in (JobState.PAUSED, JobState.PAUSING)
+    return JobState.APPROVAL if is_paused and job.cause is Cause.TEST_FRAMES else state
 
 
 @lru_cache(4096)
@@ -217,17 +210,16 @@ def headline(
         return "The farm is paused."
     if rendering := jobs.get(JobState.RENDERING, 0):
         return f"Rendering {_count(rendering, 'job')} on {_count(len(machines), 'machine')}."
-    if waiting := jobs.get(JobState.WAITING, 0):
-        verb = "is" if waiting == 1 else "are"
-        return _capital(f"{_count(waiting, 'job')} {verb} waiting, and no machine is rendering.")
-    if to_approve := jobs.get(JobState.APPROVAL, 0):
-        verb = "waits" if to_approve == 1 else "wait"
-        return _capital(f"{_count(to_approve, 'job')} {verb} for approval.")
-    if paused := jobs.get(JobState.PAUSED, 0) + jobs.get(JobState.PAUSING, 0):
-        verb = "is" if paused == 1 else "are"
-        return _capital(
-            f"{_count(paused, 'job')} {verb} paused, and nothing else is to be rendered."
-        )
+    paused = jobs.get(JobState.PAUSED, 0) + jobs.get(JobState.PAUSING, 0)
+    for count, singular, plural, rest in (
+        (jobs.get(JobState.WAITING, 0), "is", "are", "waiting, and no machine is rendering"),
+        (jobs.get(JobState.APPROVAL, 0), "waits", "wait", "for approval"),
+        (paused, "is", "are", "paused, and nothing else is to be rendered"),
+    ):
+        if count:
+            return (
+                f"{_count(count, 'job')} {singular if count == 1 else plural} {rest}.".capitalize()
+            )
     if failed:
         verb = "needs" if failed == 1 else "need"
         return f"Nothing to render, but {_count(failed, 'failed job')} {verb} attention."
@@ -239,23 +231,12 @@ def _count(number: int, noun: str) -> str:
     return f"{word} {noun}{'' if number == 1 else 's'}"
 
 
-def _capital(sentence: str) -> str:
-    return sentence[:1].upper() + sentence[1:]
-
-
-# --- Summarize a job's tasks in a few groups, such as "250 times render, then a video".
-# Tasks whose names differ only in numbers form a group. Statuses are left out, so that the groups
-# never change.
-
-MAX_GROUPS: Final = 40
-_NUMBERS_IN_NAME: Final = lazy_pattern(r"\d+(?:[-.,_ ]+\d+)*")
-
-
 def task_groups(
     tasks: Sequence[tuple[int, str, str]], dependencies: Iterable[tuple[int, int]]
 ) -> list[JobGroup]:
-    """Return groups of tasks, each given as number, name and type.
+    """Group tasks whose names differ only in numbers, such as "250 times render, then a video".
 
+    Statuses are left out, so that the groups never change. `tasks`: number, name and type.
     `dependencies`: pairs of task numbers, the earlier one first.
     """
     keys = {no: (_NUMBERS_IN_NAME.sub("…", name), type_) for no, name, type_ in tasks}

@@ -37,7 +37,7 @@ def cost_s(frame_s: float, starting_s: float) -> float:
 
 
 def _saving_s(samples: Sequence[Preparation], frames: int) -> float:
-    """Return the most that these frames could save; 0 if that is not worth a word."""
+    """Return the most that these frames could save; 0 if that is negligible."""
     least = min(samples, key=lambda one: one.preparing_s)  # the machine may have stalled once
     saving_s = frames * least.preparing_s
     is_large = least.preparing_s >= _LEAST_SHARE * least.frame_s and saving_s >= _LEAST_SAVING_S

@@ -1,7 +1,7 @@
 """Decide how a job can go on after a failure, without another file.
 
 A failed job may have a repair for its message. A job that waits has one if no machine can render it
-as it is, and one that is there could render it then.
+as it is, and one that is online could render it then.
 """
 
 from __future__ import annotations
@@ -31,12 +31,6 @@ _LABELS: Final = {
     RepairKind.MEMORY: "Render with smaller textures",
     RepairKind.SAMPLES: "Render with half the samples",
 }
-_BY_OVERRIDES: Final = (
-    RepairKind.CAMERA,
-    RepairKind.DENOISER,
-    RepairKind.MEMORY,
-    RepairKind.SAMPLES,
-)
 _TEXTURE_LIMIT: Final = "cycles.texture_limit_render"
 _TEXTURE_SIZES: Final = (2048, 1024, 512)  # one after the other, while memory runs out
 _SAMPLE_PROPERTIES: Final = ("cycles.samples", "eevee.taa_render_samples")
@@ -73,7 +67,8 @@ def repair_of_failure(message: str, job: Job) -> Repair | None:
     """Return the first repair for a failure that would still change something."""
     for kind in _kinds_for(message):
         overrides = overrides_of(kind, job)
-        if kind in _BY_OVERRIDES and overrides.items() <= job.spec.overrides.items():
+        needs_overrides = kind not in (RepairKind.AGAIN, RepairKind.CPU)
+        if needs_overrides and overrides.items() <= job.spec.overrides.items():
             continue
         if kind is RepairKind.CPU and job.spec.device.cpu_allowed:
             continue
@@ -81,17 +76,11 @@ def repair_of_failure(message: str, job: Job) -> Repair | None:
     return None
 
 
-def camera_to_use(warnings: Collection[str]) -> str:
-    """Return a camera that the scene has, but has not chosen; "" if none is known."""
-    names = (one.partition(CAMERA_TO_CHOOSE)[2].removesuffix("”.") for one in warnings)
-    return next(filter(None, names), "")
-
-
 def overrides_of(kind: RepairKind, job: Job) -> Overrides:
     """Return the overrides with which a job is rendered after a repair, besides its own."""
-    if kind is RepairKind.CAMERA:
-        camera = camera_to_use(job.spec.warnings)
-        return {"camera": camera} if camera else {}
+    if kind is RepairKind.CAMERA:  # a warning names one that the scene has, but has not chosen
+        names = (one.partition(CAMERA_TO_CHOOSE)[2].removesuffix("”.") for one in job.spec.warnings)
+        return next(({"camera": name} for name in names if name), {})
     if kind is RepairKind.DENOISER:
         return {"cycles.use_denoising": False}
     engine = str(job.spec.overrides.get("engine") or job.spec.metadata.get("engine", "")).upper()
@@ -123,19 +112,15 @@ def _smaller_textures(overrides: Overrides) -> Overrides:
 
 
 def obstacle(job: Job, workers: Collection[Worker]) -> Obstacle | None:
-    """Return why no machine that is there can render a waiting job, if a repair changes that."""
-    there = [one for one in workers if one.status not in _ABSENT]
-    if _any_can_render(job, there):
+    """Return why no machine that is online can render a waiting job, if a repair changes that."""
+    online = [one for one in workers if one.status not in _ABSENT]
+    if any(can_render(job, one) for one in online):
         return None
     for kind in (RepairKind.BLENDER, RepairKind.CPU, RepairKind.DENOISER):
         changed = _repaired(job, kind, workers)
-        if changed != job and _any_can_render(changed, there):
+        if changed != job and any(can_render(changed, one) for one in online):
             return Obstacle(_SENTENCES[kind], Repair(kind=kind, label=_LABELS[kind]))
     return None
-
-
-def _any_can_render(job: Job, workers: Collection[Worker]) -> bool:
-    return any(can_render(job, worker) for worker in workers)
 
 
 def _repaired(job: Job, kind: RepairKind, workers: Collection[Worker]) -> Job:

@@ -24,8 +24,8 @@ from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.frames.frame_grammar import FrameRange, merge_ranges
 from flamenco_p2p.rules.graphs import reachable
 
-MAX_TASKS_PER_BATCH: Final = 500
-MAX_BYTES_PER_BATCH: Final = 200 * 1024
+MAX_TASKS_PER_PAGE: Final = 500
+MAX_BYTES_PER_PAGE: Final = 200 * 1024
 
 _TASK_BYTES: Final = 60  # a packed task without its texts
 _RANGE_BYTES: Final = 11
@@ -47,14 +47,12 @@ class CompiledTask(Struct, frozen=True):
 
 
 class ExistingTask(NamedTuple):
-    """A task that the job already has."""
-
     no: int
     state: TaskState
     commands: bytes
 
 
-class TaskBatch(NamedTuple):
+class TaskPage(NamedTuple):
     """Tasks to add at once, and what tasks then depend on; by their numbers in the job."""
 
     tasks: list[PackedTask]
@@ -64,13 +62,13 @@ class TaskBatch(NamedTuple):
 class RerenderPlan(NamedTuple):
     """What to requeue and to add.
 
-    There is at least one batch, and `requeued` goes with the first. No task is in an earlier batch
+    There is at least one page, and `requeued` goes with the first. No task is in an earlier page
     than one that it depends on.
     """
 
     requeued: tuple[int, ...]
     added: tuple[int, ...]
-    batches: list[TaskBatch]
+    pages: list[TaskPage]
 
 
 def first_task_number(
@@ -122,7 +120,7 @@ def plan_rerender(
     return RerenderPlan(
         requeued=tuple(sorted(numbers[no] for no in requeued)),
         added=tuple(sorted(numbers[task.no] for task in new)),
-        batches=list(_split_into_batches(new, requeued_tasks, numbers)),
+        pages=list(_split_into_pages(new, requeued_tasks, numbers)),
     )
 
 
@@ -171,37 +169,36 @@ def _with_dependents(selected: set[int], tasks: Sequence[CompiledTask]) -> set[i
 
 
 def _in_dependency_order(tasks: Sequence[CompiledTask]) -> Iterator[CompiledTask]:
-    """Return tasks so that each comes after those that it depends on."""
     by_no = {task.no: task for task in tasks}
     graph = {task.no: sorted(task.depends_on) for task in tasks}
     return (by_no[no] for no in TopologicalSorter(graph).static_order())
 
 
-def _split_into_batches(
+def _split_into_pages(
     new: Sequence[CompiledTask], waiting: Sequence[CompiledTask], numbers: Mapping[int, int]
-) -> Iterator[TaskBatch]:
-    """Yield the new tasks in batches, with the dependencies of `waiting` tasks on them."""
-    batch, size = TaskBatch([], []), 0
+) -> Iterator[TaskPage]:
+    """Yield the new tasks in pages, with the dependencies of `waiting` tasks on them."""
+    page, size = TaskPage([], []), 0
 
-    def complete() -> TaskBatch:
-        numbers_in_batch = {no for no, *_ in batch.tasks}
+    def complete() -> TaskPage:
+        numbers_in_page = {no for no, *_ in page.tasks}
         for task in waiting:
-            if found := numbers_in_batch.intersection(numbers[no] for no in task.depends_on):
-                batch.dependencies.append((numbers[task.no], _number_ranges(found)))
-        return batch
+            if found := numbers_in_page.intersection(numbers[no] for no in task.depends_on):
+                page.dependencies.append((numbers[task.no], _number_ranges(found)))
+        return page
 
     for task in new:
         ranges = _number_ranges(numbers[no] for no in task.depends_on)
         texts = len(task.commands) + 4 * (len(task.name) + len(task.type))
         size_of_task = _TASK_BYTES + texts + _RANGE_BYTES * len(ranges)
-        full = len(batch.tasks) == MAX_TASKS_PER_BATCH or size + size_of_task > MAX_BYTES_PER_BATCH
-        if batch.tasks and full:
+        full = len(page.tasks) == MAX_TASKS_PER_PAGE or size + size_of_task > MAX_BYTES_PER_PAGE
+        if page.tasks and full:
             yield complete()
-            batch, size = TaskBatch([], []), 0
+            page, size = TaskPage([], []), 0
         no = numbers[task.no]
-        batch.tasks.append((no, task.name, task.type, task.priority, task.steps, task.commands))
+        page.tasks.append((no, task.name, task.type, task.priority, task.steps, task.commands))
         if ranges:
-            batch.dependencies.append((no, ranges))
+            page.dependencies.append((no, ranges))
         size += size_of_task
     yield complete()
 

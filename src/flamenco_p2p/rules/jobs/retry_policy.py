@@ -1,11 +1,12 @@
 """Decide whose fault a failure is, and what follows from it.
 
 It is the task's if other workers fail it, too: then that task fails, and its job goes on. It is the
-worker's if others complete what it has failed: if it can do other jobs, it gets no more such tasks
-of this one; see workers/trials for one that fails everything. It is
-the scene's if no task can be completed and all fail alike, also far apart: then the job fails.
+scene's if no task can be completed and all fail alike, also far apart: then the job fails. It is
+the worker's if others complete what it has failed: if it can do other jobs, it gets no more such
+tasks of this one. A worker that fails everything may have had bad luck, so it is put on probation:
+it gets single tasks, with growing pauses, until it completes one or a person wakes it.
 
-A task is tried by other workers first, and again by the same ones where nobody else is there.
+A task is tried by other workers first, and again by the same ones if there are no others.
 """
 
 from __future__ import annotations
@@ -22,9 +23,13 @@ from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors import concerns_whole_scene, needs_new_file, normalize_message
 
 _TRIES_WITH_THE_SAME_FILE: Final = 2
-"""So many tries are enough if only a new file can help: the second one is the witness."""
+"""Enough if only a new file can help: the second try confirms the first."""
 
 _TASKS_OF_A_BROKEN_SCENE: Final = 3
+
+_FAILURES_BEFORE_PROBATION: Final = 3
+_FIRST_PAUSE_MS: Final = 30_000
+_LONGEST_PAUSE_MS: Final = 30 * 60_000
 
 
 class FailureThresholds(Struct, frozen=True, kw_only=True):
@@ -74,7 +79,6 @@ class FailureVerdict(Struct, frozen=True, kw_only=True):
 
 
 def judge_failure(facts: FailureFacts, thresholds: FailureThresholds) -> FailureVerdict:
-    """Return what follows from a failure for its task and its worker."""
     block = (
         facts.others > 0 < facts.done_by_others
         and facts.done_by_others + 1 >= thresholds.blocklist_threshold
@@ -83,7 +87,7 @@ def judge_failure(facts: FailureFacts, thresholds: FailureThresholds) -> Failure
     limit = thresholds.max_tries
     if counted and needs_new_file(counted[-1].cause):
         limit = min(limit, _TRIES_WITH_THE_SAME_FILE)
-    # Also those who have not tried yet get a chance, but not more workers than the limit says.
+    # Workers that have not tried yet get a chance, up to the limit.
     has_failed = len({one.worker for one in counted}) >= limit or (
         facts.untried == 0 and (len(counted) >= limit or not facts.may_repeat)
     )
@@ -100,21 +104,16 @@ def is_fault_of_scene(tries: tuple[FailedTry, ...], others: int, task_count: int
     cause = tries[-1].cause
     alike = [one for one in tries if one.cause == cause]
     tries_of = Counter(one.task for one in alike)
-    has_witness = len({one.worker for one in alike}) > 1 if others else len(alike) > 1
+    is_confirmed = len({one.worker for one in alike}) > 1 if others else len(alike) > 1
     if concerns_whole_scene(cause):
-        return has_witness
+        return is_confirmed
     # The first frames alone prove little: a simulation may begin later.
     return (
-        has_witness
+        is_confirmed
         and max(tries_of.values()) > 1
         and len(tries_of) >= _TASKS_OF_A_BROKEN_SCENE
         and max(tries_of) - min(tries_of) >= task_count // 2
     )
-
-
-_FAILURES_BEFORE_TRIAL: Final = 3
-_FIRST_PAUSE_MS: Final = 30_000
-_LONGEST_PAUSE_MS: Final = 30 * 60_000
 
 
 class FailureInARow(Struct, frozen=True, kw_only=True):
@@ -149,7 +148,7 @@ class LosingStreak(Struct, frozen=True, kw_only=True):
     @property
     def is_long(self) -> bool:
         """Whether it looks as if the worker could complete nothing."""
-        return self.tasks >= _FAILURES_BEFORE_TRIAL
+        return self.tasks >= _FAILURES_BEFORE_PROBATION
 
     @property
     def is_proven(self) -> bool:
@@ -166,7 +165,7 @@ class LosingStreak(Struct, frozen=True, kw_only=True):
         """When the worker gets its next task, if others do better."""
         if not self.is_long:
             return 0
-        doublings = min(self.tries - _FAILURES_BEFORE_TRIAL, 10)
+        doublings = min(self.tries - _FAILURES_BEFORE_PROBATION, 10)
         return self.last_ms + min(_FIRST_PAUSE_MS << doublings, _LONGEST_PAUSE_MS)
 
     @property

@@ -1,4 +1,4 @@
-"""Derive the statuses of jobs and tasks, and translate requested statuses into actions.
+"""Derive the statuses of jobs, tasks and the farm, and translate requested ones into actions.
 
 The rule is the same for live changes and for rows that were merged from another branch of history.
 The column `status` only caches the result.
@@ -45,6 +45,14 @@ FAILED_PERCENT = 10
 SCHEDULABLE = frozenset({JobStatus.QUEUED, JobStatus.ACTIVE})
 ENDED_STATUSES = frozenset({JobStatus.COMPLETED, JobStatus.FAILED, JobStatus.CANCELED})
 
+FINAL_STATUSES = {
+    TaskState.DONE: TaskStatus.COMPLETED,
+    TaskState.FAILED: TaskStatus.FAILED,
+    TaskState.CANCELED: TaskStatus.CANCELED,
+}
+
+UNAVAILABLE = frozenset({WorkerStatus.NEW, WorkerStatus.OFFLINE, WorkerStatus.ERROR})
+
 
 def too_many_failed(tally: Tally) -> bool:
     """Return whether so many tasks have failed that another failure ends the job."""
@@ -71,30 +79,24 @@ def job_status(
     return JobStatus.ACTIVE if started else JobStatus.QUEUED
 
 
-# --- Derive a task's status from its state, its lease and its job's status.
-# Only the task's state in its present epoch (waiting < canceled < failed < done), its lease and its
-# failures are stored. Pausing or canceling a job changes no task.
-#     state     leased  job                     failed at  status
-#     done      -       -                       -          completed
-#     failed    -       -                       -          failed
-#     canceled  -       -                       -          canceled
-#     waiting   -       canceled, failed        -          canceled
-#     waiting   yes     -                       -          active
-#     waiting   no      paused, pause-requested -          paused
-#     waiting   no      -                       1 or more  soft-failed
-#     waiting   no      -                       0          queued
-
-FINAL_STATUSES = {
-    TaskState.DONE: TaskStatus.COMPLETED,
-    TaskState.FAILED: TaskStatus.FAILED,
-    TaskState.CANCELED: TaskStatus.CANCELED,
-}
-
-
 def task_status(
     *, state: TaskState, leased: bool, failed_workers: int, job: JobStatus
 ) -> TaskStatus:
-    """Return the first status in the table above whose conditions hold."""
+    """Derive a task's status: that of the first row whose conditions hold.
+
+    Only the task's state in its present epoch (waiting < canceled < failed < done), its lease and
+    its failures are stored. Pausing or canceling a job changes no task.
+
+        state     leased  job                     failed at  status
+        done      -       -                       -          completed
+        failed    -       -                       -          failed
+        canceled  -       -                       -          canceled
+        waiting   -       canceled, failed        -          canceled
+        waiting   yes     -                       -          active
+        waiting   no      paused, pause-requested -          paused
+        waiting   no      -                       1 or more  soft-failed
+        waiting   no      -                       0          queued
+    """
     if (final := FINAL_STATUSES.get(state)) is not None:
         return final
     if job in (JobStatus.CANCELED, JobStatus.FAILED):
@@ -111,22 +113,16 @@ def count_by_status(tally: Tally, soft_failed: int, job: JobStatus) -> dict[Task
 
     `soft_failed`: how many of the tasks that wait or are ready have failed on a worker.
     """
-    ended = tally.done + tally.failed + tally.canceled
-    waiting = tally.total - ended - tally.active
-    counts = Counter(
-        {
-            TaskStatus.COMPLETED: tally.done,
-            TaskStatus.FAILED: tally.failed,
-            TaskStatus.CANCELED: tally.canceled,
-        }
-    )
-    for number, leased, failed_workers in (
-        (tally.active, True, 0), (soft_failed, False, 1), (waiting - soft_failed, False, 0),
-    ):  # fmt: skip
-        status = task_status(
-            state=TaskState.WAITING, leased=leased, failed_workers=failed_workers, job=job
-        )
-        counts[status] += number
+    counts = Counter[TaskStatus]()
+    for number, state, leased, failed in (
+        (tally.done, TaskState.DONE, False, 0),
+        (tally.failed, TaskState.FAILED, False, 0),
+        (tally.canceled, TaskState.CANCELED, False, 0),
+        (tally.active, TaskState.WAITING, True, 0),
+        (soft_failed, TaskState.WAITING, False, 1),
+        (tally.ready + tally.blocked - soft_failed, TaskState.WAITING, False, 0),
+    ):
+        counts[task_status(state=state, leased=leased, failed_workers=failed, job=job)] += number
     return {status: counts[status] for status in TaskStatus if counts[status]}
 
 
@@ -143,23 +139,17 @@ def task_states_for(
     ]
 
 
-# --- Translate a status that a person sets through the API into an action on a job or a task.
-# Statuses that follow from a job's tasks cannot be set.
-
-
 class JobAction(Enum):
-    """What people can do with a job."""
+    """What people can do with a job; the value is how its activity reports that."""
 
-    RUN = auto()
-    PAUSE = auto()
-    CANCEL = auto()
-    FAIL = auto()
-    REQUEUE = auto()
+    RUN = "Resumed"
+    PAUSE = "Paused"
+    CANCEL = "Canceled"
+    FAIL = "Marked as failed"
+    REQUEUE = "Requeued"
 
 
 class TaskAction(Enum):
-    """What people can do with a single task."""
-
     REQUEUE = auto()
     CANCEL = auto()
     FAIL = auto()
@@ -175,13 +165,6 @@ JOB_ACTIONS = {
     JobStatus.QUEUED: JobAction.RUN,
     JobStatus.ACTIVE: JobAction.RUN,
     JobStatus.FAILED: JobAction.FAIL,
-}
-_DONE = {
-    JobAction.CANCEL: "Canceled",
-    JobAction.PAUSE: "Paused",
-    JobAction.REQUEUE: "Requeued",
-    JobAction.RUN: "Resumed",
-    JobAction.FAIL: "Marked as failed",
 }
 INEFFECTIVE_ACTIONS = {(JobStatus.FAILED, JobAction.PAUSE), (JobStatus.CANCELED, JobAction.FAIL)}
 TASK_ACTIONS = {
@@ -213,7 +196,7 @@ def initial_state(requested: JobStatus) -> DesiredState:
 
 def action_text(action: JobAction, reason: str) -> str:
     """Return what people did with a job, such as "Paused: lunch" or "Paused on the page"."""
-    done = _DONE[action]
+    done = action.value
     if reason.lower().startswith(done.lower()):
         return done + reason[len(done) :]
     return f"{done}: {reason}" if reason else done
@@ -257,11 +240,6 @@ def task_action(requested: TaskStatus, now: TaskStatus) -> TaskAction | None:
             remedy="Cancel the task and requeue it later, or pause the whole job.",
         )
     return action
-
-
-# --- Summarize the farm's state in one word, for the corner of a page.
-
-UNAVAILABLE = frozenset({WorkerStatus.NEW, WorkerStatus.OFFLINE, WorkerStatus.ERROR})
 
 
 def farm_status(jobs: Iterable[Job], workers: Iterable[Worker]) -> FarmStatus:

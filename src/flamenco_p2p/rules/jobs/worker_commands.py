@@ -2,17 +2,16 @@
 
 People change them with overrides, and with the variable `blenderArgs` (`rules/settings/variables`):
 anybody on the network, or in a locked farm the roles *submit* and *everything*, respectively.
-Besides this, only the worker changes Blender's command line: `tasks/task_files` fills in the
-folders; `tasks/batch`, `tasks/image_range` and `tasks/comparison` say what to render;
-`commands/blender` adds device, add-ons and scripts; `commands/program_runner` limits its rights;
-`blender/frame_requests` splits it for an open Blender. `commands/blender_video` writes its own.
+Besides this, only the worker changes Blender's command line: `worker/tasks` fills in the folders
+and says what to render, `worker/commands` adds device, add-ons and scripts and limits its rights,
+and `worker/blender` splits it for an open Blender.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import Any, Final
 
 import msgspec
@@ -22,6 +21,16 @@ from flamenco_p2p.rules.frames.blender_arguments import render_commands_of_task
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.frames.overrides import override_script
 from flamenco_p2p.rules.settings.variables import VariableTable
+
+SCRIPT_PARAMETER: Final = "overrides"  # of the command for a video
+_CHOSEN_SCENE: Final = "bpy.context.window.scene = "
+
+VIDEO_COMMAND: Final = "frames-to-video"
+PATHS_PARAMETER: Final = "renderedPaths"
+FRAMES_PARAMETER: Final = "renderedFrames"
+RENDERED_BY_PARAMETER: Final = "renderedBy"
+IS_PREVIEW_PARAMETER: Final = "isPreview"
+_PREVIEW: Final = "preview"
 
 
 def has_braces_in_path(commands: bytes) -> bool:
@@ -46,10 +55,6 @@ def commands_for_worker(
                 parameters, platform=platform, job_name=job_name
             )
     return msgspec.json.encode(changed)
-
-
-SCRIPT_PARAMETER: Final = "overrides"  # of the command for a video
-_CHOSEN_SCENE: Final = "bpy.context.window.scene = "
 
 
 def apply_overrides(
@@ -81,21 +86,7 @@ def _with_script(args: Sequence[Any], overrides: Mapping[str, OverrideValue]) ->
     return [*args[:at], *script, "--python-exit-code", "0", *args[at:]]
 
 
-# --- Add the frames of a video to its command when a worker gets the task.
-# Job types only name the folder of the frames. Frames of other jobs, earlier attempts, the other
-# eye and other passes may be there, too. The tasks on which the video depends tell exactly which
-# frames it shows, including frames that were added to the job later.
-
-VIDEO_COMMAND: Final = "frames-to-video"
-PATHS_PARAMETER: Final = "renderedPaths"
-FRAMES_PARAMETER: Final = "renderedFrames"
-RENDERED_BY_PARAMETER: Final = "renderedBy"
-IS_PREVIEW_PARAMETER: Final = "isPreview"
-_PREVIEW: Final = "preview"
-
-
 def makes_video(commands: bytes) -> bool:
-    """Return whether a task turns frames into a video. `commands`: JSON text."""
     return f'"{VIDEO_COMMAND}"'.encode() in commands
 
 
@@ -113,9 +104,9 @@ def is_automatic_preview(name: str, commands: bytes) -> bool:
 def add_rendered_frames(name: str, commands: bytes, dependency_commands: Iterable[bytes]) -> bytes:
     """Return a video's commands with the frames of the tasks on which it depends.
 
-    `name`: the task's name. All of Flamenco's job types call an unrequested video `preview-video`;
-    a job that has its frames is complete without it. `dependency_commands`: the commands of those
-    tasks.
+    Job types only name the folder, which may also have frames of other jobs, earlier attempts, the
+    other eye and other passes. `name`: the task's name. All of Flamenco's job types call an
+    unrequested video `preview-video`; a job that has its frames is complete without it.
 
     Two of the added lists belong together, item by item: Blender's output path, such as
     `/shot/######`, and the frames that were rendered to it. The third has the Blender, its
@@ -123,9 +114,7 @@ def add_rendered_frames(name: str, commands: bytes, dependency_commands: Iterabl
     """
     frames: dict[str, set[int]] = {}
     rendered_by: list[str] = []
-    for render in (
-        render for task in dependency_commands for render in render_commands_of_task(task)
-    ):
+    for render in chain.from_iterable(map(render_commands_of_task, dependency_commands)):
         options = render.command.options
         if (output := options.get("output")) and render.command.frames:
             frames.setdefault(output, set()).update(render.command.frames)

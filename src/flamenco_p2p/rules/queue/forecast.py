@@ -1,8 +1,11 @@
 """Estimate when each job will be done, from the whole queue.
 
-The queue is played through three times: with quick frames, with usual ones, and with slow ones
+The queue is simulated three times: with quick frames, with usual ones, and with slow ones
 while people go on submitting as they did lately. A job whose own frames are not measured well
 enough has only a range.
+
+The simulation follows `order` with continuous rates, as if machines could be divided at will. It
+goes from one change to the next, so it takes as long for a million frames as for a hundred.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Delay, JobEstimate, PriorityOutlook
 from flamenco_p2p.farm.jobs import Job, Link
 from flamenco_p2p.rules.jobs.estimates import Pace
-from flamenco_p2p.rules.queue.order import JobOrder, QueuedJob
+from flamenco_p2p.rules.queue.order import JobOrder, QueuedJob, dequeue
 from flamenco_p2p.rules.queue.shares import (
     HALF_LIFE_S,
     SLACK_S,
@@ -37,17 +40,26 @@ NO_MACHINE: Final = "No machine that can work on it is awake."
 WAITS: Final = "It waits for a job whose end is unknown."
 
 _GUESS_FACTOR: Final = 15.0
-"""So much the frames of a new job may differ from those of the others."""
+"""The factor by which the frames of a new job may differ from those of the others."""
 
 _SLOW_GUESS_S: Final = 60.0
-"""A step of a new job may take so long, however quick those of the others are."""
+"""A step of a new job may take this long, however quick those of the others are."""
 
 _BUSIER: Final = 5.0
 """People may ask for this many times the machines that they have had lately."""
 
 _MARGIN: Final = 1.05  # for changes of file, and for frames that are not like those before
-_TURNS_MARGIN: Final = 1.15  # who takes turns may get the quicker machines, or the slower ones
+_TURNS_MARGIN: Final = 1.15  # an account may get the quicker machines, or the slower ones
 _RUNNING_DONE: Final = 0.9  # of a task that takes longer than usual
+
+_NOTHING: Final = 1e-6
+_EQUAL_S: Final = 1.5 * SLACK_S  # accounts whose standings are this close take turns
+Resource = int | str
+"""Machines that jobs share: 0 for all, another number for some of them, or the name of a limit."""
+
+_NOTICED_S: Final = 60
+_MOST_DELAYS: Final = 20
+_FAR_S: Final = 100 * 365 * 24 * 3600
 
 
 class Remaining(NamedTuple):
@@ -90,7 +102,6 @@ class Queue(NamedTuple):
         )  # fmt: skip
 
     def with_priority(self, job: JobId, priority: int) -> Queue:
-        """Return the queue in which a job has another priority."""
         jobs = [
             one._replace(entry=one.entry._replace(priority=priority))
             if one.entry.id == job
@@ -101,13 +112,12 @@ class Queue(NamedTuple):
 
 
 def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
-    """Return the estimate of each job."""
     known = [job.pace.usual for job in queue.jobs if job.pace is not None]
     usual = median(known) if known else 1.0
     slow_s = max(usual * _GUESS_FACTOR, _SLOW_GUESS_S)
     guess = Pace(usual / _GUESS_FACTOR, usual, slow_s, is_sound=False)
     paces = {job.entry.id: job.pace or guess for job in queue.jobs}
-    plays = [
+    outcomes = [
         _ends(queue, {job: pace.quick for job, pace in paces.items()}),
         _ends(queue, {job: pace.usual for job, pace in paces.items()}),
         _ends(queue, {job: pace.slow for job, pace in paces.items()}, _later_jobs(queue)),
@@ -119,12 +129,12 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
     estimates = {}
     for job in queue.jobs:
         id_ = job.entry.id
-        if not all(id_ in ends for ends in plays):
+        if not all(id_ in ends for ends in outcomes):
             estimates[id_] = JobEstimate(why=_why_endless(queue, job))
         elif not known:
             estimates[id_] = JobEstimate(why=TOO_FEW)
         else:
-            quick, likely, slow = (ends[id_] for ends in plays)
+            quick, likely, slow = (ends[id_] for ends in outcomes)
             turn_s = SLACK_S / likely.machines if takes_turns and id_ not in queue.first else 0.0
             # The last task runs alone, and the first one may have to wait for a machine.
             late_s = (
@@ -138,7 +148,7 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
                 latest_s=round(max(slow.at_s, likely.at_s) * margin + late_s),
                 why="" if is_sound else TOO_FEW,
             )
-    _follow_links(queue, plays[1], estimates)
+    _respect_dependencies(queue, outcomes[1], estimates)
     return estimates
 
 
@@ -148,12 +158,12 @@ def _why_endless(queue: Queue, job: Remaining) -> str:
     return WAITS if job.after else NO_MACHINE
 
 
-def _follow_links(
+def _respect_dependencies(
     queue: Queue, ends: Mapping[JobId, End], estimates: dict[JobId, JobEstimate]
 ) -> None:
-    """Let no range begin before those of the awaited jobs, as the margins would."""
-    linked = [job for job in queue.jobs if job.after and job.entry.id in ends]
-    for job in sorted(linked, key=lambda one: (ends[one.entry.id].at_s, one.entry)):
+    """Keep a range from beginning before those of the awaited jobs, as the margins would."""
+    dependent = [job for job in queue.jobs if job.after and job.entry.id in ends]
+    for job in sorted(dependent, key=lambda one: (ends[one.entry.id].at_s, one.entry)):
         own = estimates[job.entry.id]
         if own.earliest_s is not None:
             before = (estimates[link.job].earliest_s or 0 for link in job.after)
@@ -163,13 +173,13 @@ def _follow_links(
 def _ends(
     queue: Queue, step_s: Mapping[JobId, float], later: Sequence[Demand] = ()
 ) -> dict[JobId, End]:
-    """Return the ends of the jobs if their steps take so long."""
+    """Return the ends of the jobs, given the duration of their steps."""
     demands = [_demand(queue, job, step_s[job.entry.id]) for job in queue.jobs]
     limits: dict[Resource, float] = {
         name: queue.limits.get(name, 0) for job in queue.jobs for name in job.entry.limits
     }
     periods = [Period(one.start_s, {**one.machines, **limits}) for one in queue.periods]
-    ends = play([*demands, *later], periods, queue.standings, queue.agreed)
+    ends = _Simulation([*demands, *later], queue).run(periods)
     for job in sorted(queue.jobs, key=lambda one: one.entry):
         for link in job.after:  # frame by frame, it runs beside that job
             own, other = ends.pop(job.entry.id, None), ends.get(link.job)
@@ -207,17 +217,6 @@ def _later_jobs(queue: Queue) -> list[Demand]:
     ]  # fmt: skip
 
 
-# --- Play the queue through to its end, as if machines could be divided at will.
-# It follows `order`, but goes from one change to the next instead of from frame to frame. So it
-# takes as long for a million frames as for a hundred.
-
-_NOTHING: Final = 1e-6
-_EQUAL_S: Final = 1.5 * SLACK_S  # accounts whose standings are so close take turns
-
-Resource = int | str
-"""Machines that jobs share: 0 for all, another number for some of them, or the name of a limit."""
-
-
 class Demand(NamedTuple):
     """What a job needs. `seconds`: machine time. `machines`: how many it can use."""
 
@@ -246,20 +245,10 @@ class End(NamedTuple):
     machines: float
 
 
-def play(
-    demands: Sequence[Demand], periods: Sequence[Period], standings: Mapping[str, float],
-    agreed: Mapping[str, int],
-) -> dict[JobId, End]:  # fmt: skip
-    """Return the end of each job that has one. The first period starts at 0."""
-    return _Playthrough(demands, standings, agreed).run(periods)
-
-
-class _Playthrough:
-    def __init__(
-        self, demands: Sequence[Demand], standings: Mapping[str, float], agreed: Mapping[str, int]
-    ) -> None:
-        self._agreed = agreed
-        self._standings = defaultdict(float, standings)
+class _Simulation:
+    def __init__(self, demands: Sequence[Demand], queue: Queue) -> None:
+        self._agreed = queue.agreed
+        self._standings = defaultdict(float, queue.standings)
         self._left_s = {one.id: one.seconds for one in demands}
         self._waiting = list(demands)
         self._queue: dict[float, dict[str, list[Demand]]] = {}  # by priority and account
@@ -268,6 +257,7 @@ class _Playthrough:
         self._now_s = 0.0
 
     def run(self, periods: Sequence[Period]) -> dict[JobId, End]:
+        """Return the end of each job that has one. The first period starts at 0."""
         for period, end_s in zip(periods, [*(p.start_s for p in periods[1:]), inf], strict=True):
             while self._now_s < end_s and (self._queue or self._waiting):
                 self._admit()
@@ -356,22 +346,7 @@ class _Playthrough:
             self._left_s[job.id] -= number * passed_s
             if self._left_s[job.id] <= number * (0.001 + until_s * 1e-12):
                 self._ends[job.id] = End(until_s, number)
-                self._remove(job)
-
-    def _remove(self, job: Demand) -> None:
-        by_account = self._queue[job.priority]
-        by_account[job.account].remove(job)
-        if not by_account[job.account]:
-            del by_account[job.account]
-        if not by_account:
-            del self._queue[job.priority]
-
-
-# --- Say what another priority would do to a job, and to the jobs of others.
-
-_NOTICED_S: Final = 60
-_MOST_DELAYS: Final = 20
-_FAR_S: Final = 100 * 365 * 24 * 3600
+                dequeue(self._queue, job.priority, job.account, job)
 
 
 def priority_outlook(

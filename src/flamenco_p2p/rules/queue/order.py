@@ -2,7 +2,7 @@
 
 Higher priorities come first. Within a priority, small jobs come first, then the accounts by their
 standing (see `shares`), and the jobs of each account by their age. A machine outside the network
-gets an account's jobs with the longest tasks first: its line costs the least time there.
+gets an account's jobs with the longest tasks first: its transfers cost the least time there.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping
 from heapq import merge
 from math import log2
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.jobs import Job
@@ -25,14 +25,31 @@ from flamenco_p2p.rules.queue.shares import (
     minutes_text,
 )
 
-# --- Know which machines each job, account and limit has, and measure their time.
-# A machine has a *seat* in a job while it runs a task of it, while one is reserved for it, and for
-# a moment between two tasks. However many it has, it counts once. Only running tasks cost time.
-
 SMALL_STEPS: Final = 16
 """A job with no more frames and other steps is small."""
 
 Machines = dict[WorkerId, int]  # how many seats each has
+
+P = TypeVar("P")
+T = TypeVar("T")
+
+AHEAD_S: Final = 1.5 * SLACK_S
+"""Each machine of an account counts as this much time that it is about to get.
+
+Otherwise all machines would change to the account that is behind, and soon back again.
+"""
+SMALL_JOBS_S: Final = 600.0
+SMALL_JOBS_HALF_LIFE_S: Final = 2 * 3600.0
+"""An account's small jobs come first for this much machine time: many of them are a large one."""
+ALONE_S: Final = 45.0
+_ALONE_OF_TASK: Final = 0.6
+"""How long no other machine joins the first one at a small job, as it may be done by then.
+
+A machine with short tasks waits only for a part of one: else the job would take longer than two.
+"""
+UNTRIED_TASK_S: Final = 60.0
+"""Assumed until a task of a job has ended: such a job is better than one with short tasks."""
+_CHARGE_EVERY_S: Final = 1.0
 
 
 class QueuedJob(NamedTuple):
@@ -48,7 +65,6 @@ class QueuedJob(NamedTuple):
 
     @classmethod
     def of(cls, job: Job, account: str) -> QueuedJob:
-        """Return the entry of a job."""
         is_small = max(job.steps_total, job.tally.total) <= SMALL_STEPS
         most, limits = job.conditions.max_machines, job.conditions.limits
         return cls(job.created_ms, job.id, job.priority, account, is_small, most, limits)
@@ -69,7 +85,12 @@ class _Meter:
 
 
 class Seats:
-    """The seats of all machines. The caller names each with a key of its choice."""
+    """Knows which machines each job, account and limit has, and measures their time.
+
+    A machine has a *seat* in a job while it runs a task of it, while one is reserved for it, and
+    for a moment between two tasks. However many it has, it counts once. Only running tasks cost
+    time. The caller names each seat with a key of its choice.
+    """
 
     def __init__(self) -> None:
         self.of_job: dict[JobId, Machines] = {}
@@ -153,6 +174,15 @@ def count_others(machines: Machines | None, machine: WorkerId | None) -> int:
     return 0 if machines is None else len(machines) - (machine in machines)
 
 
+def dequeue(lists: dict[P, dict[str, list[T]]], priority: P, account: str, job: T) -> None:
+    """Remove a job from lists by priority and account, leaving no empty ones."""
+    lists[priority][account].remove(job)
+    if not lists[priority][account]:
+        del lists[priority][account]
+    if not lists[priority]:
+        del lists[priority]
+
+
 def _add(machines: Machines, machine: WorkerId) -> None:
     machines[machine] = machines.get(machine, 0) + 1
 
@@ -163,30 +193,6 @@ def _remove(machines: Machines, machine: WorkerId) -> None:
     else:
         machines[machine] -= 1
 
-
-# --- Decide in which order jobs are offered to a machine.
-
-AHEAD_S: Final = 1.5 * SLACK_S
-"""Each machine of an account counts as this much time that it is about to get.
-
-Otherwise all machines would change to the account that is behind, and soon back again.
-"""
-
-SMALL_JOBS_S: Final = 600.0
-SMALL_JOBS_HALF_LIFE_S: Final = 2 * 3600.0
-"""An account's small jobs come first for so much machine time: many of them are a large one."""
-
-ALONE_S: Final = 45.0
-_ALONE_OF_TASK: Final = 0.6
-"""So long a small job's first machine is left alone with it, as it may be done by then.
-
-A machine with short tasks waits only for a part of one: else the job would take longer than two.
-"""
-
-UNTRIED_TASK_S: Final = 60.0
-"""Assumed until a task of a job has ended: such a job is better than one with short tasks."""
-
-_CHARGE_EVERY_S: Final = 1.0
 
 _ByAccount = dict[str, list[QueuedJob]]  # the oldest first
 
@@ -209,7 +215,6 @@ class JobOrder:
         self._task_times: dict[JobId, tuple[float, int]] = {}  # their sum and their number
 
     def put(self, job: QueuedJob) -> None:
-        """Add a job, or update it."""
         if self.jobs.get(job.id) == job:
             return
         self._take_out(job.id)
@@ -218,10 +223,9 @@ class JobOrder:
             insort(lists.setdefault(job.priority, {}).setdefault(job.account, []), job)
         self._accounts[job.account] += 1
         if self._accounts[job.account] == 1:
-            self._share_anew()
+            self._update_weights()
 
     def remove(self, job_id: JobId) -> None:
-        """Remove a job, if it is there."""
         self._task_times.pop(job_id, None)
         self.seats.begun_s.pop(job_id, None)
         self._take_out(job_id)
@@ -230,16 +234,11 @@ class JobOrder:
         if (job := self.jobs.pop(job_id, None)) is None:
             return
         for lists in (self._all, self._small)[: 1 + job.is_small]:
-            by_account = lists[job.priority]
-            by_account[job.account].remove(job)
-            if not by_account[job.account]:
-                del by_account[job.account]
-            if not by_account:
-                del lists[job.priority]
+            dequeue(lists, job.priority, job.account, job)
         self._accounts[job.account] -= 1
         if not self._accounts[job.account]:
             del self._accounts[job.account]
-            self._share_anew()
+            self._update_weights()
 
     def add_task_time(self, job: JobId, seconds: float) -> None:
         """Note how long a machine has had a task."""
@@ -259,7 +258,7 @@ class JobOrder:
         """Go on with a ledger that was counted up to now, perhaps by another clock."""
         self.seats.read_meters(now_s)
         self.ledger, ledger.decayed_s = ledger, now_s
-        self._share_anew()
+        self._update_weights()
 
     def charge(self, now_s: float) -> None:
         """Bring the ledger up to date."""
@@ -363,7 +362,7 @@ class JobOrder:
         self._terms[account] = terms
         return terms
 
-    def _share_anew(self) -> None:
+    def _update_weights(self) -> None:
         self.ledger.share_between(self._accounts)
         self._terms.clear()
 

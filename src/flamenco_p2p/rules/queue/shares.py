@@ -20,7 +20,7 @@ from flamenco_p2p.rules.workers.machine_use import submitter_name
 HALF_LIFE_S: Final = 24 * 3600.0
 CREDIT_S: Final = 40 * 60.0
 SLACK_S: Final = 9.5 * 60.0
-"""A machine leaves its open file before a task would put its account so far ahead."""
+"""A machine leaves its open file before a task would put its account this far ahead."""
 
 USUAL_PRIORITY: Final = 50
 SLOT_S: Final = 15 * 60
@@ -90,7 +90,7 @@ def weights(accounts: Collection[str], agreed: Mapping[str, int]) -> dict[str, f
 
 
 class Charge(NamedTuple):
-    """Machine time of an account. `was_next`: a job of it got a machine as it was its turn."""
+    """Machine time of an account. `was_next`: it got a machine because it was its turn."""
 
     account: str
     seconds: float

@@ -24,7 +24,6 @@ from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.image_slices import frame_of_slice
 from flamenco_p2p.rules.units import parse_duration
 
-_ENDED: Final = "a job that has just ended"
 _CONTINUE: Final = "let this job continue anyway"
 _STANDSTILLS: Final = {
     JobStatus.FAILED: ("has failed", "Requeue"),
@@ -32,6 +31,14 @@ _STANDSTILLS: Final = {
     JobStatus.PAUSED: ("", "Resume"),
     JobStatus.PAUSE_REQUESTED: ("", "Resume"),
 }
+
+_FRAMES_IN_NAME: Final = lazy_pattern(r"[-_ ](\d+(?:[-,]\d+)*)$")
+Frames = Mapping[int, Sequence[int]]  # by the number of a task
+
+_DAYS: Final = lazy_pattern(r"^([0-9.]+) *d(?:ays?)? *")
+_TWELVE_HOURS: Final = lazy_pattern(r"(?i)(?<![^ ])(1[0-2]|0?[1-9])(:[0-9]{2})? *([ap])\.?m\.?$")
+_NAMED_DAY: Final = lazy_pattern(r"(?i)(today|tomorrow) +(?:at +)?(.+)")
+_SHORT_HOUR: Final = lazy_pattern(r"(?<![^ ])(?=[0-9]:)")
 
 
 class Unfinished(NamedTuple):
@@ -46,14 +53,13 @@ class Unfinished(NamedTuple):
 
     @classmethod
     def of(cls, name: str, status: JobStatus, *, is_deleted: bool) -> Unfinished:
-        """Return the record of a job with this status."""
         if is_deleted:
             return cls(name, "was deleted", "Restore")
         return cls(name, *_STANDSTILLS.get(status, ()))
 
 
 def open_links(conditions: Conditions, unfinished: Mapping[JobId, Unfinished]) -> list[Link]:
-    """Return the links to jobs that are not completed."""
+    """Return the dependencies on jobs that are not completed."""
     return [link for link in conditions.after if link.job in unfinished]
 
 
@@ -64,7 +70,7 @@ def must_wait(conditions: Conditions, unfinished: Mapping[JobId, Unfinished], no
 
 
 def combine(submitted: ConditionsChange, of_job_type: ConditionsChange) -> ConditionsChange:
-    """Return the conditions of a new job: all links and limits, and else the submitter's."""
+    """Return a new job's conditions: all dependencies and limits; otherwise the submitter's win."""
     links = {link.job: link for link in (*(of_job_type.after or ()), *(submitted.after or ()))}
     return ConditionsChange(
         after=tuple(links.values()) or None,
@@ -77,7 +83,7 @@ def combine(submitted: ConditionsChange, of_job_type: ConditionsChange) -> Condi
 def links_reason(
     links: Sequence[Link], unfinished: Mapping[JobId, Unfinished], circle: Sequence[Link]
 ) -> Reason:
-    """Return for which jobs one waits. `links`: open ones; `circle`: those that lead back to it."""
+    """Return for which jobs one waits. `links`: unmet dependencies; `circle`: circular ones."""
 
     def names(some: Iterable[Link]) -> str:
         return join_names([f"“{unfinished[link.job].name}”" for link in some])
@@ -85,21 +91,21 @@ def links_reason(
     if stuck := next((link for link in links if unfinished[link.job].trouble), None):
         _, trouble, action = unfinished[stuck.job]
         return Reason(
-            code=Code.HELD_UP,
-            sentence=f"It waits for {names([stuck])}, which {trouble}.",
+            Code.HELD_UP,
+            f"It waits for {names([stuck])}, which {trouble}.",
             remedy=f"{action} that job, or {_CONTINUE}.",
         )
     if circle:
         return Reason(
-            code=Code.HELD_UP,
-            sentence=f"It waits for {names(circle[:1])}, which waits for it in turn.",
+            Code.HELD_UP,
+            f"It waits for {names(circle[:1])}, which waits for it in turn.",
             remedy=f"Choose which one is first, and {_CONTINUE} if it is.",
         )
     if whole := [link for link in links if not link.by_frame]:
-        return Reason(code=Code.AFTER, sentence=f"It waits for {names(whole)}.")
+        return Reason(Code.AFTER, f"It waits for {names(whole)}.")
     return Reason(
-        code=Code.AFTER,
-        sentence=f"Each frame waits for the same one of {names(links)}, or for that whole job if "
+        Code.AFTER,
+        f"Each frame waits for the same one of {names(links)}, or for that whole job if "
         "it has no such frame.",
     )
 
@@ -110,8 +116,8 @@ def with_cause(reason: Reason, earlier: Iterable[Unfinished]) -> Reason:
     if cause is None:
         return reason
     return Reason(
-        code=reason.code,
-        sentence=f"{reason.sentence} “{cause.name}” must be completed first, but "
+        reason.code,
+        f"{reason.sentence} “{cause.name}” must be completed first, but "
         f"{cause.trouble or 'is paused'}.",
         remedy=f"{cause.action} that job.",
     )
@@ -124,10 +130,7 @@ def follows_failure(code: str, remedy: str) -> bool:
 
 
 def start_reason(start: datetime, now: datetime) -> Reason:
-    """Return that a job waits for a time."""
-    return Reason(
-        code=Code.NOT_BEFORE, sentence=f"It does not start before {time_text(start, now)}."
-    )
+    return Reason(Code.NOT_BEFORE, f"It does not start before {time_text(start, now)}.")
 
 
 def limit_reason(name: str, most: int, holders: Sequence[str | None] = ()) -> Reason:
@@ -138,17 +141,18 @@ def limit_reason(name: str, most: int, holders: Sequence[str | None] = ()) -> Re
     """
     machines = count_noun(most, "machine")
     if not name:
-        return Reason(code=Code.LIMIT, sentence=f"It is limited to {machines}.")
+        return Reason(Code.LIMIT, f"It is limited to {machines}.")
     if not most:
         return Reason(
-            code=Code.LIMIT,
-            sentence=f"Its limit “{name}” is 0 or missing in the setting “limits”.",
+            Code.LIMIT,
+            f"Its limit “{name}” is 0 or missing in the setting “limits”.",
             remedy="Give it a number of machines there, or remove it from the job's conditions.",
         )
-    users = join_names(["this job" if one is None else f"“{one}”" for one in holders])
+    names = ["this job" if one is None else f"“{one}”" for one in holders]
+    users = join_names(names) or "a job that has just ended"
     return Reason(
-        code=Code.LIMIT,
-        sentence=f"The limit “{name}” allows {machines}, and is used up by {users or _ENDED}.",
+        Code.LIMIT,
+        f"The limit “{name}” allows {machines}, and is used up by {users}.",
         remedy="For more machines, raise it in the setting “limits”.",
     )
 
@@ -172,15 +176,6 @@ def describe_change(change: ConditionsChange) -> str:
     if change.limits is not None:
         parts.append(f"limited by {', '.join(change.limits) or 'nothing'}")
     return ", ".join(parts)
-
-
-# --- Decide which tasks of a job may begin while it follows another one frame by frame.
-# A task waits for the tasks of the other job that have one of its frames. If it has no frames, or
-# one that the other job lacks, it waits for that whole job.
-
-_FRAMES_IN_NAME: Final = lazy_pattern(r"[-_ ](\d+(?:[-,]\d+)*)$")
-
-Frames = Mapping[int, Sequence[int]]  # by the number of a task
 
 
 def task_frames(name: str, commands: bytes) -> Sequence[int]:
@@ -210,7 +205,11 @@ class FrameMakers:
 
 
 class FrameGate:
-    """The tasks of a job that wait for frames of another one. `done`: its completed tasks."""
+    """The tasks of a job that wait for frames of another one. `done`: its completed tasks.
+
+    A task waits for the tasks of the other job that have one of its frames. If it has no frames, or
+    one that the other job lacks, it waits for that whole job.
+    """
 
     def __init__(self, own: Frames, other: Frames, done: Iterable[int]) -> None:
         makers = FrameMakers(other)
@@ -222,7 +221,6 @@ class FrameGate:
         self._done = set(done)
 
     def allows(self, no: int) -> bool:
-        """Return whether a task may begin."""
         return no in self._needs and self._needs[no] <= self._done
 
     def update(self, other_no: int, *, is_done: bool) -> Sequence[int]:
@@ -232,14 +230,6 @@ class FrameGate:
             return ()
         self._done.add(other_no)
         return self._needed_by.get(other_no, ())
-
-
-# --- Read the time before which a job does not start, as people type it.
-
-_DAYS: Final = lazy_pattern(r"^([0-9.]+) *d(?:ays?)? *")
-_TWELVE_HOURS: Final = lazy_pattern(r"(?i)(?<![^ ])(1[0-2]|0?[1-9])(:[0-9]{2})? *([ap])\.?m\.?$")
-_NAMED_DAY: Final = lazy_pattern(r"(?i)(today|tomorrow) +(?:at +)?(.+)")
-_SHORT_HOUR: Final = lazy_pattern(r"(?<![^ ])(?=[0-9]:)")
 
 
 def parse_start_time(text: str, now: datetime) -> datetime | None:

@@ -29,6 +29,7 @@ PLATFORMS: Final = ("linux", "windows", "darwin")
 
 _NAME: Final = "manager_name"
 _MISSING: Final = object()
+_IN_FILE: Final = [setting for setting in SETTINGS.values() if not setting.is_extension]
 
 
 def render_configuration(
@@ -36,13 +37,12 @@ def render_configuration(
 ) -> dict[str, Any]:
     """Return the file's content, without secrets. `machine`: settings of the answering machine."""
     file: dict[str, Any] = {"_meta": {"version": FORMAT_VERSION}, **machine}
-    for setting in SETTINGS.values():
-        if not setting.is_extension:
-            *parents, last = setting.key.split(".")
-            section = file
-            for parent in parents:
-                section = section.setdefault(parent, {})
-            section[last] = "" if setting.secret else setting_value(current, setting.key)
+    for setting in _IN_FILE:
+        *parents, last = setting.key.split(".")
+        section = file
+        for parent in parents:
+            section = section.setdefault(parent, {})
+        section[last] = "" if setting.secret else setting_value(current, setting.key)
     file[_NAME] = current.manager_name or farm_name
     file["variables"] = {one.name: render_variable(one) for one in current.variables}
     return file
@@ -62,10 +62,11 @@ def changed_settings(
     it is never shown, unless the user name becomes empty, too. Raises `InvalidSetting`,
     `InvalidVariable`.
     """
-    _check_format_version(file)
+    if _value_at(file, "_meta.version") not in (_MISSING, FORMAT_VERSION):
+        raise InvalidSetting(f"The configuration's `_meta.version` must be {FORMAT_VERSION}.")
     changes: dict[str, object] = {}
-    for setting in SETTINGS.values():
-        if setting.is_extension or (value := _value_at(file, setting.key)) is _MISSING:
+    for setting in _IN_FILE:
+        if (value := _value_at(file, setting.key)) is _MISSING:
             continue
         new_text = encode_value(setting.key, value)
         current_text = encode_value(setting.key, setting_value(current, setting.key))
@@ -82,17 +83,10 @@ def changed_settings(
 
 def setting_keys_in(file: Mapping[str, Any]) -> frozenset[str]:
     """Return the keys of all farm settings in a file, without secrets."""
-    settings = {
-        setting.key
-        for setting in SETTINGS.values()
-        if not setting.is_extension
-        and not setting.secret
-        and _value_at(file, setting.key) is not _MISSING
-    }
-    variables = {
-        f"{VARIABLES_PREFIX}{name}" for name in file.get("variables", ()) if name != JOBS_VARIABLE
-    }
-    return frozenset(settings | variables)
+    keys = [one.key for one in _IN_FILE if not one.secret]
+    variables = [name for name in file.get("variables", ()) if name != JOBS_VARIABLE]
+    present = frozenset(key for key in keys if _value_at(file, key) is not _MISSING)
+    return present | {f"{VARIABLES_PREFIX}{name}" for name in variables}
 
 
 def settings_from_setup_assistant(
@@ -119,12 +113,6 @@ def settings_from_setup_assistant(
     }
 
 
-def _check_format_version(file: Mapping[str, Any]) -> None:
-    version = _value_at(file, "_meta.version")
-    if version is not _MISSING and version != FORMAT_VERSION:
-        raise InvalidSetting(f"The configuration's `_meta.version` must be {FORMAT_VERSION}.")
-
-
 def _changed_variables(
     file: Mapping[str, Any], current: FarmSettings, set_variables: Collection[str]
 ) -> dict[str, object]:
@@ -143,10 +131,7 @@ def _changed_variables(
         if name == JOBS_VARIABLE:
             continue  # set by the farm itself, as in Flamenco
         text = encode_value(f"{VARIABLES_PREFIX}{name}", value)
-        if (
-            name not in current_variables
-            or text != msgspec.json.encode(current_variables[name]).decode()
-        ):
+        if text != msgspec.json.encode(current_variables.get(name)).decode():
             changes[f"{VARIABLES_PREFIX}{name}"] = value
     return changes
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Callable, Mapping
 from enum import StrEnum
-from typing import Any, Final, TypeGuard
+from typing import Any, Final
 
 from msgspec import Struct
 
@@ -84,10 +85,7 @@ class Setting(Struct, frozen=True):
 
 
 def shared_storage_problem(path: str) -> str:
-    """Return why a path cannot be the shared storage, as a sentence, or "".
-
-    Only the text is checked, not the disk.
-    """
+    """Return why a path cannot be the shared storage, or "". The disk is not checked."""
     if not path:
         return "No folder is given."
     if path.startswith("\\\\"):
@@ -106,26 +104,22 @@ def shared_storage_problem(path: str) -> str:
 def validate_value(setting: Setting, value: object) -> object:
     """Return a value in the form in which it is stored. Raises `InvalidSetting`."""
     subject = f"The setting “{setting.key}”"
-    match setting.kind:
-        case SettingKind.FLAG if isinstance(value, bool):
+    match setting.kind, value:
+        case SettingKind.FLAG, bool():
             return value
-        case SettingKind.COUNT if _is_whole_number(value):
-            if not setting.minimum <= value <= MAX_COUNT:
-                raise InvalidSetting(
-                    f"{subject} must be between {setting.minimum} and {MAX_COUNT}."
-                )
-            return int(value)
-        case SettingKind.DURATION if isinstance(value, str):
+        case SettingKind.COUNT, int(count) | float(count) if not (type(count) is bool or count % 1):
+            if setting.minimum <= count <= MAX_COUNT:
+                return int(count)
+            raise InvalidSetting(f"{subject} must be between {setting.minimum} and {MAX_COUNT}.")
+        case SettingKind.DURATION, str(text):
             try:
-                return format_duration(parse_duration(shorten(value)))
+                return format_duration(parse_duration(shorten(text)))
             except ValueError as error:
                 raise InvalidSetting(f"{subject} is invalid: {error}.") from None
-        case SettingKind.NETWORKS if isinstance(value, list) and all(
-            isinstance(n, str) for n in value
-        ):
-            return _validate_networks(value, subject)
-        case kind if kind not in _KIND_DESCRIPTIONS and isinstance(value, str):
-            return _validate_text(setting, value, subject)
+        case SettingKind.NETWORKS, list(texts) if all(isinstance(one, str) for one in texts):
+            return _validate_networks(texts, subject)
+        case kind, str(text) if kind not in _KIND_DESCRIPTIONS:
+            return _validate_text(setting, text, subject)
     raise InvalidSetting(f"{subject} must be {_KIND_DESCRIPTIONS.get(setting.kind, 'text')}.")
 
 
@@ -158,20 +152,9 @@ def _validate_networks(value: list[str], subject: str) -> list[str]:
     return list(dict.fromkeys(networks))
 
 
-def _is_whole_number(value: object) -> TypeGuard[int | float]:
-    if isinstance(value, float):
-        return value.is_integer()
-    return isinstance(value, int) and not isinstance(value, bool)
-
-
 def check_text(text: str, what: str, most: int = MAX_TEXT_LENGTH) -> None:
-    """Raise `InvalidSetting` for a text that is too long or has invalid characters.
-
-    `what` is the subject of the sentence.
-    """
-    if len(text) > most or any(
-        ord(character) < 32 or 0xD800 <= ord(character) < 0xE000 for character in text
-    ):
+    """Raise `InvalidSetting` if a text is too long or has invalid characters. `what` names it."""
+    if len(text) > most or re.search(r"[\x00-\x1f\ud800-\udfff]", text):
         raise InvalidSetting(f"{what} is longer than {most} characters, or contains invalid ones.")
 
 

@@ -28,9 +28,15 @@ ALL: Final = "all"
 _REFERENCE: Final = lazy_pattern(r"\{([^{}]+)\}")
 _SEPARATORS: Final = "/\\"
 _IDENTIFIER: Final = lazy_pattern(r"[A-Za-z_]\w*")
-_TASK_FOLDERS: Final = frozenset({"checkout", "outputs"})
-# The folders of a job whose files are copied to the machines.
+
+JOBS_VARIABLE: Final = "jobs"  # set by the farm
+# Set by each worker for each task: the folders of the job's copied files, and of its outputs.
+CHECKOUT_VARIABLE: Final = "checkout"
+OUTPUTS_VARIABLE: Final = "outputs"
+_TASK_FOLDERS: Final = frozenset({CHECKOUT_VARIABLE, OUTPUTS_VARIABLE})
 _TASK_FOLDER: Final = lazy_pattern(r"\{(?:checkout|outputs)\}(?=[/\\])")
+MAX_NAME_LENGTH: Final = 100
+MAX_VALUES: Final = 100
 
 
 class InvalidVariable(Refused):
@@ -101,17 +107,14 @@ class VariableTable:
         self._visible: dict[tuple[str, str], dict[str, VisibleVariable]] = {}  # those asked for
 
     def values_for(self, audience: str, platform: str) -> Mapping[str, VisibleVariable]:
-        """Return the variables with a value there, by name.
-
-        Values of two-way variables have no separator at their end.
-        """
+        """Return the variables with a value there, by name. Folders have no trailing separator."""
         if (known := self._visible.get((audience, platform))) is not None:
             return known
         visible = self._visible[audience, platform] = {}
         for variable in self._variables:
             value = _value_for(variable, audience, platform)
             if value is not None and variable.is_twoway:
-                value = _strip_separators(value) or value[0]
+                value = value.rstrip(_SEPARATORS) or value[0]
             if value is not None:
                 visible[variable.name] = VisibleVariable(value, variable.is_twoway)
         return visible
@@ -126,11 +129,8 @@ class VariableTable:
         """
         if task_folder := _TASK_FOLDER.match(text):
             folder = self.expand(task_folder[0], platform=platform, audience=audience)
-            return (
-                text
-                if folder == task_folder[0]
-                else platform_path(platform, folder + text[task_folder.end() :])
-            )
+            path = folder + text[task_folder.end() :]
+            return text if path == text else platform_path(platform, path)
         visible = self.values_for(audience, platform)
         one_way = {name: seen.value for name, seen in visible.items() if not seen.is_twoway}
         text = _expand_names(text, one_way)
@@ -179,8 +179,9 @@ class VariableTable:
             if isinstance(parameters, dict):
                 for key, value in self.expand_parameters(parameters, platform=platform).items():
                     names = _names_in(value)
-                    missing |= {name for name in names if name in self._names}
-                    missing |= {name for name in names if key == "exe" and _is_word(name)}
+                    missing |= names & self._names
+                    if key == "exe":
+                        missing.update(filter(_IDENTIFIER.fullmatch, names - _TASK_FOLDERS))
         return tuple(sorted(missing - visible.keys()))
 
     def has_gaps(self, platform: str) -> bool:
@@ -239,14 +240,9 @@ def platform_path(platform: str, path: str) -> str:
 
 
 def _value_for(variable: Variable, audience: str, platform: str) -> str | None:
-    fitting = [
-        value
-        for value in variable.values
-        if audience in AUDIENCES and value.audience in (audience, ALL)
-    ]
-    for wanted in (platform, ALL):
-        for value in reversed(fitting):
-            if wanted in value.platforms:
+    for wanted in (platform, ALL) if audience in AUDIENCES else ():
+        for value in reversed(variable.values):
+            if wanted in value.platforms and value.audience in (audience, ALL):
                 return value.value
     return None
 
@@ -260,10 +256,6 @@ def _names_in(value: object) -> set[str]:
         if isinstance(text, str) and not _TASK_FOLDER.match(text)
         for name in _REFERENCE.findall(text)
     }
-
-
-def _is_word(name: str) -> bool:
-    return _IDENTIFIER.fullmatch(name) is not None and name not in _TASK_FOLDERS
 
 
 def _expand_names(
@@ -288,7 +280,7 @@ def _expand_folders(text: str, folders: Mapping[str, str]) -> str:
         if folder is None:
             return reference[0]
         path_continues = text[reference.end() :].startswith(("/", "\\"))
-        return _strip_separators(folder) if path_continues else folder
+        return folder.rstrip(_SEPARATORS) if path_continues else folder
 
     return _REFERENCE.sub(path_of, text)
 
@@ -296,12 +288,9 @@ def _expand_folders(text: str, folders: Mapping[str, str]) -> str:
 def _replace_folder(
     text: str, folders: Mapping[str, str], platform: str, *, ignore_case: bool
 ) -> str:
-    """Return `text` with the folder that contains it replaced by `{name}`.
-
-    The longest folder is used, then the first by name.
-    """
+    """Replace the folder that contains `text` by `{name}`: the longest, then the first by name."""
     lengths = {
-        name: len(_strip_separators(folder))
+        name: len(folder.rstrip(_SEPARATORS))
         for name, folder in folders.items()
         if _lies_in(text, folder, platform, ignore_case=ignore_case)
     }
@@ -314,7 +303,7 @@ def _replace_folder(
 def _lies_in(text: str, folder: str, platform: str, *, ignore_case: bool) -> bool:
     if not text:
         return False
-    start = _strip_separators(folder)
+    start = folder.rstrip(_SEPARATORS)
     if platform == "windows" or "\\" in folder:
         text, start = text.replace("\\", "/"), start.replace("\\", "/")
     if ignore_case:
@@ -324,23 +313,7 @@ def _lies_in(text: str, folder: str, platform: str, *, ignore_case: bool) -> boo
     return is_prefix and text[len(start) : len(start) + 1] in ("", "/")
 
 
-def _strip_separators(folder: str) -> str:
-    return folder.rstrip(_SEPARATORS)
-
-
-# --- Read and write variables as Flamenco's configuration has them.
-
-JOBS_VARIABLE: Final = "jobs"  # set by the farm
-# Set by each worker for each task: the folders of the job's copied files, and of its outputs.
-CHECKOUT_VARIABLE: Final = "checkout"
-OUTPUTS_VARIABLE: Final = "outputs"
-MAX_NAME_LENGTH: Final = 100
-MAX_VALUES: Final = 100
-
-
 class VariableValueJson(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One value of a variable in Flamenco's configuration."""
-
     value: str
     platform: str = ""
     platforms: tuple[str, ...] = ()
@@ -356,15 +329,10 @@ class VariableJson(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
 def parse_variable(name: str, value: object) -> Variable:
     """Return a variable from its JSON. Raises `InvalidSetting`, `InvalidVariable`."""
-    if name == JOBS_VARIABLE:
+    if name == JOBS_VARIABLE or name in _TASK_FOLDERS:
+        use = "folder of the jobs" if name == JOBS_VARIABLE else "files of jobs"
         raise InvalidSetting(
-            "The variable {jobs} is reserved for the folder of the jobs.",
-            remedy="Choose another name.",
-        )
-    if name in (CHECKOUT_VARIABLE, OUTPUTS_VARIABLE):
-        raise InvalidSetting(
-            f"The variable {{{name}}} is reserved for the files of jobs.",
-            remedy="Choose another name.",
+            f"The variable {{{name}}} is reserved for the {use}.", remedy="Choose another name."
         )
     check_text(name, "The name of the variable", MAX_NAME_LENGTH)
     try:
@@ -376,6 +344,7 @@ def parse_variable(name: str, value: object) -> Variable:
             f"The variable “{name}” must have between 1 and {MAX_VALUES} values.",
             remedy="Add one value per platform (linux, windows, darwin), or one for all.",
         )
+    values = []
     for one in parsed.values:
         check_text(one.value, f"A value of the variable “{name}”")
         platforms = one.platforms or (one.platform,)
@@ -386,15 +355,11 @@ def parse_variable(name: str, value: object) -> Variable:
             )
         for platform in platforms:
             check_text(platform, f"A platform of the variable “{name}”", MAX_NAME_LENGTH)
-    values = tuple(
-        VariableValue(one.value, one.platforms or (one.platform,), one.audience or "all")
-        for one in parsed.values
-    )
-    return Variable(name=name, is_twoway=parsed.is_twoway, values=values)
+        values.append(VariableValue(one.value, platforms, one.audience or ALL))
+    return Variable(name=name, is_twoway=parsed.is_twoway, values=tuple(values))
 
 
 def render_variable(variable: Variable) -> VariableJson:
-    """Return a variable as Flamenco's configuration has it."""
     values = tuple(
         VariableValueJson(
             value=one.value,

@@ -16,12 +16,13 @@ from msgspec import Struct
 from flamenco_p2p.farm.workers import Takes, UseSetting
 
 JUST_STARTED_S: Final = 120.0
-"""Who starts the program by hand wants it to render. Input within this time is no sign that the
-person goes on working."""
+"""A person who starts the node by hand wants it to render, so input is ignored for this long."""
+
+_IN_SESSION: Final = "Start flamenco-p2p on the desktop of the person who works here"
 
 
 class Presence(Struct, frozen=True, kw_only=True):
-    """What a look at this machine has found.
+    """What is known about the people at this machine.
 
     `idle_s`: since somebody last used its keyboard or mouse; infinite: it has neither, or nobody is
     logged in; None: unknown, with the reason in `unknown`. `occupied_by`: what else shows that a
@@ -48,10 +49,9 @@ class Judgement(Struct, frozen=True, kw_only=True):
 
 
 class MachineUse:
-    """Judges one machine again and again."""
+    """Judges one machine over time. `started_by_hand`: not by the system at login or boot."""
 
     def __init__(self, *, started_by_hand: bool, now_s: float) -> None:
-        """`started_by_hand`: not by the system at login or boot."""
         self._has_consent = started_by_hand
         self._started_s = now_s
 
@@ -64,7 +64,6 @@ class MachineUse:
         away_after_s: float = 300.0,
         on_battery_allowed: bool = False,
     ) -> Judgement:
-        """Return for whom the machine renders now."""
         self._update_consent(presence, now_s, away_after_s)
         if use is UseSetting.NEVER:
             return Judgement(takes=Takes.NOTHING, reason="set to never render", may_hold=False)
@@ -84,7 +83,7 @@ class MachineUse:
         return _in_use("in use") if presence.idle_s < away_after_s else Judgement()
 
     def _update_consent(self, presence: Presence, now_s: float, away_after_s: float) -> None:
-        """The rule begins when the person has gone on working, or has been away."""
+        """End the consent once the person has kept working, or has been away."""
         if self._has_consent and presence.idle_s is not None:
             last_input_s = now_s - presence.idle_s
             went_on = last_input_s >= self._started_s + JUST_STARTED_S
@@ -95,20 +94,16 @@ def _in_use(reason: str) -> Judgement:
     return Judgement(takes=Takes.OWN, reason=reason, is_gentle=True)
 
 
-# --- Decide whether a job belongs to the person at a machine.
-# It does if it was submitted there or under the same name. While a farm has known only one
-# submitter, all of its machines are that person's: a laptop and a spare desktop render everything.
-
-
 def submitter_name(submitter: str) -> str:
     """Return the name in USER@HOST, in a form for comparison."""
     return submitter.partition("@")[0].strip().casefold()
 
 
 def is_own_job(submitter: str, person: str, known_names: Collection[str]) -> bool:
-    """Return whether a job is of this person. Both are USER@HOST, or "" if unknown.
+    """Return whether a job was submitted on a person's machine, or under that person's name.
 
-    `known_names`: `submitter_name` of all who have submitted jobs.
+    Both are USER@HOST, or "" if unknown. `known_names`: `submitter_name` of all submitters. With
+    only one, all machines are that person's: a laptop and a spare desktop render everything.
     """
     if len(known_names) <= 1:
         return True
@@ -121,11 +116,8 @@ def _host(submitter: str) -> str:
     return submitter.partition("@")[2].strip().casefold().partition(".")[0]
 
 
-# --- Reasons why it is unknown whether somebody uses a machine, and what helps.
-
-
 class UnknownUse(StrEnum):
-    """A reason; it completes “renders gently: …”."""
+    """Why it is unknown whether somebody uses a machine; completes “renders gently: …”."""
 
     WAYLAND = "this Wayland desktop does not tell when it is used"
     DISPLAY = "the display cannot be read"
@@ -133,8 +125,6 @@ class UnknownUse(StrEnum):
     SERVICE = "a Windows service does not see keyboard and mouse"
     SYSTEM = "this system does not tell when it is used"
 
-
-_IN_SESSION: Final = "Start flamenco-p2p on the desktop of the person who works here"
 
 REMEDIES: Final[dict[str, str]] = {
     UnknownUse.WAYLAND: "GNOME, Plasma 5.27, Sway and newer ones of these tell it. If you use one "

@@ -42,9 +42,8 @@ def absence_of(
     `contact`: with its node; None if the farm lists none. `silent_ms`: since its last request.
     """
     if contact is None:
-        is_late = (
-            has_tasks and timeout_ms and silent_ms > max(MIN_WORKER_SILENCE_MS, timeout_ms / 2)
-        )
+        limit_ms = max(MIN_WORKER_SILENCE_MS, timeout_ms / 2)
+        is_late = has_tasks and timeout_ms and silent_ms > limit_ms
         # Temporary nodes are only listed while they are connected.
         contact = Contact.SILENT if is_late or worker.is_temporary else Contact.RESPONDS
     if contact is Contact.RESPONDS or worker.status in _SIGNED_OFF:

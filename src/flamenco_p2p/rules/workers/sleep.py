@@ -44,6 +44,31 @@ PRESETS: Final = {
 
 _NEVER: Final = datetime.max.replace(tzinfo=UTC)
 
+PATIENCE_S: Final = 15.0
+"""How long tasks wait for machines that are awake."""
+REST_S: Final = 60.0
+"""How long a machine sleeps at least: whoever has just sent it to sleep may still be there."""
+INTERVAL_S: Final = 30.0
+MAX_CALLS: Final = 3
+FORGET_AFTER_S: Final = 3600.0
+"""How long to leave a machine alone if it did not wake, or took no task when it did."""
+# A worker that signs off is offline: its machine was shut down, or its user stopped the node.
+_VANISHED: Final = frozenset({WorkerStatus.AWAKE, WorkerStatus.ERROR})
+
+MAY_FALL_ASLEEP: Final = (
+    "This machine may fall asleep while it renders: without a login at its screen, the system does "
+    "not let the node prevent that."
+)
+_POLKIT_RULE: Final = (
+    'polkit.addRule(function(a, s) { if (a.id == "org.freedesktop.login1.inhibit-block-sleep" '
+    '&& s.user == "\'"$USER"\'") return polkit.Result.YES; });'
+)
+ALLOW_AWAKE: Final = (
+    "Switch off automatic suspend, also for the login screen, or let the node prevent sleep:\n"
+    f"echo '{_POLKIT_RULE}' | sudo tee /etc/polkit-1/rules.d/50-flamenco-p2p.rules"
+)
+"""Advice, and a command in a line of its own."""
+
 
 class SchedulePeriod(NamedTuple):
     """A period with a constant `status`: since <= instant < until."""
@@ -87,21 +112,15 @@ def merged_period_at(schedule: SleepSchedule, zone: tzinfo, instant: datetime) -
 
 
 def describe_schedule(schedule: SleepSchedule) -> str:
-    """Return in words when a worker with this schedule renders and sleeps."""
-    start, end = schedule.start or 0, schedule.end or 0
     if not schedule.is_active:
         return "Renders at any time."
+    start, end = schedule.start or 0, schedule.end or 0
+    if len(set(schedule.days)) in (0, len(DAY_NAMES)):
+        hours = f"from {_format_time(end)} to {_format_time(start or DAY_MINUTES)}"
+        return "Sleeps all the time." if start == end else f"Renders {hours}, every day."
     if start == end == 0:
-        if len(set(schedule.days)) in (0, len(DAY_NAMES)):
-            return "Sleeps all the time."
         others = tuple(day for day in range(len(DAY_NAMES)) if day not in schedule.days)
         return f"Renders all day on {_describe_days(others)}, and sleeps on the other days."
-    if not schedule.days or len(schedule.days) == len(DAY_NAMES):
-        if start == end:
-            return "Sleeps all the time."
-        return (
-            f"Renders from {_format_time(end)} to {_format_time(start or DAY_MINUTES)}, every day."
-        )
     following = " of the next day" if 0 < end <= start else ""
     sleeps = f"from {_format_time(start)} to {_format_time(end or DAY_MINUTES)}{following}"
     return f"Sleeps {sleeps} on {_describe_days(schedule.days)}, and renders at all other times."
@@ -172,22 +191,6 @@ def find_zone(name: str) -> tzinfo:
         ) from None
 
 
-# --- Decide which sleeping machines to wake for waiting tasks, and when to try again.
-# Times are in seconds of the steady clock.
-
-PATIENCE_S: Final = 15.0
-"""How long tasks wait for machines that are awake."""
-REST_S: Final = 60.0
-"""How long a machine sleeps at least: whoever has just sent it to sleep may still be there."""
-INTERVAL_S: Final = 30.0
-MAX_CALLS: Final = 3
-FORGET_AFTER_S: Final = 3600.0
-"""How long a machine is left alone that did not wake, or took no task when it did."""
-
-# A worker that signs off is offline: its machine was shut down, or its user stopped the node.
-_VANISHED: Final = frozenset({WorkerStatus.AWAKE, WorkerStatus.ERROR})
-
-
 class ReadyWork(Struct, frozen=True):
     """How many tasks of a job wait, and which sleeping workers can do them."""
 
@@ -196,23 +199,21 @@ class ReadyWork(Struct, frozen=True):
 
 
 class WakeCalls(Struct, frozen=True):
-    """How often a machine was called. `needed_s`: since when it is needed."""
+    """Wake-up calls to a machine, by the steady clock. `needed_s`: since when it is needed."""
 
     needed_s: float
     sent: int = 0
     sent_s: float = float("-inf")
 
     def is_due(self, now_s: float) -> bool:
-        """Return whether to call the machine now."""
         is_needed = now_s - self.needed_s >= PATIENCE_S
         return is_needed and self.sent < MAX_CALLS and now_s - self.sent_s >= INTERVAL_S
 
     def have_failed(self, now_s: float) -> bool:
-        """Return whether the machine does not wake."""
         return self.sent >= MAX_CALLS and now_s - self.sent_s >= INTERVAL_S
 
     def are_over(self, now_s: float) -> bool:
-        """Return whether the machine may be called as if it never was."""
+        """Return whether the calls are so old that they can be forgotten."""
         return self.sent > 0 and now_s - self.sent_s > FORGET_AFTER_S
 
 
@@ -241,20 +242,3 @@ def workers_to_wake(
     for work in waiting:
         needed.update(sorted((work.workers & asleep) - needed)[: work.tasks])
     return frozenset(needed)
-
-
-# --- What people have to set where Linux does not let the node keep its machine awake.
-
-MAY_FALL_ASLEEP: Final = (
-    "This machine may fall asleep while it renders: without a login at its screen, the system does "
-    "not let the node prevent that."
-)
-_RULE: Final = (
-    'polkit.addRule(function(a, s) { if (a.id == "org.freedesktop.login1.inhibit-block-sleep" '
-    '&& s.user == "\'"$USER"\'") return polkit.Result.YES; });'
-)
-ALLOW_AWAKE: Final = (
-    "Switch off automatic suspend, also for the login screen, or let the node prevent sleep:\n"
-    f"echo '{_RULE}' | sudo tee /etc/polkit-1/rules.d/50-flamenco-p2p.rules"
-)
-"""Advice, and a command in a line of its own."""

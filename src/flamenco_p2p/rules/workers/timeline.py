@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
-from statistics import median
+from statistics import fmean, median
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.ids import JobId, WorkerId
@@ -88,7 +88,7 @@ def relative_speeds(attempts: Iterable[AttemptGroup]) -> dict[WorkerId, float]:
     for one in attempts:
         if one.usual_ms is not None:
             durations[one.job][one.worker].append((max(1.0, one.usual_ms), one.done))
-    speeds: defaultdict[WorkerId, list[tuple[float, int]]] = defaultdict(list)
+    speeds: defaultdict[WorkerId, list[tuple[float, int]]] = defaultdict(list)  # with weights
     for workers in durations.values():
         done = {worker: sum(count for _, count in parts) for worker, parts in workers.items()}
         usual = {
@@ -101,8 +101,4 @@ def relative_speeds(attempts: Iterable[AttemptGroup]) -> dict[WorkerId, float]:
         of_all = median(usual.values())
         for worker, own in usual.items():
             speeds[worker].append((of_all / own, done[worker]))
-    return {
-        worker: sum(speed * tasks for speed, tasks in job_speeds)
-        / sum(tasks for _, tasks in job_speeds)
-        for worker, job_speeds in speeds.items()
-    }
+    return {worker: fmean(*zip(*pairs, strict=True)) for worker, pairs in speeds.items()}

@@ -1,4 +1,4 @@
-"""Derive a worker's status after each event, and decide how one that keeps failing is treated.
+"""Derive a worker's status after each event.
 
 event              status     request
 register           ""         none
@@ -28,9 +28,7 @@ def request_after_sign_off(before: W, request: StatusRequest | None) -> StatusRe
     """Return the request that waits until the worker signs on again."""
     if request is not None and request.status not in (W.OFFLINE, W.RESTART):
         return request
-    if before in (W.AWAKE, W.ASLEEP):
-        return StatusRequest(status=before)
-    return None
+    return StatusRequest(status=before) if before in (W.AWAKE, W.ASLEEP) else None
 
 
 def request_after_change(status: W, request: StatusRequest) -> StatusRequest | None:
@@ -53,10 +51,4 @@ def status_at_sign_on(request: StatusRequest | None, scheduled: W) -> W:
 
 
 def can_be_requested(status: W, requested: W) -> bool:
-    """Return whether people may request this status."""
     return requested in (W.AWAKE, W.ASLEEP, W.OFFLINE, W.RESTART) or requested is status
-
-
-# --- Decide how a worker is treated that fails one task after another.
-# It may have been bad luck, so it is not sent away: it gets single tasks on trial, with growing
-# pauses, until it completes one or a person says that it is all right.

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.devices import DENOISER, Drawing, RenderDevices

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from flamenco_p2p.rules.doctor import DoctorFacts, OtherNode, run_checks
 

@@ -13,7 +13,7 @@ from flamenco_p2p.rules.jobs.rerendering import (
     CompiledTask,
     ExistingTask,
     RerenderPlan,
-    TaskBatch,
+    TaskPage,
     first_task_number,
     plan_rerender,
 )
@@ -54,7 +54,7 @@ THERE = job("prepare", "render-1", "render-2", "render-3", "video")
 
 def test_an_existing_frame_is_requeued_with_its_dependents() -> None:
     assert plan_rerender(shots(2), SHARED, THERE, FIRST) == RerenderPlan(
-        requeued=(3, 5), added=(), batches=[TaskBatch([], [])]
+        requeued=(3, 5), added=(), pages=[TaskPage([], [])]
     )
 
 
@@ -62,7 +62,7 @@ def test_a_new_frame_is_added_and_the_video_depends_on_it() -> None:
     found = plan_rerender(shots(40), SHARED, THERE, FIRST)
     assert found.requeued == (5,)
     assert found.added == (FIRST + 1,)
-    ((tasks, waits),) = found.batches
+    ((tasks, waits),) = found.pages
     assert tasks == [(FIRST + 1, "render-40", "blender", 50, 1, b"[]")]
     assert waits == [(FIRST + 1, [(1, 1)]), (5, [(FIRST + 1, FIRST + 1)])]
 
@@ -129,11 +129,11 @@ def test_many_tasks_are_added_in_batches_after_their_dependencies() -> None:
         *(CompiledTask(no, f"render-{no}", "blender", 50, 1, b"[]") for no in range(2, count + 2)),
     ]
     found = plan_rerender(tasks, ("video",), {}, FIRST)
-    assert [len(part.tasks) for part in found.batches] == [500, 500, 201]
-    assert found.batches[-1].tasks[-1][1] == "video"
-    assert found.batches[-1].dependencies == [(FIRST, [(FIRST + 1, FIRST + count)])]
+    assert [len(part.tasks) for part in found.pages] == [500, 500, 201]
+    assert found.pages[-1].tasks[-1][1] == "video"
+    assert found.pages[-1].dependencies == [(FIRST, [(FIRST + 1, FIRST + count)])]
     with_video = plan_rerender(tasks, ("video",), job("video"), FIRST)
-    assert [waits for _, waits in with_video.batches] == [
+    assert [waits for _, waits in with_video.pages] == [
         [(1, [(FIRST + 1, FIRST + 500)])],
         [(1, [(FIRST + 501, FIRST + 1000)])],
         [(1, [(FIRST + 1001, FIRST + 1200)])],
@@ -142,7 +142,7 @@ def test_many_tasks_are_added_in_batches_after_their_dependencies() -> None:
 
 def test_large_tasks_make_small_batches() -> None:
     tasks = [CompiledTask(no, f"t{no}", "misc", 50, 1, b"x" * 150_000) for no in range(1, 4)]
-    assert [len(part.tasks) for part in plan_rerender(tasks, (), {}, FIRST).batches] == [1, 1, 1]
+    assert [len(part.tasks) for part in plan_rerender(tasks, (), {}, FIRST).pages] == [1, 1, 1]
 
 
 def test_numbers_of_added_tasks_are_unique() -> None:
