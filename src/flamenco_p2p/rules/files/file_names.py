@@ -173,16 +173,19 @@ def _invalid_path(path: str, why: str) -> InvalidPath:
     )
 
 
-def split_number(name: str) -> tuple[str, str, str]:
-    """Return head, number and tail of a name, by Blender's rules.
+class NumberedName(NamedTuple):
+    head: str
+    number: str  # the frame or tile, a mark that stands for it, or ""
+    tail: str
 
-    The number is the frame (the last number before the last dot), a tile, a mark for tiles, or "".
-    """
+
+def split_number(name: str) -> NumberedName:
+    """Split a name as Blender does: at its tile, or at the last number before the last dot."""
     stem = name.rpartition(".")[0] or name
     match = _TILE.search(name) or _LAST_NUMBER.search(stem)
     if match is None:
-        return name, "", ""
-    return name[: match.start()], match[0], name[match.end() :]
+        return NumberedName(name, "", "")
+    return NumberedName(name[: match.start()], match[0], name[match.end() :])
 
 
 def frame_name_pattern(name: str) -> re.Pattern[str]:

@@ -22,8 +22,8 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.files.images import pixel_digests
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
 from flamenco_p2p.rules.frames.image_slices import with_slices
-from flamenco_p2p.rules.frames.overrides import apply_overrides
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
+from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.jobs.tasks import BatchTask

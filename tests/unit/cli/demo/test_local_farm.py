@@ -87,7 +87,7 @@ async def test_a_node_that_does_not_stop_in_time_is_killed(
 INTERRUPT_TWICE = """
 import asyncio, signal
 from pathlib import Path
-from flamenco_p2p.cli.demo import local_farm
+from flamenco_p2p.cli import demo as local_farm
 
 class Node:
     data_dir = Path()
