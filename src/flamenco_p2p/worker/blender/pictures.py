@@ -14,8 +14,7 @@ from msgspec import json
 from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
-from flamenco_p2p.rules.errors import error_line
-from flamenco_p2p.rules.errors import quote_error
+from flamenco_p2p.rules.errors import error_line, quote_error
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.programs import BlenderProgram, NoBlender, Programs, format_version
 from flamenco_p2p.worker.tasks.task_files import make_thumbnail_and_preview
