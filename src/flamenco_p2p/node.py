@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from flamenco_p2p import __version__, clock
+from flamenco_p2p.api.access import NetworkAccess
 from flamenco_p2p.api.app import make_app
-from flamenco_p2p.api.middleware.network_access import NetworkAccess
 from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.api.server import HttpServer
 from flamenco_p2p.bundled_files import bundled_folder

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from flamenco_p2p.api.cluster import machines
+from flamenco_p2p.api import machines
 from flamenco_p2p.api.pages import farm_page
 from flamenco_p2p.system import networks
 from tests.browser.accessibility import serious_violations

@@ -3,31 +3,51 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
+from collections.abc import Awaitable, Callable
 from importlib import import_module
+from typing import Any, Final
 
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api import events
-from flamenco_p2p.api.cluster.other_nodes import monitoring_context
-from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.middleware.forwarding import Forwarding, add_age_header, addressee_middleware
-from flamenco_p2p.api.middleware.masking import masking_middleware
-from flamenco_p2p.api.middleware.network_access import (
+from flamenco_p2p.api.access import (
     READ_ONLY_VISITORS,
     CrossOriginPolicy,
     HostNames,
     NetworkAccess,
     ReadOnlyVisitors,
     network_access_middleware,
+    require_local_user,
+    require_peer,
+)
+from flamenco_p2p.api.forwarding import Forwarding, add_age_header
+from flamenco_p2p.api.middleware import (
+    addressee_middleware,
+    error_middleware,
+    masking_middleware,
     options_middleware,
     pretty_json_middleware,
+    requester_middleware,
 )
-from flamenco_p2p.api.middleware.requester import requester_middleware
-from flamenco_p2p.api.operations.table import ARTIFACT_ROUTE, PAGES
-from flamenco_p2p.api.pages import farm_page, icons_and_redirects
-from flamenco_p2p.api.request_context import CONVERTING, FARM, STORAGE_CHECKS, Farm, responding
-from flamenco_p2p.api.streaming import RESPONSE_CACHE, ResponseCache
+from flamenco_p2p.api.other_nodes import monitoring_context
+from flamenco_p2p.api.pages import addon_and_redirects, farm_page
+from flamenco_p2p.api.request_context import (
+    ARTIFACT_ROUTE,
+    CONVERTING,
+    DOWNLOADS_PATH,
+    FARM,
+    REFERENCE_PATH,
+    STORAGE_CHECKS,
+    Farm,
+    empty_response,
+    job_in_path,
+    json_response,
+    read_record,
+    task_in_path,
+    worker_credentials,
+)
+from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, RESPONSE_CACHE, ResponseCache
 from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.features.lock.middleware import Gate
@@ -35,8 +55,27 @@ from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.system.networks import Networks
 from flamenco_p2p.transfers.shared_storage import StorageChecks
 from flamenco_p2p.wire.files.artifacts import URL_PREFIX
-from flamenco_p2p.wire.route import EventStream
+from flamenco_p2p.wire.route import EventStream, Only, Route
 
+PAGES: Final = {
+    "/api/v3/openapi3.json": "meta.get_flamenco_openapi",
+    REFERENCE_PATH + "/{path:.*}": "pages.api_reference.serve_reference",
+    DOWNLOADS_PATH: "pages.installers.get_page",
+    DOWNLOADS_PATH + "/{name}": "pages.installers.serve_installer",
+    "/docs": "pages.documentation.list_documents",
+    "/docs/{name}": "pages.documentation.serve_document",
+}
+"""The handler of each page that is not part of the API."""
+
+ARGUMENTS: Final[dict[str, Callable[[web.Request], object]]] = {
+    "request": lambda request: request,
+    "farm": lambda request: request.app[FARM],
+    "job_id": job_in_path,
+    "task_id": task_in_path,
+}
+"""What a handler gets by the name of its parameter, beside `body` and `worker`."""
+
+_ROUTE_OF_HANDLER: Final = {route.handler: route for route in ROUTES}
 EMPTY_RESPONSES = {
     (op.operation_id, code) for op in ROUTES for code, body in op.answers.items() if not body
 }
@@ -74,19 +113,14 @@ def make_app(farm: Farm) -> web.Application:
     )
     app[FARM], app[READ_ONLY_VISITORS], app[RESPONSE_CACHE] = farm, visitors, ResponseCache()
     app[STORAGE_CHECKS], app[CONVERTING] = StorageChecks(), asyncio.Lock()
-    for operation in ROUTES:
-        name, path = operation.operation_id, route_of(operation.path)
-        handle = handler(operation.handler)
-        app.router.add_route(operation.method, path, handle, name=name)
-        is_stream = 101 in operation.answers or EventStream in operation.answers.values()
-        if operation.method == hdrs.METH_GET and not is_stream:
-            app.router.add_route(hdrs.METH_HEAD, path, handle, name=name)
+    for route in ROUTES:
+        add_route(app, route)
     for path, function in PAGES.items():
         app.router.add_get(path, handler(function))
     app.router.add_get(
         URL_PREFIX + "/{path:.+}", handler("files.artifacts.serve_artifact"), name=ARTIFACT_ROUTE
     )
-    icons_and_redirects.add_routes(app.router)
+    addon_and_redirects.add_routes(app.router)
     farm_page.add_routes(app)
     app.cleanup_ctx.extend(
         (forwarding.client.session_context, monitoring_context, gate.reporting_context)
@@ -95,11 +129,19 @@ def make_app(farm: Farm) -> web.Application:
         (
             _remove_content_type,
             add_age_header,
-            events.disable_proxy_buffering,
+            disable_proxy_buffering,
             origins.add_cors_headers,
         )
     )
     return app
+
+
+def add_route(app: web.Application, route: Route[Any, Any]) -> None:
+    path, handle = route_of(route.path), handler(route.handler)
+    app.router.add_route(route.method, path, handle, name=route.operation_id)
+    is_stream = 101 in route.answers or EventStream in route.answers.values()
+    if route.method == hdrs.METH_GET and not is_stream:
+        app.router.add_route(hdrs.METH_HEAD, path, handle, name=route.operation_id)
 
 
 def handler(path: str) -> Handler:
@@ -123,7 +165,7 @@ def load_handler(path: str) -> Handler:
     module, _, function = path.rpartition(".")
     package = "flamenco_p2p" if module.startswith("features.") else "flamenco_p2p.api"
     try:
-        return responding(getattr(import_module(f"{package}.{module}"), function))
+        handle = getattr(import_module(f"{package}.{module}"), function)
     except (ImportError, AttributeError) as error:
         if not was_replaced():
             raise
@@ -131,6 +173,34 @@ def load_handler(path: str) -> Handler:
             "flamenco-p2p was updated on this machine while its node ran.",
             remedy="Start the node again, after `flamenco-p2p stop`.",
         ) from error
+    return _responding(handle, _ROUTE_OF_HANDLER.get(path))
+
+
+def _responding(handle: Callable[..., Awaitable[object]], route: Route[Any, Any] | None) -> Handler:
+    """Wrap a handler: check the caller, decode the body, and encode the answer as declared."""
+    names = inspect.signature(handle).parameters
+    only, status = (route.only, min(route.answers)) if route else (None, 200)
+    empty_status = max(route.answers) if route else 204
+
+    async def respond(request: web.Request) -> web.StreamResponse:
+        known: dict[str, object] = {}
+        if only is Only.WORKERS:
+            sessions = request.app[FARM].manager.worker_sessions
+            known["worker"] = sessions.authenticate(*worker_credentials(request))
+        elif only is Only.PEERS:
+            require_peer(request)
+        elif only is Only.LOCAL_USER:
+            require_local_user(request)
+        if route and "body" in names:
+            known["body"] = await read_record(request, route.body, route.body_name)
+        answer = await handle(*(known[n] if n in known else ARGUMENTS[n](request) for n in names))
+        if isinstance(answer, web.StreamResponse):
+            return answer
+        if answer is None:
+            return empty_response(empty_status)
+        return json_response(answer, status=status)
+
+    return respond
 
 
 async def _remove_content_type(request: web.Request, response: web.StreamResponse) -> None:
@@ -140,3 +210,15 @@ async def _remove_content_type(request: web.Request, response: web.StreamRespons
         or (request.match_info.route.name, response.status) in EMPTY_RESPONSES
     ):
         response.headers.popall(hdrs.CONTENT_TYPE, None)
+
+
+async def disable_proxy_buffering(request: web.Request, response: web.StreamResponse) -> None:
+    """Tell proxies not to buffer event streams and long polls."""
+    if (
+        response.content_type == EVENT_STREAM_TYPE
+        or "wait" in request.headers.get("Prefer", "").lower()
+    ):
+        response.headers["X-Accel-Buffering"] = "no"  # nginx
+    if response.content_type == EVENT_STREAM_TYPE:
+        # Compression would buffer, too.
+        response.headers[hdrs.CACHE_CONTROL] = "no-store, no-transform"

@@ -14,13 +14,13 @@ from aiohttp import hdrs, web
 from msgspec import UNSET, UnsetType, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.cluster.membership import render_cluster as render_cluster
-from flamenco_p2p.api.middleware.network_access import only_looks
-from flamenco_p2p.api.operations.query_parameters import parse_number, read_task_query
+from flamenco_p2p.api.access import only_looks
+from flamenco_p2p.api.forwarding import format_log_position, parse_log_position
+from flamenco_p2p.api.membership import render_cluster as render_cluster
 from flamenco_p2p.api.pages.farm_page import read_page
-from flamenco_p2p.api.request_context import FARM, Farm, context_of, job_in_path, read_job_id
-from flamenco_p2p.api.streaming import send_chunks, stream_json_list
-from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.api.queries import read_task_query
+from flamenco_p2p.api.request_context import Farm, context_of, read_job_id
+from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, send_chunks, stream_json_list
 from flamenco_p2p.event_bus import EventStream
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import JobId, format_id
@@ -30,7 +30,6 @@ from flamenco_p2p.wire.events import News
 from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.wire.json import encode
 
-EVENT_STREAM_TYPE: Final = "text/event-stream"
 ALWAYS_SENT_TOPICS = frozenset({"/lifecycle", "/status"})
 KEEP_ALIVE_S = 15.0  # proxies close a silent connection, most after a minute
 WRITE_TIMEOUT_S = 20.0
@@ -38,21 +37,8 @@ GATHER_S = 0.05
 """Events of this time are sent together: a frame causes several."""
 
 
-async def disable_proxy_buffering(request: web.Request, response: web.StreamResponse) -> None:
-    """Tell proxies not to buffer event streams and long polls."""
-    if (
-        response.content_type == EVENT_STREAM_TYPE
-        or "wait" in request.headers.get("Prefer", "").lower()
-    ):
-        response.headers["X-Accel-Buffering"] = "no"  # nginx
-    if response.content_type == EVENT_STREAM_TYPE:
-        # Compression would buffer, too.
-        response.headers[hdrs.CACHE_CONTROL] = "no-store, no-transform"
-
-
-async def stream_events(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/events?topics=/jobs,/jobs/{id},/tasklog/{id},/workers,…; default: all."""
-    farm = request.app[FARM]
+async def stream_events(request: web.Request, farm: Farm) -> web.StreamResponse:
+    """`topics` selects from /jobs, /jobs/ID, /tasklog/ID, /workers and others; default: all."""
     requested = {topic for topic in request.query.get("topics", "").split(",") if topic}
     topics = ALWAYS_SENT_TOPICS | requested if requested else None
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: EVENT_STREAM_TYPE})
@@ -101,12 +87,11 @@ PAGE_SIZE: Final = 1000
 NO_POSITION: Final = "none"  # a client that continues from here gets the full state
 
 
-async def stream_state(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/follow?job=…&since=…; browsers may send `since` as `Last-Event-ID`."""
+async def stream_state(request: web.Request, farm: Farm) -> web.StreamResponse:
+    """Browsers may send `since` as `Last-Event-ID`."""
     job = read_job_id(text) if (text := request.query.get("job", "")) else None
     since = request.query.get("since") or request.headers.get("Last-Event-ID") or ""
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: EVENT_STREAM_TYPE})
-    farm = request.app[FARM]
     # A node that forwards this request serves its own page, perhaps of another version.
     page = "" if context_of(request).forwarded else (await asyncio.to_thread(read_page)).version
     with farm.bus.stream() as stream:
@@ -231,10 +216,10 @@ class _StateStream:
         return b"id: %s\ndata: %s\n" % (self._position.encode(), encode(news))
 
 
-async def fetch_task_summaries(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/jobs/{job_id}/cells?after=…&limit=…"""
-    farm = request.app[FARM]
-    job = await farm.manager.job_control.job(job_in_path(request))
+async def fetch_task_summaries(
+    request: web.Request, farm: Farm, job_id: JobId
+) -> web.StreamResponse:
+    job = await farm.manager.job_control.job(job_id)
     query = read_task_query(request.query) or TaskQuery()
     return await stream_json_list(
         request, "cells", _task_summaries(farm, job.id, query), job.tally.total
@@ -253,21 +238,3 @@ async def _task_summaries(farm: Farm, job: JobId, query: TaskQuery) -> AsyncIter
             yield encode(cell)[:-1]
         after = page[-1].no
         left = None if left is None else left - len(page)
-
-
-# --- Positions in the farm's log, as text that any node understands.
-# Each event of the state stream has one. A client sends it with its next request, which is then
-# answered by a node that has at least the same changes.
-
-LOG_POSITION_HEADER: Final = "X-Farm-Known"
-
-
-def format_log_position(cluster: ClusterStatus, index: int) -> str:
-    """Return the text for an index in the log."""
-    return f"{cluster.view().generation.hex()}-{index}"
-
-
-def parse_log_position(cluster: ClusterStatus, text: str) -> int | None:
-    """Return the index; None if the text is invalid or from another generation."""
-    generation, _, index = text.rpartition("-")
-    return parse_number(index) if generation == cluster.view().generation.hex() else None

@@ -9,10 +9,10 @@ from typing import Final
 from aiohttp import hdrs, web
 from msgspec.structs import replace
 
-from flamenco_p2p.api.middleware.network_access import only_looks
-from flamenco_p2p.api.operations.openapi import flamenco_document, openapi_document
-from flamenco_p2p.api.operations.query_parameters import read_journal_query
-from flamenco_p2p.api.request_context import FARM, is_stranger
+from flamenco_p2p.api.access import only_looks
+from flamenco_p2p.api.openapi import flamenco_document, openapi_document
+from flamenco_p2p.api.queries import read_journal_query
+from flamenco_p2p.api.request_context import FARM, Farm, is_stranger
 from flamenco_p2p.farm.journal import JournalEntry
 from flamenco_p2p.features.lock.wire import LOCKED_NAME
 from flamenco_p2p.rules.journal import MAX_ENTRIES
@@ -23,13 +23,11 @@ from flamenco_p2p.wire.journal import JournalLines, journal_csv, render_line
 _FLAMENCOS_ADDON: Final = re.compile(r"Flamenco/([0-9][\w.+-]{0,40}) \(Blender add-on\)")
 
 
-async def get_version(request: web.Request) -> FlamencoVersion:
-    """GET /api/v3/version; Flamenco's add-on submits only to a manager of its own version."""
-    farm = request.app[FARM]
-    settings = farm.manager.settings.now
+async def get_version(request: web.Request, farm: Farm) -> FlamencoVersion:
+    """Flamenco's add-on submits only to a manager of its own version."""
     addon = _FLAMENCOS_ADDON.match(request.headers.get(hdrs.USER_AGENT, ""))
     is_set = farm.manager.settings.stored("short_version") is not None
-    version = settings.short_version if is_set or addon is None else addon[1]
+    version = farm.manager.settings.now.short_version if is_set or addon is None else addon[1]
     return FlamencoVersion(
         version=f"{version} (flamenco-p2p {farm.version})",
         shortversion=version,
@@ -38,16 +36,14 @@ async def get_version(request: web.Request) -> FlamencoVersion:
     )
 
 
-async def get_farm_status(request: web.Request) -> FarmStatusReport:
-    """GET /api/v3/status"""
-    manager = request.app[FARM].manager
+async def get_farm_status(farm: Farm) -> FarmStatusReport:
+    manager = farm.manager
     headline, jobs = manager.state_sync.overview()
     return FarmStatusReport(status=manager.housekeeping.status, headline=headline, jobs=jobs)
 
 
-async def get_openapi(request: web.Request) -> web.Response:
-    """GET /api/p2p/v1/openapi"""
-    body = openapi_document(request.app[FARM].version)
+async def get_openapi(farm: Farm) -> web.Response:
+    body = openapi_document(farm.version)
     return web.Response(body=body, content_type="application/json")
 
 
@@ -68,13 +64,11 @@ async def _entries(request: web.Request, limit: int) -> list[JournalEntry]:
 
 
 async def fetch_journal(request: web.Request) -> JournalLines:
-    """GET /api/p2p/v1/journal"""
     lines = await _entries(request, PAGE_SIZE)
     return JournalLines(lines=[render_line(line) for line in lines])
 
 
 async def export_journal(request: web.Request) -> web.Response:
-    """GET /api/p2p/v1/journal.csv"""
     lines = await _entries(request, MAX_ENTRIES)
     return web.Response(
         text=journal_csv(lines),

@@ -13,15 +13,15 @@ from socket import SHUT_RDWR
 import msgspec
 from aiohttp import hdrs, web
 
-from flamenco_p2p.api.operations.query_parameters import parse_number
+from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import (
     FARM,
+    Farm,
     blob_in_path,
     caller_of,
     json_response,
     read_body,
     read_job_id,
-    read_record,
 )
 from flamenco_p2p.api.streaming import (
     FileResponse,
@@ -38,9 +38,8 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId, parse_id, parse_task_id
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.files.artifacts.store import ArtifactStore
-from flamenco_p2p.manager.files.artifact_sync import ArtifactSync
 from flamenco_p2p.system.background import run_cancellable
-from flamenco_p2p.transfers.uploads import PIECE_BYTES, OpenFile, Uploads
+from flamenco_p2p.transfers.uploads import PIECE_BYTES, OpenFile
 from flamenco_p2p.wire.cluster.peer_protocol import (
     INDEX_HEADER,
     MAX_FRAME_BYTES,
@@ -67,17 +66,14 @@ WRITE_TIMEOUT_S = 20.0
 GENERATION_ID_BYTES = 16
 
 
-async def connect_peer(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/peer, which becomes a WebSocket"""
+async def connect_peer(request: web.Request, farm: Farm) -> web.StreamResponse:
     port = request.get_extra_info("peername", ("", 0))[1]
     websocket = await _open_websocket(request)
-    transport = request.app[FARM].transport
-    await transport.accept(websocket, request.remote or "", caller_of(request).key, port)
+    await farm.transport.accept(websocket, request.remote or "", caller_of(request).key, port)
     return websocket
 
 
 async def relay_line(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/peer/relay/{node_id}, which becomes a WebSocket"""
     relay, node = _relay(request), NodeId(parse_id(request.match_info["node_id"]) or b"")
     websocket = await _open_websocket(request)
     await relay.serve(node, websocket)
@@ -85,7 +81,6 @@ async def relay_line(request: web.Request) -> web.StreamResponse:
 
 
 async def take_call(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/peer/call-back/{call}, which becomes a WebSocket"""
     relay = _relay(request)
     websocket = await _open_websocket(request)
     await relay.take_call(request.match_info["call"], websocket)
@@ -111,11 +106,9 @@ async def _open_websocket(request: web.Request) -> web.WebSocketResponse:
     return websocket
 
 
-async def serve_snapshot(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/peer/snapshot?gid=…&least=…"""
-    require_peer(request)
+async def serve_snapshot(request: web.Request, farm: Farm) -> web.StreamResponse:
     gid, least = _requested_snapshot(request)
-    async with request.app[FARM].snapshots.serve(gid, least) as snapshot_stream:
+    async with farm.snapshots.serve(gid, least) as snapshot_stream:
         return await _send_snapshot(request, snapshot_stream)
 
 
@@ -163,33 +156,19 @@ def _requested_snapshot(request: web.Request) -> tuple[bytes, int]:
     return raw, least
 
 
-def require_peer(request: web.Request) -> None:
-    """Raise `NotAllowed` unless a connected node asks."""
-    if caller_of(request).role is Role.NODE:
-        return
-    node, farm = parse_id(request.headers.get(NODE_HEADER, "")), request.app[FARM]
-    if node is None or not farm.transport.is_peer(NodeId(node), request.remote or ""):
-        raise NotAllowed(
-            "Only nodes that are connected to this one may do this.",
-            remedy="Connect first, from the same address.",
-        )
-
-
 # --- Handlers for other nodes that download job files.
 
 _WRITE_BYTES = 256 * 1024
 
 
-async def list_available_blobs(request: web.Request) -> web.Response:
-    """POST /api/p2p/v1/peer/blobs/which"""
-    uploads, blobs = _uploads(request), await _read_blobs(request)
+async def list_available_blobs(request: web.Request, farm: Farm) -> web.Response:
+    uploads, blobs = farm.transfers.uploads, await _read_blobs(request)
     offer = msgspec.msgpack.encode(await uploads.offer(blobs))
     return web.Response(body=offer, content_type="application/octet-stream")
 
 
-async def serve_small_blobs(request: web.Request) -> web.StreamResponse:
-    """POST /api/p2p/v1/peer/blobs/some"""
-    uploads, blobs = _uploads(request), await _read_blobs(request)
+async def serve_small_blobs(request: web.Request, farm: Farm) -> web.StreamResponse:
+    uploads, blobs = farm.transfers.uploads, await _read_blobs(request)
     async with uploads.reading_batch(blobs) as chunks:
         response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/octet-stream"})
         # Other nodes wait for their turn.
@@ -197,9 +176,7 @@ async def serve_small_blobs(request: web.Request) -> web.StreamResponse:
     return response
 
 
-async def accept_offered_blobs(request: web.Request) -> web.StreamResponse:
-    """POST /api/p2p/v1/peer/blobs/offer?job_bytes=…"""
-    require_peer(request)
+async def accept_offered_blobs(request: web.Request, farm: Farm) -> web.StreamResponse:
     blobs = decode_blob_query(await read_body(request))
     job_bytes = parse_number(request.query.get("job_bytes", ""))
     if blobs is None or job_bytes is None:
@@ -207,18 +184,15 @@ async def accept_offered_blobs(request: web.Request) -> web.StreamResponse:
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/octet-stream"})
     await response.prepare(request)
     try:
-        await request.app[FARM].transfers.head_start.accept(
-            blobs, job_bytes, lambda: response.write(b"\n")
-        )
+        await farm.transfers.head_start.accept(blobs, job_bytes, lambda: response.write(b"\n"))
     except* (FarmError, ConnectionError) as errors:
         log.debug("stopped downloading offered files: %r", errors.exceptions)
         disconnect(request)
     return response
 
 
-async def serve_blob(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/peer/blobs/{sha}/{size}"""
-    uploads = _uploads(request)
+async def serve_blob(request: web.Request, farm: Farm) -> web.StreamResponse:
+    uploads = farm.transfers.uploads
     blob = blob_in_path(request)
     start, stop = requested_range(request, blob.size)
     async with uploads.reading(blob, start, stop) as open_file:
@@ -287,11 +261,6 @@ async def _send_file(
         disconnect(request)
 
 
-def _uploads(request: web.Request) -> Uploads:
-    require_peer(request)
-    return request.app[FARM].transfers.uploads
-
-
 async def _read_blobs(request: web.Request) -> list[Blob]:
     if (blobs := decode_blob_query(await read_body(request))) is None:
         raise Refused("The body is not a list of files.")
@@ -303,9 +272,9 @@ async def _read_blobs(request: web.Request) -> list[Blob]:
 ARTIFACT_WRITE_TIMEOUT_S = 60.0  # for a page of the list; the client downloads files in between
 
 
-async def list_parts(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/peer/files?task=…, ?job=… for its pictures, ?stills=…; default: everything"""
-    pages = _pages(_artifact_replication(request).parts, request)
+async def list_parts(request: web.Request, farm: Farm) -> web.StreamResponse:
+    """Filters: `task` for its log, `job` for its pictures, `stills` for its thumbnails."""
+    pages = _pages(farm.artifact_replication.parts, request)
     response = web.StreamResponse(headers={"Content-Type": "text/plain; charset=utf-8"})
     lines = ("".join(map(format_part_line, page)).encode() async for page in pages)
     await send_chunks(request, response, lines, ARTIFACT_WRITE_TIMEOUT_S)
@@ -330,51 +299,37 @@ async def _all_parts(parts: ArtifactStore) -> AsyncIterator[list[StoredPart]]:
             yield page
 
 
-async def serve_part(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/peer/file?part=…"""
-    parts = _artifact_replication(request).parts
+async def serve_part(request: web.Request, farm: Farm) -> web.StreamResponse:
+    parts = farm.artifact_replication.parts
     part = parse_part_path(request.query.get("part", ""))
     if part is None or not await asyncio.to_thread((path := parts.files.part(part)).is_file):
         raise Unknown("There is no such file.")
     return FileResponse(path, headers={"Content-Type": "application/octet-stream"})
 
 
-async def receive_pieces(request: web.Request) -> web.Response:
-    """POST /api/p2p/v1/peer/files"""
-    replication = _artifact_replication(request)
+async def receive_pieces(request: web.Request, farm: Farm) -> web.Response:
     try:
         pieces = msgspec.msgpack.decode(await read_body(request), type=list[PartChunk])
     except msgspec.DecodeError:
         raise Refused("The body is not a list of file parts.") from None
-    return json_response(await replication.receive(pieces))
-
-
-def _artifact_replication(request: web.Request) -> ArtifactSync:
-    require_peer(request)
-    return request.app[FARM].artifact_replication
+    return json_response(await farm.artifact_replication.receive(pieces))
 
 
 # --- Handler for other nodes on which a scene is being submitted.
 
 
-async def expect_scene(request: web.Request) -> None:
-    """POST /api/p2p/v1/peer/expected-scenes"""
-    require_peer(request)
-    farm, scene = request.app[FARM], await read_record(request, ExpectedScene, "scene")
+async def expect_scene(farm: Farm, body: ExpectedScene) -> None:
     if (worker := farm.worker()) is not None:
         variables = farm.manager.settings.variables
-        await worker.start_blender_early(scene.saved_by, scene.device, variables, is_own=False)
+        await worker.start_blender_early(body.saved_by, body.device, variables, is_own=False)
 
 
 # --- Handler for other nodes that compare their shared folders with this node's.
 
 
-async def view_shared_folder(request: web.Request) -> SharedFolder:
-    """GET /api/p2p/v1/peer/shared-folder?name=…"""
-    require_peer(request)
+async def view_shared_folder(request: web.Request, farm: Farm) -> SharedFolder:
     asking = NodeId(parse_id(request.headers[NODE_HEADER]) or b"")
-    storage = request.app[FARM].transfers.shared_storage
-    view = await storage.view(request.query.get("name", ""), asking)
+    view = await farm.transfers.shared_storage.view(request.query.get("name", ""), asking)
     if view is None:
         raise Unknown("This machine does not have this folder.")
     return render_view(view)

@@ -10,7 +10,6 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from aiohttp import web
-from aiohttp.typedefs import Handler
 from msgspec import Struct
 
 from flamenco_p2p import clock
@@ -39,7 +38,7 @@ from flamenco_p2p.submit.submissions import Submissions
 from flamenco_p2p.transfers.shared_storage import StorageChecks
 from flamenco_p2p.transfers.transfer_service import TransferService
 from flamenco_p2p.wire.json import decode, encode
-from flamenco_p2p.wire.route import Picture
+from flamenco_p2p.wire.route import Picture, Routing
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
@@ -212,18 +211,6 @@ def empty_response(status: int = 204) -> web.Response:
     return web.Response(status=status)
 
 
-def responding(handle: Callable[[web.Request], Awaitable[object]]) -> Handler:
-    """Return a handler for aiohttp. A record that `handle` returns is sent as JSON, None as 204."""
-
-    async def respond(request: web.Request) -> web.StreamResponse:
-        answer = await handle(request)
-        if isinstance(answer, web.StreamResponse):
-            return answer
-        return empty_response() if answer is None else json_response(answer)
-
-    return respond
-
-
 async def read_record(request: web.Request, type: type[T], what: str) -> T:
     """Return a JSON body as a `type`; errors call it `what`. Raises `Refused`."""
     return decode(await read_json(request), type, what)
@@ -358,3 +345,44 @@ def requested_wait_s(request: web.Request) -> float:
             wanted_s = min(float(value), max_long_poll_s(request.app[FARM]))
             return max(0.0, wanted_s - (clock.steady_s() - context_of(request).began_s))
     return 0.0
+
+
+# --- The routes beside the API, and who answers and may use a route.
+
+DOWNLOADS_PATH: Final = "/get"
+REFERENCE_PATH: Final = "/api/v3/swagger-ui"
+
+ARTIFACT_ROUTE: Final = "jobFile"
+"""The route to logs and pictures, which is not part of the API."""
+
+OPEN_PAGES: Final = frozenset({
+    "/", "/jobs", "/jobs/{path}", "/machines", "/machines/{path}", "/settings", "/settings/{path}",
+    "/start", "/start/{path}", "/web/{version}/{path}", "/favicon.ico", "/favicon.png",
+    "/app", "/app/{path}", "/socket.io/", "/upnp/description.xml",
+    "/docs", "/docs/{name}", REFERENCE_PATH, REFERENCE_PATH + "/{path}", "/api/v3/openapi3.json",
+    DOWNLOADS_PATH, DOWNLOADS_PATH + "/{name}",
+    "/blender/index.json", "/blender/{name}", "/flamenco-addon.zip", "/flamenco3-addon.zip",
+})  # fmt: skip
+"""The routes beside the API that a locked farm leaves open: the program, nothing of the farm."""
+
+WORKER_ROUTES: Final = frozenset(op.operation_id for op in ROUTES if op.worker_auth)
+
+_ROLES: Final = {op.operation_id: op.role for op in ROUTES} | {ARTIFACT_ROUTE: Role.LOOK}
+
+_ROUTING: Final = {op.operation_id: op.routing for op in ROUTES} | {
+    ARTIFACT_ROUTE: Routing.MANAGER_READ
+}
+
+
+def role_of(route: web.AbstractRoute) -> Role:
+    """Return who may use a route in a locked farm."""
+    if route.resource is None:  # there is nothing at this address
+        return Role.OPEN
+    if route.resource.canonical in OPEN_PAGES:
+        return Role.OPEN
+    return _ROLES.get(route.name or "", Role.UNDECLARED)
+
+
+def routing_of(route: str | None) -> Routing:
+    """Return which node answers the requests of a route."""
+    return _ROUTING.get(route or "", Routing.THIS_NODE)

@@ -15,7 +15,7 @@ from typing import Any, Final
 from aiohttp import web
 from msgspec import UNSET, convert, to_builtins
 
-from flamenco_p2p.api.local_user import is_local_user
+from flamenco_p2p.api.access import is_local_user
 from flamenco_p2p.api.request_context import (
     FARM,
     STORAGE_CHECKS,
@@ -63,23 +63,19 @@ from flamenco_p2p.worker.programs import (
 DEFAULTS = FarmSettings()
 
 
-async def fetch_settings(request: web.Request) -> SettingsList:
-    """GET /api/p2p/v1/settings"""
-    settings = request.app[FARM].manager.settings
+async def fetch_settings(farm: Farm) -> SettingsList:
+    settings = farm.manager.settings
     return SettingsList(
         settings=tuple(_render_setting(setting, settings) for setting in SETTINGS.values())
     )
 
 
-async def change_settings(request: web.Request) -> None:
-    """PATCH /api/p2p/v1/settings"""
-    changes = await read_record(request, dict[str, Any], "list of settings")
-    await request.app[FARM].manager.settings.change(changes, request_id(request))
+async def change_settings(request: web.Request, farm: Farm, body: dict[str, Any]) -> None:
+    await farm.manager.settings.change(body, request_id(request))
 
 
-async def fetch_variables(request: web.Request) -> VariablesList:
-    """GET /api/p2p/v1/variables"""
-    settings = request.app[FARM].manager.settings
+async def fetch_variables(farm: Farm) -> VariablesList:
+    settings = farm.manager.settings
     names = settings.set_variables()
     shown = [
         ShownVariable(
@@ -95,20 +91,17 @@ async def fetch_variables(request: web.Request) -> VariablesList:
     return VariablesList(variables=tuple(shown))
 
 
-async def preview_path(request: web.Request) -> PathOnPlatforms:
-    """POST /api/p2p/v1/variables/preview"""
-    preview = await read_record(request, PathPreview, "path")
-    table = request.app[FARM].manager.settings.variables_with_changes(preview.changes)
+async def preview_path(farm: Farm, body: PathPreview) -> PathOnPlatforms:
+    table = farm.manager.settings.variables_with_changes(body.changes)
     return PathOnPlatforms(
-        linux=table.translate_path("linux", preview.path),
-        windows=table.translate_path("windows", preview.path),
-        darwin=table.translate_path("darwin", preview.path),
+        linux=table.translate_path("linux", body.path),
+        windows=table.translate_path("windows", body.path),
+        darwin=table.translate_path("darwin", body.path),
     )
 
 
-async def send_test_message(request: web.Request) -> MessageTrial:
-    """POST /api/p2p/v1/messages/{way}/try"""
-    if (send_test := request.app[FARM].notification_tests.get(request.match_info["way"])) is None:
+async def send_test_message(request: web.Request, farm: Farm) -> MessageTrial:
+    if (send_test := farm.notification_tests.get(request.match_info["way"])) is None:
         raise Unknown("There is no such message channel.", remedy="Use `chat` or `mail`.")
     return MessageTrial(trouble=await send_test())
 
@@ -134,9 +127,8 @@ NOT_ALLOWED_TO_CHECK: Final = (
 )
 
 
-async def get_configuration(request: web.Request) -> ManagerConfiguration:
-    """GET /api/v3/configuration"""
-    settings = request.app[FARM].manager.settings
+async def get_configuration(farm: Farm) -> ManagerConfiguration:
+    settings = farm.manager.settings
     return ManagerConfiguration(
         storage_location=settings.jobs_folder,
         shaman_enabled=settings.now.shaman_enabled,
@@ -144,10 +136,8 @@ async def get_configuration(request: web.Request) -> ManagerConfiguration:
     )
 
 
-async def check_shared_storage_path(request: web.Request) -> PathCheckResult:
-    """POST /api/v3/configuration/check/shared-storage"""
+async def check_shared_storage_path(request: web.Request, farm: Farm) -> PathCheckResult:
     path = await path_in_body(request)
-    farm = request.app[FARM]
     if cause := shared_storage_problem(path):
         return PathCheckResult(path=path, is_usable=False, cause=cause)
     settings = farm.manager.settings
@@ -160,36 +150,31 @@ async def check_shared_storage_path(request: web.Request) -> PathCheckResult:
     )
 
 
-async def save_setup_assistant_config(request: web.Request) -> None:
-    """POST /api/v3/configuration/setup-assistant"""
-    chosen = await read_record(request, SetupAssistantConfig, "choice")
-    blender = chosen.blender_executable
+async def save_setup_assistant_config(
+    request: web.Request, farm: Farm, body: SetupAssistantConfig
+) -> None:
+    blender = body.blender_executable
     changes = settings_from_setup_assistant(
-        storage=chosen.storage_location, usable=blender.is_usable, source=blender.source,
+        storage=body.storage_location, usable=blender.is_usable, source=blender.source,
         path=blender.path, input_=blender.input,
     )  # fmt: skip
-    await request.app[FARM].manager.settings.change(changes, request_id(request))
+    await farm.manager.settings.change(changes, request_id(request))
 
 
-async def get_configuration_file(request: web.Request) -> dict[str, Any]:
-    """GET /api/v3/configuration/file"""
-    farm = request.app[FARM]
+async def get_configuration_file(request: web.Request, farm: Farm) -> dict[str, Any]:
     now = farm.manager.settings.now
     return render_configuration(
         now, farm_name=farm.farm_name, machine=_node_specific_settings(request)
     )
 
 
-async def update_configuration_file(request: web.Request) -> None:
-    """PUT /api/v3/configuration/file"""
-    file = await read_record(request, dict[str, Any], "configuration")
-    farm = request.app[FARM]
+async def update_configuration_file(request: web.Request, farm: Farm, body: dict[str, Any]) -> None:
     settings = farm.manager.settings
     changes = changed_settings(
-        file, settings.now, farm_name=farm.farm_name, set_variables=settings.set_variables()
+        body, settings.now, farm_name=farm.farm_name, set_variables=settings.set_variables()
     )
     await settings.change(
-        changes, request_id(request), reaffirmed=setting_keys_in(file) - {*changes}
+        changes, request_id(request), reaffirmed=setting_keys_in(body) - {*changes}
     )
 
 
@@ -203,20 +188,18 @@ def _node_specific_settings(request: web.Request) -> dict[str, str]:
     }
 
 
-async def get_variables(request: web.Request) -> dict[str, ManagerVariable]:
-    """GET /api/v3/configuration/variables/{audience}/{platform}"""
+async def get_variables(request: web.Request, farm: Farm) -> dict[str, ManagerVariable]:
     audience, platform = request.match_info["audience"], request.match_info["platform"]
-    visible = request.app[FARM].manager.settings.variables.values_for(audience, platform)
+    visible = farm.manager.settings.variables.values_for(audience, platform)
     return {
         name: ManagerVariable(value=variable.value, is_twoway=variable.is_twoway)
         for name, variable in visible.items()
     }
 
 
-async def get_shared_storage(request: web.Request) -> SharedStorageLocation:
-    """GET /api/v3/configuration/shared-storage/{audience}/{platform}"""
+async def get_shared_storage(request: web.Request, farm: Farm) -> SharedStorageLocation:
     audience, platform = request.match_info["audience"], request.match_info["platform"]
-    settings = request.app[FARM].manager.settings
+    settings = farm.manager.settings
     return SharedStorageLocation(
         location=settings.variables.expand(
             settings.jobs_folder, platform=platform, audience=audience
@@ -243,12 +226,10 @@ NOT_ALLOWED_TO_RUN: Final = (
 
 
 async def find_blender_exe_path(request: web.Request) -> web.Response:
-    """GET /api/v3/configuration/check/blender"""
     return json_response(await _available_blenders(request))
 
 
 async def check_blender_exe_path(request: web.Request) -> BlenderPathCheckResult:
-    """POST /api/v3/configuration/check/blender"""
     path_to_check = await path_in_body(request)
     known = await _available_blenders(request)
     for blender in known:

@@ -155,3 +155,6 @@ async def cached_json_response(
     """Return a cached JSON response; it is empty if `compute` returns nothing."""
     body = await request.app[RESPONSE_CACHE].get_or_compute(cache_key, compute, ttl_s)
     return web.Response(body=body, content_type="application/json") if body else empty_response()
+
+
+EVENT_STREAM_TYPE: Final = "text/event-stream"

@@ -11,6 +11,7 @@ from flamenco_p2p.wire.route import (
     Csv,
     EventStream,
     JsonObject,
+    Only,
     Route,
     Routing,
     SchemaName,
@@ -63,7 +64,7 @@ CHECK_BLENDER_EXE_PATH = Route[configuration.PathCheckInput, configuration.Blend
 SAVE_SETUP_ASSISTANT_CONFIG = Route[configuration.SetupAssistantConfig, None](
     "POST", "/api/v3/configuration/setup-assistant", "settings.save_setup_assistant_config",
     "Set the shared storage and the Blender, as Flamenco's setup assistant does.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE)
+    Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="choice")
 GET_CONFIGURATION_FILE = Route[None, JsonObject](
     "GET", "/api/v3/configuration/file", "settings.get_configuration_file",
     "Get the farm's settings as Flamenco's configuration file.",
@@ -71,7 +72,7 @@ GET_CONFIGURATION_FILE = Route[None, JsonObject](
 UPDATE_CONFIGURATION_FILE = Route[JsonObject, None](
     "PUT", "/api/v3/configuration/file", "settings.update_configuration_file",
     "Update the settings that differ in this configuration file.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE)
+    Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="configuration")
 GET_VARIABLES = Route[None, Variables](
     "GET", "/api/v3/configuration/variables/{audience}/{platform}", "settings.get_variables",
     "Get the values of the variables for workers or users on a platform.",
@@ -95,7 +96,7 @@ FETCH_SETTINGS = Route[None, configuration.SettingsList](
 CHANGE_SETTINGS = Route[JsonObject, None](
     "PATCH", "/api/p2p/v1/settings", "settings.change_settings",
     "Change settings by key; null resets to the default. Key of a variable: `variables.NAME`.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE)
+    Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="list of settings")
 FETCH_VARIABLES = Route[None, configuration.VariablesList](
     "GET", "/api/p2p/v1/variables", "settings.fetch_variables",
     "List the variables with their values on all platforms.",
@@ -103,7 +104,7 @@ FETCH_VARIABLES = Route[None, configuration.VariablesList](
 PREVIEW_PATH = Route[configuration.PathPreview, configuration.PathOnPlatforms](
     "POST", "/api/p2p/v1/variables/preview", "settings.preview_path",
     "Preview a path on each platform, as if these settings were changed.",
-    Role.EVERYTHING, Routing.MANAGER_READ, read_only=True)
+    Role.EVERYTHING, Routing.MANAGER_READ, read_only=True, body_name="path")
 SEND_TEST_MESSAGE = Route[None, configuration.MessageTrial](
     "POST", "/api/p2p/v1/messages/{way}/try", "settings.send_test_message",
     "Send a test message to the chat room (`chat`) or by mail (`mail`).",
@@ -129,87 +130,86 @@ EXPORT_JOURNAL = Route[None, Csv](
     "Export the journal as CSV.",
     Role.LOOK, Routing.FRESH_REPLICA, query=JOURNAL_PARAMETERS)
 FETCH_MACHINES = Route[None, machines.Machines](
-    "GET", "/api/p2p/v1/machines", "cluster.machines.fetch_machines",
+    "GET", "/api/p2p/v1/machines", "machines.fetch_machines",
     "Get the hardware and load of all machines.",
     Role.LOOK,
     query={"past": "Include the load of the last minutes."})
 FETCH_MACHINE = Route[None, machines.Machine](
-    "GET", "/api/p2p/v1/node/machine", "cluster.machines.fetch_machine",
+    "GET", "/api/p2p/v1/node/machine", "machines.fetch_machine",
     "Get the hardware and load of this node's machine.",
     Role.LOOK,
     query={"past": "Include the load of the last minutes."})
 FORGET_MACHINE = Route[None, None](
-    "DELETE", "/api/p2p/v1/nodes/{node_id}", "cluster.membership.forget_machine",
+    "DELETE", "/api/p2p/v1/nodes/{node_id}", "membership.forget_machine",
     "Remove a machine that is gone from the farm, with its workers. If it comes back, it joins "
     "again.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(404, 409),
     query={"lose_results": "true: even if undelivered results are lost."})
 RENDER_TEST_FRAME = Route[None, machines.TestFrame](
-    "POST", "/api/p2p/v1/nodes/{node_id}/test-frame", "cluster.machines.render_test_frame",
+    "POST", "/api/p2p/v1/nodes/{node_id}/test-frame", "machines.render_test_frame",
     "Render a frame of the bundled test scene on a machine.",
     Role.EVERYTHING, errors=(404, 409))
 FETCH_USE = Route[None, machines.UseSettings](
-    "GET", "/api/p2p/v1/nodes/{node_id}/use", "cluster.machines.fetch_use",
+    "GET", "/api/p2p/v1/nodes/{node_id}/use", "machines.fetch_use",
     "Get when a machine renders for others.",
     Role.LOOK, errors=(404, 409), released_as="fetchMachineUse")
 CHANGE_USE = Route[machines.UseChange, machines.UseSettings](
-    "PUT", "/api/p2p/v1/nodes/{node_id}/use", "cluster.machines.change_use",
+    "PUT", "/api/p2p/v1/nodes/{node_id}/use", "machines.change_use",
     "Change when a machine renders for others; its node keeps that in its settings file.",
     Role.EVERYTHING, errors=(404, 409), released_as="changeMachineUse")
 RUN_DOCTOR = Route[None, machines.Examination](
-    "POST", "/api/p2p/v1/nodes/{node_id}/doctor", "cluster.machines.run_doctor",
+    "POST", "/api/p2p/v1/nodes/{node_id}/doctor", "machines.run_doctor",
     "Run the doctor on a machine: check everything that the farm depends on.",
     Role.EVERYTHING, errors=(404,), released_as="examineMachine")
 
 # Membership
 
 GET_CLUSTER = Route[None, farm_info.Cluster](
-    "GET", "/api/p2p/v1/cluster", "cluster.membership.get_cluster",
+    "GET", "/api/p2p/v1/cluster", "membership.get_cluster",
     "Get the farm's manager and nodes.",
     Role.LOOK, released_as="cluster")
 ACCEPT_FARM = Route[farm_info.FarmAcceptance, None](
-    "POST", "/api/p2p/v1/cluster/accept", "cluster.membership.accept_farm",
+    "POST", "/api/p2p/v1/cluster/accept", "membership.accept_farm",
     "Accept another farm nearby: the two farms merge.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE)
+    Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="acceptance")
 ADD_TRUSTED_NETWORKS = Route[farm_info.HomeNetworks, None](
-    "POST", "/api/p2p/v1/cluster/homes", "cluster.membership.add_trusted_networks",
+    "POST", "/api/p2p/v1/cluster/homes", "membership.add_trusted_networks",
     "Add trusted networks; new nodes on them join the farm by themselves.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE, released_as="addHomes")
+    Role.EVERYTHING, Routing.MANAGER_WRITE, released_as="addHomes", body_name="list of networks")
 FETCH_NETWORKS = Route[None, farm_info.Networks](
-    "GET", "/api/p2p/v1/node/networks", "cluster.membership.fetch_networks",
+    "GET", "/api/p2p/v1/node/networks", "membership.fetch_networks",
     "List the networks that this node is on.",
     Role.LOOK)
 
 # This node
 
 LEAVE_FARM = Route[None, None](
-    "POST", "/api/p2p/v1/node/leave", "cluster.membership.leave_farm",
-    "Remove this node from the farm, unless undelivered results need it; only for this machine's "
-    "user, with the node's token.",
-    Role.MACHINE, errors=(403, 409),
+    "POST", "/api/p2p/v1/node/leave", "membership.leave_farm",
+    "Remove this node from the farm, unless undelivered results need it.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403, 409),
     query={"lose_results": "true: even if undelivered results are lost."})
 INSTALL_ADDON = Route[None, machines.Said](
-    "POST", "/api/p2p/v1/node/addon", "cluster.machines.install_addon",
+    "POST", "/api/p2p/v1/node/addon", "machines.install_addon",
     "Install the add-on in this machine's Blenders; only for a browser on this machine.",
     Role.MACHINE, errors=(403,))
 STOP_NODE = Route[None, None](
-    "POST", "/api/p2p/v1/node/stop", "cluster.membership.stop_node",
-    "Stop this node; only for this machine's user, with the node's token.",
-    Role.MACHINE, errors=(403,))
+    "POST", "/api/p2p/v1/node/stop", "membership.stop_node",
+    "Stop this node.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403,))
 QUIT_NODE = Route[None, None](
-    "POST", "/api/p2p/v1/node/quit", "cluster.membership.quit_node",
+    "POST", "/api/p2p/v1/node/quit", "membership.quit_node",
     "Stop this node; only for its user's browser on this machine.",
     Role.MACHINE, errors=(403,))
 FETCH_AUTOSTART = Route[None, farm_info.Autostart](
-    "GET", "/api/p2p/v1/node/autostart", "cluster.machines.fetch_autostart",
+    "GET", "/api/p2p/v1/node/autostart", "machines.fetch_autostart",
     "Get whether this node starts by itself; only for a browser on this machine.",
     Role.MACHINE, errors=(403,))
 SET_AUTOSTART = Route[farm_info.Autostart, farm_info.Autostart](
-    "PUT", "/api/p2p/v1/node/autostart", "cluster.machines.set_autostart",
+    "PUT", "/api/p2p/v1/node/autostart", "machines.set_autostart",
     "Let this node start by itself, or not; only for a browser on this machine.",
     Role.MACHINE, errors=(403,))
 CHECK_REACHABILITY = Route[None, farm_info.Reach](
-    "GET", "/api/p2p/v1/doctor/reach", "cluster.membership.check_reachability",
+    "GET", "/api/p2p/v1/doctor/reach", "membership.check_reachability",
     "Check whether this node can connect to the caller's `port`.",
     Role.MACHINE, released_as="reach")
 STREAM_EVENTS = Route[None, EventStream](

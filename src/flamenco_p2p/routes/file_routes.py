@@ -11,6 +11,7 @@ from flamenco_p2p.wire.route import (
     MAX_LIMIT,
     Binary,
     JsonObject,
+    Only,
     Route,
     Routing,
     Text,
@@ -64,9 +65,8 @@ FETCH_PICTURE = Route[None, Binary](
            "exposure": "Stops to add when converting, -20 to 20."})
 FORGET_LOST_FOLDER = Route[None, None](
     "DELETE", "/api/p2p/v1/jobs/{job_id}/lost-folder", "files.transfer_status.forget_lost_folder",
-    "Stop warning that a folder with some of the job's results has disappeared; only for this "
-    "machine's user.",
-    Role.MACHINE, errors=(403,))
+    "Stop warning that a folder with some of the job's results has disappeared.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403,))
 FETCH_NODE_FILES = Route[None, transferred_files.NodeFiles](
     "GET", "/api/p2p/v1/node/files", "files.transfer_status.fetch_node_files",
     "Get the disk space that job files use on this node, in total and by job.",
@@ -74,7 +74,7 @@ FETCH_NODE_FILES = Route[None, transferred_files.NodeFiles](
 REPORT_FILE_LOCATIONS = Route[transferred_files.Holdings, None](
     "POST", "/api/p2p/v1/holdings", "files.transfer_status.report_file_locations",
     "Report which job files a node has, and which ones it no longer has.",
-    Role.SUBMIT, Routing.MANAGER_WRITE, released_as="sayHeld")
+    Role.SUBMIT, Routing.MANAGER_WRITE, released_as="sayHeld", body_name="list of files")
 
 # Uploads and submissions
 
@@ -99,43 +99,42 @@ FILE_STORE = Route[Binary, None](
     other_answers={208: Text}, released_as="shamanFileStore")
 PREFLIGHT = Route[submissions.PreflightWanted, submissions.Preflight](
     "POST", "/api/p2p/v1/preflight", "jobs.submissions.preflight",
-    "Check a .blend and its dependencies; only for this machine's user, with the node's token.",
-    Role.MACHINE, errors=(403,),
+    "Check a .blend and its dependencies.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403,),
     limit_s=math.inf)  # a .blend of many GB may lie on a slow disk
 EXPECT_SUBMISSION = Route[submissions.ExpectedSubmission, None](
     "POST", "/api/p2p/v1/expected-submissions", "jobs.submissions.expect_submission",
     "Announce that a .blend will be submitted soon, so that this machine starts Blender meanwhile; "
-    "202 if it is the named one. Only for this machine's user, with the node's token.",
-    Role.MACHINE, statuses=(202, 204), errors=(403,))
+    "202 if it is the named one.",
+    Role.MACHINE, only=Only.LOCAL_USER, statuses=(202, 204), errors=(403,))
 ASK_ABOUT_SCENE = Route[submissions.SceneQuestion, submissions.SceneReply](
     "POST", "/api/p2p/v1/scene-questions", "jobs.submissions.ask_about_scene",
-    "Let that Blender read the settings of a scene; only for this machine's user, with the node's "
-    "token.",
-    Role.MACHINE, errors=(403,))
+    "Let that Blender read the settings of a scene.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403,), body_name="question")
 SUBMIT = Route[submissions.SubmissionWanted, submissions.Submission](
     "POST", "/api/p2p/v1/submissions", "jobs.submissions.submit",
-    "Submit a .blend with its dependencies; only for this machine's user, with the node's token.",
-    Role.MACHINE, statuses=(202,), errors=(403,))
+    "Submit a .blend with its dependencies.",
+    Role.MACHINE, only=Only.LOCAL_USER, statuses=(202,), errors=(403,), body_name="submission")
 FETCH_SUBMISSION = Route[None, submissions.Submission](
     "GET", "/api/p2p/v1/submissions/{submission_id}", "jobs.submissions.fetch_submission",
-    "Get the progress of a submission; only for this machine's user, with the node's token.",
-    Role.MACHINE, errors=(403, 404))
+    "Get the progress of a submission.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403, 404))
 ABORT_SUBMISSION = Route[None, None](
     "DELETE", "/api/p2p/v1/submissions/{submission_id}", "jobs.submissions.abort_submission",
     "Abort a submission. 409: its job exists already.",
-    Role.MACHINE, errors=(403, 404, 409))
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403, 404, 409))
 FIND_EXISTING_OUTPUT = Route[
     transferred_files.ExistingOutputWanted, transferred_files.ExistingOutput
 ](
     "POST", "/api/p2p/v1/existing-output", "jobs.submissions.find_existing_output",
     "Find the files that a new job would replace, and let it replace those that the farm "
-    "delivered, or all; only for this machine's user, with the node's token.",
-    Role.MACHINE, errors=(403,),
+    "delivered, or all.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403,),
     limit_s=math.inf)  # all the files may have to be read
 LIST_MISSING_FILES = Route[uploads.GivenFiles, uploads.NeededFiles](
     "POST", "/api/p2p/v1/files/needed", "files.uploads.list_missing_files",
     "List which of these job files are missing on this node.",
-    Role.SUBMIT, read_only=True, released_as="whichFilesAreNeeded",
+    Role.SUBMIT, read_only=True, released_as="whichFilesAreNeeded", body_name="list of files",
     limit_s=600)  # the node may have to delete other files first
 UPLOAD_FILE = Route[Binary, None](
     "POST", "/api/p2p/v1/files/{sha}/{size}", "files.uploads.upload_file",
@@ -158,44 +157,45 @@ TAKE_CALL = Route[None, None](
     Role.NODE, statuses=(101,))
 SERVE_SNAPSHOT = Route[None, Binary](
     "GET", "/api/p2p/v1/peer/snapshot", "peers.serve_snapshot",
-    "Download a snapshot of the farm's database; only for connected nodes.",
-    Role.NODE, statuses=(200, 206), errors=(403, 404), released_as="peerSnapshot")
+    "Download a snapshot of the farm's database.",
+    Role.NODE, only=Only.PEERS, statuses=(200, 206), errors=(403, 404), released_as="peerSnapshot")
 LIST_PARTS = Route[None, Text](
     "GET", "/api/p2p/v1/peer/files", "peers.list_parts",
-    "List the logs and pictures on this node; only for connected nodes.",
-    Role.NODE, errors=(403,), released_as="peerFiles")
+    "List the logs and pictures on this node.",
+    Role.NODE, only=Only.PEERS, errors=(403,), released_as="peerFiles")
 RECEIVE_PIECES = Route[Binary, JsonObject](
     "POST", "/api/p2p/v1/peer/files", "peers.receive_pieces",
-    "Store copies of parts of logs and pictures; only for connected nodes.",
-    Role.NODE, errors=(403,), released_as="takePieces")
+    "Store copies of parts of logs and pictures.",
+    Role.NODE, only=Only.PEERS, errors=(403,), released_as="takePieces")
 SERVE_PART = Route[None, Binary](
     "GET", "/api/p2p/v1/peer/file", "peers.serve_part",
-    "Download a log or picture, as far as this node has it; only for connected nodes.",
-    Role.NODE, statuses=(200, 206), errors=(403, 404, 416), released_as="peerFile")
+    "Download a log or picture, as far as this node has it.",
+    Role.NODE, only=Only.PEERS, statuses=(200, 206), errors=(403, 404, 416), released_as="peerFile")
 VIEW_SHARED_FOLDER = Route[None, peers.SharedFolder](
     "GET", "/api/p2p/v1/peer/shared-folder", "peers.view_shared_folder",
-    "Get what this node sees in a shared folder; only for connected nodes.",
-    Role.NODE, errors=(403, 404),
+    "Get what this node sees in a shared folder.",
+    Role.NODE, only=Only.PEERS, errors=(403, 404),
     query={"name": "The name of its two-way variable; empty: the shared storage."})
 EXPECT_SCENE = Route[peers.ExpectedScene, None](
     "POST", "/api/p2p/v1/peer/expected-scenes", "peers.expect_scene",
-    "Start Blender for a scene that is being submitted; only for connected nodes.",
-    Role.NODE, errors=(403,))
+    "Start Blender for a scene that is being submitted.",
+    Role.NODE, only=Only.PEERS, errors=(403,), body_name="scene")
 LIST_AVAILABLE_BLOBS = Route[Binary, Binary](
     "POST", "/api/p2p/v1/peer/blobs/which", "peers.list_available_blobs",
-    "List which of these job files are on this node; only for connected nodes.",
-    Role.NODE, errors=(403,), released_as="whichBlobs")
+    "List which of these job files are on this node.",
+    Role.NODE, only=Only.PEERS, errors=(403,), released_as="whichBlobs")
 SERVE_SMALL_BLOBS = Route[Binary, Binary](
     "POST", "/api/p2p/v1/peer/blobs/some", "peers.serve_small_blobs",
-    "Download several small job files; only for connected nodes.",
-    Role.NODE, errors=(403, 503), released_as="someBlobs")
+    "Download several small job files.",
+    Role.NODE, only=Only.PEERS, errors=(403, 503), released_as="someBlobs")
 ACCEPT_OFFERED_BLOBS = Route[Binary, Binary](
     "POST", "/api/p2p/v1/peer/blobs/offer", "peers.accept_offered_blobs",
-    "Download these files of a job that is being submitted, while this request stays open; only "
-    "for connected nodes. The response breaks off if that fails.",
-    Role.NODE, errors=(403,),
+    "Download these files of a job that is being submitted, while this request stays open. The "
+    "response breaks off if that fails.",
+    Role.NODE, only=Only.PEERS, errors=(403,),
     query={"job_bytes": "The size of all files of the job."})
 SERVE_BLOB = Route[None, Binary](
     "GET", "/api/p2p/v1/peer/blobs/{sha}/{size}", "peers.serve_blob",
-    "Download a job file, or a range of it; only for connected nodes. 503: the node is busy.",
-    Role.NODE, statuses=(200, 206), errors=(403, 404, 416, 503), released_as="peerBlob")
+    "Download a job file, or a range of it. 503: the node is busy.",
+    Role.NODE, only=Only.PEERS, statuses=(200, 206), errors=(403, 404, 416, 503),
+    released_as="peerBlob")

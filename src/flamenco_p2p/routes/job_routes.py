@@ -10,6 +10,7 @@ from flamenco_p2p.wire.files import artifacts
 from flamenco_p2p.wire.jobs import job_reports, job_types, jobs, tasks
 from flamenco_p2p.wire.route import (
     MAX_LIMIT,
+    Only,
     Route,
     Routing,
     SchemaName,
@@ -71,7 +72,7 @@ FETCH_JOBS = Route[None, jobs.JobsQueryResult](
 DELETE_JOB_MASS = Route[jobs.JobMassDeletionSelection, None](
     "DELETE", "/api/v3/jobs/mass-delete", "jobs.jobs.delete_job_mass",
     "Permanently delete jobs that ended and have not changed since a given time.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(416,))
+    Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(416,), body_name="selection")
 FETCH_GLOBAL_LAST_RENDERED = Route[None, artifacts.JobLastRenderedImageInfo | None](
     "GET", "/api/v3/jobs/last-rendered", "jobs.jobs.fetch_global_last_rendered",
     "Get the location of the farm's newest picture; 204 if there is none.",
@@ -96,11 +97,11 @@ FETCH_JOB_TASKS = Route[None, tasks.JobTasksSummary](
 SET_JOB_STATUS = Route[jobs.JobStatusChange, None](
     "POST", "/api/v3/jobs/{job_id}/setstatus", "jobs.jobs.set_job_status",
     "Cancel, pause, resume, fail or requeue a job.",
-    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 422))
+    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 422), body_name="status change")
 SET_JOB_PRIORITY = Route[jobs.JobPriorityChange, None](
     "POST", "/api/v3/jobs/{job_id}/setpriority", "jobs.jobs.set_job_priority",
     "Change a job's priority.",
-    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404,))
+    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404,), body_name="priority change")
 SET_JOB_TAG = Route[jobs.JobTagChange, None](
     "POST", "/api/v3/jobs/{job_id}/settag", "jobs.jobs.set_job_tag",
     "Restrict a job to workers with a tag; an empty object allows all workers.",
@@ -124,7 +125,7 @@ FETCH_TASK = Route[None, tasks.Task](
 SET_TASK_STATUS = Route[tasks.TaskStatusChange, None](
     "POST", "/api/v3/tasks/{task_id}/setstatus", "jobs.tasks.set_task_status",
     "Requeue, cancel, fail or complete a task.",
-    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409, 422))
+    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409, 422), body_name="status change")
 FETCH_TASK_LOG_INFO = Route[None, artifacts.TaskLogInfo | None](
     "GET", "/api/v3/tasks/{task_id}/log", "jobs.tasks.fetch_task_log_info",
     "Get the location of a task's log; 204 if there is none.",
@@ -159,7 +160,7 @@ ALLOW_CPU = Route[None, None](
 REPAIR_JOB = Route[jobs.JobRepair, None](
     "POST", "/api/p2p/v1/jobs/{job_id}/repair", "jobs.jobs.repair_job",
     "Remove the cause of a failure, and render what is missing.",
-    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409))
+    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409), body_name="repair")
 DISMISS_FAILURE = Route[None, None](
     "POST", "/api/p2p/v1/jobs/{job_id}/dismiss", "jobs.jobs.dismiss_failure",
     "Let the failure of a job need no attention any more.",
@@ -167,7 +168,8 @@ DISMISS_FAILURE = Route[None, None](
 SET_OVERRIDES = Route[jobs.JobOverrides, None](
     "PUT", "/api/p2p/v1/jobs/{job_id}/overrides", "jobs.jobs.set_overrides",
     "Render what is left of a job with these overrides instead of its earlier ones.",
-    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409, 422), released_as="setJobOverrides")
+    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409, 422), released_as="setJobOverrides",
+    body_name="overrides")
 SET_CONDITIONS = Route[jobs.JobConditions, None](
     "POST", "/api/p2p/v1/jobs/{job_id}/conditions", "jobs.jobs.set_conditions",
     "Change which jobs or which time a job waits for, or its limits of machines.",
@@ -200,17 +202,18 @@ FETCH_THUMBNAIL = Route[None, Thumbnail](
 STORE_THUMBNAIL = Route[Thumbnail, None](
     "POST", "/api/p2p/v1/worker/task/{task_id}/stills/{digits}", "files.artifacts.store_thumbnail",
     "Upload a frame's thumbnail; `digits` are the digits at the end of the frame's file name.",
-    worker_auth=True, routing=Routing.WORKER_REPORT, statuses=(202,), errors=(404,),
+    only=Only.WORKERS, routing=Routing.WORKER_REPORT, statuses=(202,), errors=(404,),
     released_as="keepStill")
 STORE_THUMBNAILS = Route[artifacts.NewThumbnails, None](
     "POST", "/api/p2p/v1/worker/thumbnails", "files.artifacts.store_thumbnails",
     "Upload the thumbnails of several frames.",
-    worker_auth=True, routing=Routing.WORKER_REPORT, statuses=(202,))
+    only=Only.WORKERS, routing=Routing.WORKER_REPORT, statuses=(202,),
+    body_name="list of thumbnails")
 RERENDER_FRAMES = Route[jobs.FramesWanted, jobs.FramesAskedFor](
     "POST", "/api/p2p/v1/jobs/{job_id}/frames", "jobs.jobs.rerender_frames",
     "Re-render frames of a job, or add frames to it.",
     Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409, 413), released_as="askForFrames",
-    limit_s=120)
+    limit_s=120, body_name="request for frames")
 
 # Reports
 
@@ -242,7 +245,7 @@ TRY_TASK_ELSEWHERE = Route[None, None](
 SET_STATUS_OF_TASKS = Route[tasks.TasksStatusChange, None](
     "POST", "/api/p2p/v1/jobs/{job_id}/tasks/setstatus", "jobs.tasks.set_status_of_tasks",
     "Requeue or cancel many tasks of a job.",
-    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409))
+    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409), body_name="status change")
 FETCH_JOB_GROUPS = Route[None, job_reports.JobGroups](
     "GET", "/api/p2p/v1/jobs/{job_id}/groups", "jobs.reports.fetch_job_groups",
     "List a job's groups of tasks and their dependencies.",
@@ -274,10 +277,10 @@ SEARCH_JOB_LOGS = Route[None, artifacts.SaidInLogs](
 # For authors of job types
 
 FETCH_JOB_TYPE_STATES = Route[None, job_types.JobTypeStates](
-    "GET", "/api/p2p/v1/job-types", "jobs.job_types.fetch_job_type_states",
+    "GET", "/api/p2p/v1/job-types", "jobs.jobs.fetch_job_type_states",
     "List all job types, and the errors of those that cannot be used.",
     Role.LOOK, Routing.MANAGER_READ)
 TRY_JOB_TYPE = Route[job_types.TrialWanted, job_types.Trial](
-    "POST", "/api/p2p/v1/job-types/{typeName}/try", "jobs.job_types.try_job_type",
+    "POST", "/api/p2p/v1/job-types/{typeName}/try", "jobs.jobs.try_job_type",
     "Preview the tasks of a job, without submitting it.",
     Role.SUBMIT, Routing.MANAGER_READ, errors=(404,), read_only=True)

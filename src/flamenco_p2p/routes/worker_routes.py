@@ -8,6 +8,7 @@ from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.wire.jobs import tasks
 from flamenco_p2p.wire.route import (
     MAX_LIMIT,
+    Only,
     Picture,
     Route,
     Routing,
@@ -34,54 +35,54 @@ REGISTER_WORKER = Route[workers.WorkerRegistration, workers.RegisteredWorker](
 SIGN_ON = Route[workers.WorkerSignOn, workers.WorkerStateChange](
     "POST", "/api/v3/worker/sign-on", "workers.protocol.sign_on",
     "Sign a worker on, and get its requested status.",
-    worker_auth=True, routing=Routing.WORKER_SIGN_ON,
+    only=Only.WORKERS, routing=Routing.WORKER_SIGN_ON,
     limit_s=60)  # held while there is no manager
 SIGN_OFF = Route[None, None](
     "POST", "/api/v3/worker/sign-off", "workers.protocol.sign_off",
     "Sign a worker off; its tasks are requeued.",
-    worker_auth=True, routing=Routing.WORKER_REPORT)
+    only=Only.WORKERS, routing=Routing.WORKER_REPORT)
 WORKER_STATE = Route[None, workers.WorkerStateChange | None](
     "GET", "/api/v3/worker/state", "workers.protocol.worker_state",
     "Get the requested worker status; 204 if there is none.",
-    worker_auth=True, routing=Routing.WORKER_POLL)
+    only=Only.WORKERS, routing=Routing.WORKER_POLL)
 WORKER_STATE_CHANGED = Route[workers.WorkerStateChanged, None](
     "POST", "/api/v3/worker/state-changed", "workers.protocol.worker_state_changed",
     "Report the worker's new status.",
-    worker_auth=True, routing=Routing.WORKER_REPORT)
+    only=Only.WORKERS, routing=Routing.WORKER_REPORT)
 REPORT_AVAILABILITY = Route[workers.AvailabilityReport, None](
     "POST", "/api/p2p/v1/worker/availability", "workers.protocol.report_availability",
     "Report whose jobs the worker renders, while a person needs its machine.",
-    worker_auth=True, routing=Routing.WORKER_REPORT)
+    only=Only.WORKERS, routing=Routing.WORKER_REPORT, body_name="report")
 SCHEDULE_TASK = Route[None, tasks.AssignedTask | None](
     "POST", "/api/v3/worker/task", "workers.protocol.schedule_task",
     "Get a task; 204 if there is none. 423: change to the requested status first.",
-    worker_auth=True, routing=Routing.WORKER_POLL, errors=(409,),
+    only=Only.WORKERS, routing=Routing.WORKER_POLL, errors=(409,),
     other_answers={423: workers.WorkerStateChange},
     query={"running": "Ids of tasks that the worker runs already, separated by commas."})
 GET_TASK_BESIDE = Route[None, tasks.AssignedTask | None](
     "POST", "/api/p2p/v1/worker/task/{task_id}/beside", "workers.protocol.get_task_beside",
     "Get another task of the same job, to run at the same time; 204 if there is none.",
-    worker_auth=True, routing=Routing.WORKER_POLL,
+    only=Only.WORKERS, routing=Routing.WORKER_POLL,
     query={"batch": "How many short frames the worker wants to render in one go."})
 RESERVE_NEXT_TASK = Route[None, tasks.AssignedTask | None](
     "POST", "/api/p2p/v1/worker/task/{task_id}/next", "workers.protocol.reserve_next_task",
     "Get the task that will follow this one, to prepare it; 204 if unknown.",
-    worker_auth=True, routing=Routing.WORKER_POLL,
+    only=Only.WORKERS, routing=Routing.WORKER_POLL,
     query={"batch": "How many short frames the worker wants to render in one go.",
            "early": "`true`: the worker still renders this task."})
 TASK_UPDATE = Route[tasks.TaskUpdate, None](
     "POST", "/api/v3/worker/task/{task_id}", "workers.protocol.task_update",
     "Report progress on a task. 409: the task was assigned to another worker.",
-    worker_auth=True, routing=Routing.WORKER_REPORT, errors=(404, 409))
+    only=Only.WORKERS, routing=Routing.WORKER_REPORT, errors=(404, 409))
 MAY_WORKER_RUN = Route[None, tasks.MayKeepRunning](
     "GET", "/api/v3/worker/task/{task_id}/may-i-run", "workers.protocol.may_worker_run",
     "Check whether the worker may continue a task.",
-    worker_auth=True, routing=Routing.WORKER_KEEP_ALIVE)
+    only=Only.WORKERS, routing=Routing.WORKER_KEEP_ALIVE)
 TASK_OUTPUT_PRODUCED = Route[Picture, None](
     "POST", "/api/v3/worker/task/{task_id}/output-produced",
     "workers.protocol.task_output_produced",
     "Upload a rendered picture for the job's preview.",
-    worker_auth=True, routing=Routing.WORKER_REPORT, statuses=(202,), errors=(404, 413, 429),
+    only=Only.WORKERS, routing=Routing.WORKER_REPORT, statuses=(202,), errors=(404, 413, 429),
     limit_s=60)
 
 # For people

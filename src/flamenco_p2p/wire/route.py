@@ -72,6 +72,14 @@ class Routing(Enum):
     WORKER_REPORT = auto()
 
 
+class Only(Enum):
+    """Callers that a route is restricted to, also in an open farm. Values are for the reference."""
+
+    WORKERS = "workers, with id and secret"  # they need no role
+    PEERS = "connected nodes"
+    LOCAL_USER = "this machine's user, with the node's token"
+
+
 class Route(Struct, Generic[BodyT, AnswerT], eq=False, dict=True):
     """A route, declared as `Route[body, answer](…)`; None stands for no content."""
 
@@ -81,7 +89,8 @@ class Route(Struct, Generic[BodyT, AnswerT], eq=False, dict=True):
     summary: str
     role: Role = Role.UNDECLARED  # who may use it in a locked farm
     routing: Routing = Routing.THIS_NODE
-    worker_auth: bool = False  # instead of a role: only for workers, with id and secret
+    only: Only | None = None
+    body_name: str = "request"  # what error messages call the body
     read_only: bool = False  # it changes nothing, although its method is POST
     query: Mapping[str, str] = {}  # parameters with their descriptions
     statuses: tuple[int, ...] = ()  # of success, if not 200 for an answer and 204 for None
@@ -89,6 +98,10 @@ class Route(Struct, Generic[BodyT, AnswerT], eq=False, dict=True):
     other_answers: Mapping[int, Any] = {}  # statuses with a body of another type
     released_as: str = ""  # its id, if that is not the handler's name
     limit_s: float | None = USUAL_LIMIT_S  # how long a client waits; see `Connection.call`
+
+    @property
+    def worker_auth(self) -> bool:
+        return self.only is Only.WORKERS
 
     @cached_property
     def operation_id(self) -> str:

@@ -7,7 +7,7 @@ from uuid import uuid4
 
 import pytest
 
-from flamenco_p2p.api.middleware.forwarding import NOT_MANAGER
+from flamenco_p2p.api.forwarding import NOT_MANAGER
 from flamenco_p2p.api.request_context import FORWARDED, RESENT
 from flamenco_p2p.farm.cluster import Manager
 from tests.integration.api.node_in_a_thread import NodeInAThread

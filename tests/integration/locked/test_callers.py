@@ -20,8 +20,7 @@ from yarl import URL
 import flamenco_p2p.node
 from blender_addon.core import farm_client, find_node
 from flamenco_p2p.api.app import make_app
-from flamenco_p2p.api.operations.table import WORKER_ROUTES, role_of
-from flamenco_p2p.api.request_context import Farm
+from flamenco_p2p.api.request_context import WORKER_ROUTES, Farm, role_of
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient

@@ -17,7 +17,7 @@ from secrets import token_urlsafe
 
 import pytest
 
-from flamenco_p2p.api.operations.table import role_of
+from flamenco_p2p.api.request_context import role_of
 from flamenco_p2p.config import PREFIX, SECRET_SETTINGS
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS

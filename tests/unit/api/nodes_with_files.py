@@ -18,11 +18,11 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 from PIL import Image
 
-from flamenco_p2p.api import peers
+from flamenco_p2p import routes
+from flamenco_p2p.api.app import add_route, load_handler
 from flamenco_p2p.api.files import artifacts
-from flamenco_p2p.api.jobs import tasks
-from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.request_context import FARM, Farm, responding
+from flamenco_p2p.api.middleware import error_middleware
+from flamenco_p2p.api.request_context import FARM, Farm
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import LastRendered
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_task_id, new_job_id
@@ -31,8 +31,6 @@ from flamenco_p2p.files.artifacts.store import ArtifactFolder, ArtifactStore
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs
 from flamenco_p2p.manager.files.artifact_sync import ArtifactSync, Member
 from flamenco_p2p.wire.files.artifacts import (
-    ARTIFACT_PATH,
-    ARTIFACTS_PATH,
     PREVIEWS,
     ArtifactPart,
     render_last_rendered,
@@ -181,11 +179,11 @@ async def running(node: Node) -> AsyncIterator[None]:
             cluster=SimpleNamespace(is_member_address=lambda _: False),
         ),
     )
-    app.router.add_get(ARTIFACTS_PATH, peers.list_parts)
-    app.router.add_post(ARTIFACTS_PATH, peers.receive_pieces)
-    app.router.add_get(ARTIFACT_PATH, peers.serve_part)
+    add_route(app, routes.LIST_PARTS)
+    add_route(app, routes.RECEIVE_PIECES)
+    add_route(app, routes.SERVE_PART)
     app.router.add_get("/job-files/{path:.+}", artifacts.serve_artifact)
-    app.router.add_get("/tail/{task_id}", responding(tasks.fetch_task_log_tail))
+    app.router.add_get("/tail/{task_id}", load_handler(routes.FETCH_TASK_LOG_TAIL.handler))
     try:
         async with served(app) as node.url:
             node.farm_state.up.append(node)

@@ -13,11 +13,11 @@ from typing import cast
 from aiohttp import web
 from yarl import URL
 
-from flamenco_p2p.api import peers
-from flamenco_p2p.api.middleware.error_responses import error_middleware
+from flamenco_p2p import routes
+from flamenco_p2p.api.app import add_route
+from flamenco_p2p.api.middleware import error_middleware
 from flamenco_p2p.api.request_context import FARM, Farm
 from flamenco_p2p.cluster.snapshots import ServedSnapshot, SnapshotServer
-from flamenco_p2p.wire.cluster.peer_protocol import PATH, SNAPSHOT_PATH
 from tests.unit.cluster.connected_nodes import Node, up
 from tests.unit.loopback import served
 
@@ -47,8 +47,8 @@ async def serving(shelf: Shelf, node: Node) -> AsyncIterator[tuple[str, Snapshot
     app[FARM] = cast(
         Farm, SimpleNamespace(transport=node.transport, snapshots=snapshots, cluster=_NoMembers())
     )
-    app.router.add_get(PATH, peers.connect_peer)
-    app.router.add_get(SNAPSHOT_PATH, peers.serve_snapshot)
+    add_route(app, routes.CONNECT_PEER)
+    add_route(app, routes.SERVE_SNAPSHOT)
     async with served(app) as url:
         node.port = URL(url).port or 0
         yield url, snapshots

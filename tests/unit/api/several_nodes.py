@@ -15,10 +15,10 @@ from typing import cast
 import aiohttp
 from aiohttp import web
 
-from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.middleware.forwarding import Forwarding, add_age_header
-from flamenco_p2p.api.operations.table import ARTIFACT_ROUTE
+from flamenco_p2p.api.forwarding import Forwarding, add_age_header
+from flamenco_p2p.api.middleware import error_middleware
 from flamenco_p2p.api.request_context import (
+    ARTIFACT_ROUTE,
     FARM,
     Farm,
     context_of,

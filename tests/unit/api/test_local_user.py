@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 from aiohttp.test_utils import make_mocked_request
 
-from flamenco_p2p.api.local_user import is_from_this_machine
+from flamenco_p2p.api.access import is_from_this_machine
 
 
 @pytest.mark.parametrize(

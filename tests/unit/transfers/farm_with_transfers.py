@@ -19,11 +19,10 @@ from typing import cast
 
 from aiohttp import web
 
-from flamenco_p2p import clock
-from flamenco_p2p.api import peers
-from flamenco_p2p.api.files import outputs, transfer_status, uploads
-from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.request_context import FARM, Farm, responding
+from flamenco_p2p import clock, routes
+from flamenco_p2p.api.app import add_route
+from flamenco_p2p.api.middleware import error_middleware
+from flamenco_p2p.api.request_context import FARM, Farm
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import Blob, Checkout, TaskFilesRequest
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id
@@ -36,13 +35,6 @@ from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
-from flamenco_p2p.wire.files.peers import (
-    AVAILABILITY_PATH,
-    BLOBS_PATH,
-    BUNDLE_PATH,
-    OFFER_PATH,
-    SHARED_FOLDER_PATH,
-)
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -246,14 +238,14 @@ def _app_of(member: Member) -> web.Application:
             cluster=SimpleNamespace(is_member_address=lambda _: False),
         ),
     )
-    app.router.add_post(AVAILABILITY_PATH, peers.list_available_blobs)
-    app.router.add_get(SHARED_FOLDER_PATH, responding(peers.view_shared_folder))
-    app.router.add_post(OFFER_PATH, peers.accept_offered_blobs)
-    app.router.add_post(BUNDLE_PATH, peers.serve_small_blobs)
-    app.router.add_get(f"{BLOBS_PATH}/{{sha}}/{{size}}", peers.serve_blob)
-    app.router.add_post("/api/p2p/v1/holdings", responding(transfer_status.report_file_locations))
-    app.router.add_post("/api/p2p/v1/files/needed", responding(uploads.list_missing_files))
-    app.router.add_post("/api/p2p/v1/files/{sha}/{size}", responding(uploads.upload_file))
-    app.router.add_get("/api/p2p/v1/jobs/{job_id}/outputs", responding(outputs.fetch_job_outputs))
-    app.router.add_get("/api/p2p/v1/tasks/{task_id}/outputs/{path}", outputs.fetch_output)
+    add_route(app, routes.LIST_AVAILABLE_BLOBS)
+    add_route(app, routes.VIEW_SHARED_FOLDER)
+    add_route(app, routes.ACCEPT_OFFERED_BLOBS)
+    add_route(app, routes.SERVE_SMALL_BLOBS)
+    add_route(app, routes.SERVE_BLOB)
+    add_route(app, routes.REPORT_FILE_LOCATIONS)
+    add_route(app, routes.LIST_MISSING_FILES)
+    add_route(app, routes.UPLOAD_FILE)
+    add_route(app, routes.FETCH_JOB_OUTPUTS)
+    add_route(app, routes.FETCH_OUTPUT)
     return app

@@ -17,8 +17,9 @@ from typing import cast
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api import peers
-from flamenco_p2p.api.middleware.error_responses import error_middleware
+from flamenco_p2p import routes
+from flamenco_p2p.api.app import add_route
+from flamenco_p2p.api.middleware import error_middleware
 from flamenco_p2p.api.request_context import FARM, Farm
 from flamenco_p2p.client.peer_blobs import PeerBlobs
 from flamenco_p2p.farm.files import Blob
@@ -27,7 +28,6 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.uploads import Uploads
-from flamenco_p2p.wire.files.peers import AVAILABILITY_PATH, BLOBS_PATH, BUNDLE_PATH, OFFER_PATH
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import all_at_once
 
@@ -116,10 +116,10 @@ def app_of(node: Node) -> web.Application:
             cluster=SimpleNamespace(is_member_address=lambda _: False),
         ),
     )
-    app.router.add_post(AVAILABILITY_PATH, peers.list_available_blobs)
-    app.router.add_post(OFFER_PATH, peers.accept_offered_blobs)
-    app.router.add_post(BUNDLE_PATH, peers.serve_small_blobs)
-    app.router.add_get(f"{BLOBS_PATH}/{{sha}}/{{size}}", peers.serve_blob)
+    add_route(app, routes.LIST_AVAILABLE_BLOBS)
+    add_route(app, routes.ACCEPT_OFFERED_BLOBS)
+    add_route(app, routes.SERVE_SMALL_BLOBS)
+    add_route(app, routes.SERVE_BLOB)
     return app
 
 

@@ -19,13 +19,10 @@ from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
     empty_response,
-    job_in_path,
     read_body,
-    read_record,
     task_in_path_or_404,
 )
 from flamenco_p2p.api.streaming import FileResponse, range_response, requested_range
-from flamenco_p2p.api.workers.protocol import require_worker
 from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import (
     UUID,
@@ -155,9 +152,7 @@ _MAX_FRAME: Final = 2**32 - 1
 _MAGIC_BYTES: Final = {b"RIFF": "image/webp", b"\xff\xd8\xff": "image/jpeg"}
 
 
-@require_worker
 async def store_thumbnail(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
-    """POST /api/p2p/v1/worker/task/{task_id}/stills/{digits}"""
     task, _ = await farm.manager.job_control.task(task_in_path_or_404(request))
     thumbnail = wire.NewThumbnail(
         task=format_task_id(task.key),
@@ -168,10 +163,7 @@ async def store_thumbnail(request: web.Request, farm: Farm, worker: WorkerId) ->
     return empty_response(202)
 
 
-@require_worker
-async def store_thumbnails(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
-    """POST /api/p2p/v1/worker/thumbnails"""
-    body = await read_record(request, wire.NewThumbnails, "list of thumbnails")
+async def store_thumbnails(farm: Farm, worker: WorkerId, body: wire.NewThumbnails) -> web.Response:
     thumbnails = [
         (key, one) for one in body.thumbnails if (key := parse_task_id(one.task)) is not None
     ]
@@ -208,9 +200,8 @@ def _image_type(picture: bytes) -> str | None:
     return next((kind for magic, kind in _MAGIC_BYTES.items() if picture.startswith(magic)), None)
 
 
-async def fetch_newest_thumbnails(request: web.Request) -> wire.NewestStills:
-    """GET /api/p2p/v1/stills"""
-    by_job = await request.app[FARM].thumbnails.newest()
+async def fetch_newest_thumbnails(farm: Farm) -> wire.NewestStills:
+    by_job = await farm.thumbnails.newest()
     newest = sorted(by_job.items(), key=lambda one: -one[1].at_ms)[:MAX_NEWEST]
     return wire.NewestStills(
         stills=[
@@ -220,37 +211,29 @@ async def fetch_newest_thumbnails(request: web.Request) -> wire.NewestStills:
     )
 
 
-async def fetch_job_thumbnails(request: web.Request) -> wire.JobStills:
-    """GET /api/p2p/v1/jobs/{job_id}/stills"""
-    farm, job = request.app[FARM], job_in_path(request)
-    await farm.artifact_replication.fetch_thumbnails(job)
-    found = await farm.thumbnails.of_job(job)
+async def fetch_job_thumbnails(farm: Farm, job_id: JobId) -> wire.JobStills:
+    await farm.artifact_replication.fetch_thumbnails(job_id)
+    found = await farm.thumbnails.of_job(job_id)
     return wire.JobStills(stills=[wire.Still(*one) for one in found])
 
 
-async def fetch_doubtful_frames(request: web.Request) -> wire.DoubtfulFrames:
-    """GET /api/p2p/v1/jobs/{job_id}/doubtful-frames"""
-    farm, job = request.app[FARM], job_in_path(request)
-    await farm.artifact_replication.fetch_thumbnails(job)
-    faults = await farm.manager.frame_checks.faults(job)
+async def fetch_doubtful_frames(farm: Farm, job_id: JobId) -> wire.DoubtfulFrames:
+    await farm.artifact_replication.fetch_thumbnails(job_id)
+    faults = await farm.manager.frame_checks.faults(job_id)
     found = [wire.DoubtfulFrame(frame=frame, fault=fault) for frame, fault in faults.items()]
     return wire.DoubtfulFrames(frames=found)
 
 
-async def fetch_thumbnail(request: web.Request) -> web.Response:
-    """GET /api/p2p/v1/jobs/{job_id}/stills/{frame}
-
-    With `?at=…`, the picture at this address never changes, so that browsers can cache it.
-    """
-    farm, job = request.app[FARM], job_in_path(request)
+async def fetch_thumbnail(request: web.Request, farm: Farm, job_id: JobId) -> web.Response:
+    """With `?at=…`, the picture at this address never changes, so that browsers can cache it."""
     frame = request.match_info["frame"]
     picture = None
     if (
         _DIGITS.fullmatch(frame)
-        and (picture := await farm.thumbnails.read(job, int(frame))) is None
+        and (picture := await farm.thumbnails.read(job_id, int(frame))) is None
     ):
-        await farm.artifact_replication.fetch_thumbnails(job)
-        picture = await farm.thumbnails.read(job, int(frame))
+        await farm.artifact_replication.fetch_thumbnails(job_id)
+        picture = await farm.thumbnails.read(job_id, int(frame))
     if not picture or (content_type := _image_type(picture)) is None:
         raise Unknown("There is no picture of this frame.")
     cache_control = "private, max-age=604800, immutable" if "at" in request.query else "no-cache"

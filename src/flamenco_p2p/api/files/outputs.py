@@ -15,8 +15,8 @@ from urllib.parse import quote
 
 from aiohttp import hdrs, web
 
-from flamenco_p2p.api.operations.query_parameters import parse_number, read_limit
-from flamenco_p2p.api.request_context import FARM, Farm, job_in_path, task_in_path_or_404
+from flamenco_p2p.api.queries import parse_number, read_limit
+from flamenco_p2p.api.request_context import FARM, Farm, task_in_path_or_404
 from flamenco_p2p.api.streaming import blob_response, disconnect, requested_range
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
@@ -46,21 +46,19 @@ _VIDEO_TYPES: Final = {
 CONTENT_TYPES: Final = _IMAGE_TYPES | _VIDEO_TYPES
 
 
-async def fetch_job_outputs(request: web.Request) -> MadeFiles:
-    """GET /api/p2p/v1/jobs/{job_id}/outputs"""
-    farm, job = request.app[FARM], job_in_path(request)
-    checkout = (await farm.manager.job_control.job(job)).spec.checkout
+async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> MadeFiles:
+    checkout = (await farm.manager.job_control.job(job_id)).spec.checkout
     limit = read_limit(request.query) or PAGE_SIZE
     files = farm.manager.files
     after = request.query.get("after", "")
-    details = await files.result_details(job, _parse_page_token(after), limit)
+    details = await files.result_details(job_id, _parse_page_token(after), limit)
     with_ranges = request.query.get("ranges") == "true"
     shown = [one for one in details if with_ranges or not is_range_file(one.result.file.path)]
     page = MadeFiles(outputs=[_render_output(detail) for detail in shown])
     if checkout is not None and checkout.submitting_node == farm.node_id:
-        await asyncio.to_thread(_add_places, farm, job, checkout.folder_id, page.outputs)
+        await asyncio.to_thread(_add_places, farm, job_id, checkout.folder_id, page.outputs)
     if not after:
-        page.total = (await files.count_results(job)).files
+        page.total = (await files.count_results(job_id)).files
     if len(details) == limit:
         last = details[-1].result
         page.next = f"{last.task.no}/{last.file.path}"
@@ -122,9 +120,8 @@ def frame_number(path: str, frames: str) -> int | None:
     return frame_in_name(number, frames)
 
 
-async def fetch_output(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/tasks/{task_id}/outputs/{path}"""
-    farm, task = request.app[FARM], task_in_path_or_404(request)
+async def fetch_output(request: web.Request, farm: Farm) -> web.StreamResponse:
+    task = task_in_path_or_404(request)
     file = await farm.manager.files.output(task, request.match_info["path"])
     if file is None:
         raise Unknown("The task has no such output file.", remedy="It may be rendering again.")
@@ -209,9 +206,9 @@ class _Pipe:
         return taken
 
 
-async def fetch_output_archive(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/jobs/{job_id}/outputs.zip"""
-    farm, job_id = request.app[FARM], job_in_path(request)
+async def fetch_output_archive(
+    request: web.Request, farm: Farm, job_id: JobId
+) -> web.StreamResponse:
     job = await farm.manager.job_control.job(job_id)
     if not (await farm.manager.files.count_results(job_id)).files:
         raise Unknown(

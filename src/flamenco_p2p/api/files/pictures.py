@@ -18,9 +18,9 @@ from urllib.parse import quote, urlencode
 from aiohttp import hdrs, web
 from msgspec import DecodeError, json
 
-from flamenco_p2p.api.cluster.other_nodes import first_success
 from flamenco_p2p.api.files.outputs import CONTENT_TYPES, ensure_local, frame_number
-from flamenco_p2p.api.operations.query_parameters import parse_number
+from flamenco_p2p.api.other_nodes import first_success
+from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import (
     CONVERTING,
     FARM,
@@ -59,12 +59,11 @@ class _File(NamedTuple):
     late_ms: int = 0  # how long after its task it was written
 
 
-async def fetch_pictures(request: web.Request) -> Pictures | web.StreamResponse:
-    """GET /api/p2p/v1/tasks/{task_id}/pictures?frame=…"""
-    task, job = await request.app[FARM].manager.job_control.task(task_in_path_or_404(request))
+async def fetch_pictures(request: web.Request, farm: Farm) -> Pictures | web.StreamResponse:
+    task, job = await farm.manager.job_control.task(task_in_path_or_404(request))
     if not (files := await _files(request, task, job)):
         return await _ask_others(request, task, _not_found(task, job))
-    view = await _view(request.app[FARM], task, job)
+    view = await _view(farm, task, job)
 
     async def describe(file: _File) -> Picture:
         query = urlencode({"frame": request.query.get("frame", ""), "version": _tag(file, view)})
@@ -79,9 +78,8 @@ async def fetch_pictures(request: web.Request) -> Pictures | web.StreamResponse:
     return Pictures(pictures=[await describe(file) for file in files])
 
 
-async def fetch_picture(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/tasks/{task_id}/pictures/{path}?frame=…&pass=…&exposure=…"""
-    farm, name, exposure = request.app[FARM], request.match_info["path"], _exposure(request)
+async def fetch_picture(request: web.Request, farm: Farm) -> web.StreamResponse:
+    name, exposure = request.match_info["path"], _exposure(request)
     task, job = await farm.manager.job_control.task(task_in_path_or_404(request))
     file = next((one for one in await _files(request, task, job) if one.name == name), None)
     if file is None:

@@ -11,19 +11,12 @@ from aiohttp import web
 from msgspec import UNSET, UnsetType, json
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.local_user import is_from_this_machine, is_local_user, require_local_user
-from flamenco_p2p.api.request_context import (
-    FARM,
-    Farm,
-    entry_node_of,
-    job_in_path,
-    read_record,
-    request_id,
-)
+from flamenco_p2p.api.access import is_from_this_machine, is_local_user
+from flamenco_p2p.api.request_context import FARM, Farm, entry_node_of, job_in_path, request_id
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import NotAllowed, Unknown
 from flamenco_p2p.farm.files import Checkout
-from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
+from flamenco_p2p.farm.ids import JobId, NodeId, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files.folders import open_folder
 from flamenco_p2p.files.output_folder import folder_of_frames
@@ -41,10 +34,8 @@ from flamenco_p2p.wire.files.transferred_files import (
 from flamenco_p2p.wire.json import BadBody
 
 
-async def fetch_job_files(request: web.Request) -> JobFiles:
-    """GET /api/p2p/v1/jobs/{job_id}/files"""
-    farm = request.app[FARM]
-    job = await farm.manager.job_control.job(job_in_path(request))
+async def fetch_job_files(request: web.Request, farm: Farm, job_id: JobId) -> JobFiles:
+    job = await farm.manager.job_control.job(job_id)
     if (checkout := job.spec.checkout) is None:
         return JobFiles(way="shared")
     submitter = await farm.manager.files.delivery_node(checkout)
@@ -87,9 +78,7 @@ async def _output_folder(request: web.Request, checkout: Checkout) -> str | Unse
     return UNSET if folder is None else str(folder)
 
 
-async def fetch_node_files(request: web.Request) -> NodeFiles:
-    """GET /api/p2p/v1/node/files"""
-    farm = request.app[FARM]
+async def fetch_node_files(farm: Farm) -> NodeFiles:
     transfers, now_s = farm.transfers, clock.steady_s()
     share = await transfers.disk_cache.share()
     retained = await transfers.disk_cache.retained_jobs()
@@ -116,25 +105,19 @@ async def fetch_node_files(request: web.Request) -> NodeFiles:
     )
 
 
-async def forget_lost_folder(request: web.Request) -> None:
-    """DELETE /api/p2p/v1/jobs/{job_id}/lost-folder"""
-    require_local_user(request)
-    await request.app[FARM].transfers.delivery.forget_lost_folder(job_in_path(request))
+async def forget_lost_folder(farm: Farm, job_id: JobId) -> None:
+    await farm.transfers.delivery.forget_lost_folder(job_id)
 
 
-async def report_file_locations(request: web.Request) -> None:
-    """POST /api/p2p/v1/holdings"""
-    report = await read_record(request, Holdings, "list of files")
-    if (node := parse_id(report.node)) is None:
+async def report_file_locations(request: web.Request, farm: Farm, body: Holdings) -> None:
+    if (node := parse_id(body.node)) is None:
         raise BadBody("The `node` must be the node's id, a UUID.")
     if node != entry_node_of(request):
         raise NotAllowed(
             "A node can only report its own files.", remedy="Send the report to that node."
         )
-    held = tuple(parse_held(location) for location in report.held)
-    await request.app[FARM].manager.output_tracking.record_locations(
-        NodeId(node), held, request_id(request)
-    )
+    held = tuple(parse_held(location) for location in body.held)
+    await farm.manager.output_tracking.record_locations(NodeId(node), held, request_id(request))
 
 
 # --- Handlers for the folder on this machine that gets a job's frames; only for browsers here.
@@ -144,12 +127,10 @@ _FOLDER_SETTING: Final = "folder"  # of job types that name no files
 
 
 async def fetch_frames_folder(request: web.Request) -> FramesFolder:
-    """GET /api/p2p/v1/jobs/{job_id}/folder"""
     return FramesFolder(folder=await _frames_folder(request))
 
 
 async def open_frames_folder(request: web.Request) -> None:
-    """POST /api/p2p/v1/jobs/{job_id}/folder"""
     if not is_from_this_machine(request):
         raise NotAllowed(
             "A folder can only be opened on the machine that shows it.",

@@ -16,10 +16,10 @@ from aiohttp import web
 
 from flamenco_p2p.api.request_context import (
     FARM,
+    Farm,
     blob_in_path,
     empty_response,
     iter_body,
-    read_record,
     request_id,
     require_json,
 )
@@ -39,12 +39,9 @@ from flamenco_p2p.wire.files.uploads import (
 )
 
 
-async def list_missing_files(request: web.Request) -> NeededFiles:
-    """POST /api/p2p/v1/files/needed"""
-    farm = request.app[FARM]
-    offer = await read_record(request, GivenFiles, "list of files")
-    blobs = to_blobs(offer)
-    farm.transfers.disk_cache.retention.keep_offered(blobs, offer.for_s)
+async def list_missing_files(farm: Farm, body: GivenFiles) -> NeededFiles:
+    blobs = to_blobs(body)
+    farm.transfers.disk_cache.retention.keep_offered(blobs, body.for_s)
     missing = await asyncio.to_thread(lambda: [*filterfalse(farm.blobs.touch_intact, blobs)])
     await _make_room(farm.transfers.disk_cache, missing, farm.node_name)
     return NeededFiles(node=format_id(farm.node_id), files=to_file_records(missing))
@@ -58,9 +55,8 @@ async def _make_room(disk_cache: DiskCache, missing: list[Blob], node_name: str)
         raise DiskShareFull(error.needed_bytes, error.spare_bytes, f"“{node_name}”") from None
 
 
-async def upload_file(request: web.Request) -> None:
-    """POST /api/p2p/v1/files/{sha}/{size}"""
-    farm, blob = request.app[FARM], blob_in_path(request)
+async def upload_file(request: web.Request, farm: Farm) -> None:
+    blob = blob_in_path(request)
     farm.transfers.disk_cache.retention.keep_offered([blob])
     await farm.blobs.put(blob, iter_body(request))
 
@@ -80,10 +76,9 @@ CAN_DEFER: Final = "X-Shaman-Can-Defer-Upload"
 FILE_NAME: Final = "X-Shaman-Original-Filename"
 
 
-async def checkout_requirements(request: web.Request) -> web.StreamResponse:
-    """POST /api/v3/shaman/checkout/requirements"""
+async def checkout_requirements(request: web.Request, farm: Farm) -> web.StreamResponse:
     _keep_upload(request)
-    shaman = request.app[FARM].manager.shaman
+    shaman = farm.manager.shaman
     await shaman.require_available()
     seen: set[Blob] = set()
     reader = FileListReader(wire.ShamanRequirementsRequest, "list of files")
@@ -100,9 +95,8 @@ async def _encode_files(files: deque[wire.ShamanFileSpecWithStatus]) -> AsyncIte
             await asyncio.sleep(0)
 
 
-async def checkout(request: web.Request) -> wire.ShamanCheckoutResult:
-    """POST /api/v3/shaman/checkout/create"""
-    shaman = request.app[FARM].manager.shaman
+async def checkout(request: web.Request, farm: Farm) -> wire.ShamanCheckoutResult:
+    shaman = farm.manager.shaman
     reader = FileListReader(wire.ShamanCheckout, "checkout")
     files = deque([file async for file in _read_files(request, reader)])
     path = await shaman.create_checkout(reader.close()[0].checkoutPath, files, request_id(request))
@@ -122,14 +116,12 @@ async def _read_files(
         yield files
 
 
-async def file_store_check(request: web.Request) -> wire.ShamanSingleFileStatus:
-    """GET /api/v3/shaman/files/{checksum}/{filesize}"""
-    status = await request.app[FARM].manager.shaman.status(blob_in_path(request))
+async def file_store_check(request: web.Request, farm: Farm) -> wire.ShamanSingleFileStatus:
+    status = await farm.manager.shaman.status(blob_in_path(request))
     return wire.ShamanSingleFileStatus(status=status)
 
 
-async def file_store(request: web.Request) -> web.Response:
-    """POST /api/v3/shaman/files/{checksum}/{filesize}"""
+async def file_store(request: web.Request, farm: Farm) -> web.Response:
     blob = blob_in_path(request)
     _keep_upload(request)
     _check_headers(request)
@@ -139,7 +131,7 @@ async def file_store(request: web.Request) -> web.Response:
             remedy="The file may have changed; submit the job again.",
         )
     body = iter_body(request)
-    if await request.app[FARM].manager.shaman.put(blob, body):
+    if await farm.manager.shaman.put(blob, body):
         return empty_response(200)
     return web.Response(status=208, content_type="text/plain", charset="UTF-8")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
@@ -9,31 +10,33 @@ import msgspec
 from aiohttp import web
 from msgspec import UNSET, Raw
 
-from flamenco_p2p.api.operations.query_parameters import parse_number, read_job_query
+from flamenco_p2p import clock
+from flamenco_p2p.api.queries import parse_number, read_job_query
 from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
     context_of,
-    job_in_path,
     json_response,
     read_json,
-    read_record,
     request_id,
     suppress_if_resent,
 )
 from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.compiler.job_compiler import UnknownJobType
+from flamenco_p2p.compiler.messages import CompileRequest, JobType
 from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, format_task_id, parse_id
+from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, format_id, format_task_id, parse_id
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.manager.jobs.control import NoSuchTag
+from flamenco_p2p.manager.jobs.rerendering import decode_tasks
 from flamenco_p2p.manager.jobs.submission import Submission
 from flamenco_p2p.rules.frames.overrides import check_overrides
 from flamenco_p2p.rules.jobs.status import initial_state
 from flamenco_p2p.wire.farm_info import AvailableJobTypes
 from flamenco_p2p.wire.files.artifacts import JobLastRenderedImageInfo, render_last_rendered
 from flamenco_p2p.wire.files.transferred_files import parse_checkout
+from flamenco_p2p.wire.jobs import job_types
 from flamenco_p2p.wire.jobs import jobs as wire
 from flamenco_p2p.wire.jobs.jobs import (
     JobOutlook,
@@ -46,20 +49,16 @@ from flamenco_p2p.wire.json import encode
 PAGE_SIZE = 100
 
 
-async def get_job_types(request: web.Request) -> AvailableJobTypes:
-    """GET /api/v3/jobs/types"""
-    types = await request.app[FARM].compiler.job_types()
+async def get_job_types(farm: Farm) -> AvailableJobTypes:
+    types = await farm.compiler.job_types()
     return AvailableJobTypes(job_types=[Raw(job_type.raw) for job_type in types])
 
 
-async def get_job_type(request: web.Request) -> Raw:
-    """GET /api/v3/jobs/type/{typeName}"""
-    return Raw((await request.app[FARM].compiler.job_type(request.match_info["typeName"])).raw)
+async def get_job_type(request: web.Request, farm: Farm) -> Raw:
+    return Raw((await farm.compiler.job_type(request.match_info["typeName"])).raw)
 
 
-async def submit_job(request: web.Request) -> wire.Job:
-    """POST /api/v3/jobs"""
-    farm = request.app[FARM]
+async def submit_job(request: web.Request, farm: Farm) -> wire.Job:
     submission = await _read_submission(request)
     try:
         job = await farm.manager.job_submission.submit(submission)
@@ -68,9 +67,7 @@ async def submit_job(request: web.Request) -> wire.Job:
     return _render_job(farm, job)
 
 
-async def submit_job_check(request: web.Request) -> None:
-    """POST /api/v3/jobs/check"""
-    farm = request.app[FARM]
+async def submit_job_check(request: web.Request, farm: Farm) -> None:
     try:
         await farm.manager.job_submission.check(await _read_submission(request))
     except UnknownJobType as error:
@@ -156,9 +153,7 @@ def _submitted_tag(farm: Farm, text: str) -> TagId | None:
     return TagId(raw)
 
 
-async def fetch_jobs(request: web.Request) -> web.StreamResponse:
-    """GET /api/v3/jobs"""
-    farm = request.app[FARM]
+async def fetch_jobs(request: web.Request, farm: Farm) -> web.StreamResponse:
     query = read_job_query(request.query)
     if query is None:
         return await stream_json_list(request, "jobs", _all_jobs(farm))
@@ -189,27 +184,23 @@ def _render_jobs(farm: Farm, jobs: Iterable[Job]) -> Iterator[wire.Job]:
     return (wire.render_job(*shown) for shown in farm.manager.live_state.with_summaries(jobs))
 
 
-async def fetch_job(request: web.Request) -> wire.Job:
-    """GET /api/v3/jobs/{job_id}"""
-    farm = request.app[FARM]
-    return _render_job(farm, await farm.manager.job_control.job(job_in_path(request)))
+async def fetch_job(farm: Farm, job_id: JobId) -> wire.Job:
+    return _render_job(farm, await farm.manager.job_control.job(job_id))
 
 
-async def delete_job_mass(request: web.Request) -> None:
-    """DELETE /api/v3/jobs/mass-delete"""
-    selection = await read_record(request, wire.JobMassDeletionSelection, "selection")
-    await request.app[FARM].manager.job_control.delete_many(
-        selection.last_updated_ms,
+async def delete_job_mass(
+    request: web.Request, farm: Farm, body: wire.JobMassDeletionSelection
+) -> None:
+    await farm.manager.job_control.delete_many(
+        body.last_updated_ms,
         request_id(request),
-        include_active=selection.include_active,
+        include_active=body.include_active,
         is_retry=context_of(request).resent,
     )
 
 
-async def preview_deletion(request: web.Request) -> wire.JobDeletionInfo:
-    """GET /api/v3/jobs/{job_id}/what-would-delete-do"""
-    farm = request.app[FARM]
-    job = await farm.manager.job_control.job(job_in_path(request))
+async def preview_deletion(farm: Farm, job_id: JobId) -> wire.JobDeletionInfo:
+    job = await farm.manager.job_control.job(job_id)
     deletes_checkout = farm.manager.settings.now.shaman_enabled and bool(
         job.spec.shaman_checkout_id
     )
@@ -217,94 +208,76 @@ async def preview_deletion(request: web.Request) -> wire.JobDeletionInfo:
     return wire.JobDeletionInfo(shaman_checkout=deletes_checkout, undelivered=undelivered)
 
 
-async def delete_job(request: web.Request) -> None:
-    """DELETE /api/v3/jobs/{job_id}"""
+async def delete_job(request: web.Request, farm: Farm, job_id: JobId) -> None:
     with suppress_if_resent(request, Unknown):
-        await request.app[FARM].manager.job_control.delete(
-            job_in_path(request), request_id(request),
+        await farm.manager.job_control.delete(
+            job_id, request_id(request),
             lose_results=request.query.get("lose_results") == "true",
         )  # fmt: skip
 
 
-async def soft_delete_job(request: web.Request) -> None:
-    """POST /api/p2p/v1/jobs/{job_id}/bin"""
-    job_control = request.app[FARM].manager.job_control
-    await job_control.set_deleted(job_in_path(request), request_id(request), deleted=True)
+async def soft_delete_job(request: web.Request, farm: Farm, job_id: JobId) -> None:
+    await farm.manager.job_control.set_deleted(job_id, request_id(request), deleted=True)
 
 
-async def restore_job(request: web.Request) -> None:
-    """DELETE /api/p2p/v1/jobs/{job_id}/bin"""
-    job_control = request.app[FARM].manager.job_control
-    await job_control.set_deleted(job_in_path(request), request_id(request), deleted=False)
+async def restore_job(request: web.Request, farm: Farm, job_id: JobId) -> None:
+    await farm.manager.job_control.set_deleted(job_id, request_id(request), deleted=False)
 
 
-async def set_job_status(request: web.Request) -> None:
-    """POST /api/v3/jobs/{job_id}/setstatus"""
-    change = await read_record(request, wire.JobStatusChange, "status change")
-    await request.app[FARM].manager.job_control.set_job_status(
-        job_in_path(request), change.status, change.reason, request_id(request)
+async def set_job_status(
+    request: web.Request, farm: Farm, job_id: JobId, body: wire.JobStatusChange
+) -> None:
+    await farm.manager.job_control.set_job_status(
+        job_id, body.status, body.reason, request_id(request)
     )
 
 
-async def set_job_priority(request: web.Request) -> None:
-    """POST /api/v3/jobs/{job_id}/setpriority"""
-    change = await read_record(request, wire.JobPriorityChange, "priority change")
-    await request.app[FARM].manager.job_control.set_priority(
-        job_in_path(request), change.priority, request_id(request)
-    )
+async def set_job_priority(
+    request: web.Request, farm: Farm, job_id: JobId, body: wire.JobPriorityChange
+) -> None:
+    await farm.manager.job_control.set_priority(job_id, body.priority, request_id(request))
 
 
-async def set_job_tag(request: web.Request) -> None:
-    """POST /api/v3/jobs/{job_id}/settag"""
+async def set_job_tag(request: web.Request, farm: Farm, job_id: JobId) -> None:
     change = wire.parse_job_tag_change(await read_json(request))
     raw = parse_id(change.id)
     if change.id and raw is None:
         raise NoSuchTag
-    await request.app[FARM].manager.job_control.set_tag(
-        job_in_path(request), None if raw is None else TagId(raw), change.name, request_id(request)
+    await farm.manager.job_control.set_tag(
+        job_id, None if raw is None else TagId(raw), change.name, request_id(request)
     )
 
 
-async def allow_cpu(request: web.Request) -> None:
-    """POST /api/p2p/v1/jobs/{job_id}/allow-cpu"""
-    await request.app[FARM].manager.job_control.allow_cpu(job_in_path(request), request_id(request))
+async def allow_cpu(request: web.Request, farm: Farm, job_id: JobId) -> None:
+    await farm.manager.job_control.allow_cpu(job_id, request_id(request))
 
 
-async def repair_job(request: web.Request) -> None:
-    """POST /api/p2p/v1/jobs/{job_id}/repair"""
-    kind = (await read_record(request, wire.JobRepair, "repair")).kind
-    await request.app[FARM].manager.repairs.carry_out(
-        job_in_path(request), kind, request_id(request)
-    )
+async def repair_job(request: web.Request, farm: Farm, job_id: JobId, body: wire.JobRepair) -> None:
+    await farm.manager.repairs.carry_out(job_id, body.kind, request_id(request))
 
 
-async def dismiss_failure(request: web.Request) -> None:
-    """POST /api/p2p/v1/jobs/{job_id}/dismiss"""
-    await request.app[FARM].manager.repairs.dismiss(job_in_path(request), request_id(request))
+async def dismiss_failure(request: web.Request, farm: Farm, job_id: JobId) -> None:
+    await farm.manager.repairs.dismiss(job_id, request_id(request))
 
 
-async def set_overrides(request: web.Request) -> None:
-    """PUT /api/p2p/v1/jobs/{job_id}/overrides"""
-    change = await read_record(request, wire.JobOverrides, "overrides")
-    overrides = check_overrides(change.overrides)
-    await request.app[FARM].manager.job_control.set_overrides(
-        job_in_path(request), overrides, request_id(request)
-    )
+async def set_overrides(
+    request: web.Request, farm: Farm, job_id: JobId, body: wire.JobOverrides
+) -> None:
+    overrides = check_overrides(body.overrides)
+    await farm.manager.job_control.set_overrides(job_id, overrides, request_id(request))
 
 
-async def fetch_job_blocklist(request: web.Request) -> web.Response:
-    """GET /api/v3/jobs/{job_id}/blocklist"""
-    reads = request.app[FARM].reads
-    blocks = await reads.blocked_workers(job_in_path(request))
+async def fetch_job_blocklist(farm: Farm, job_id: JobId) -> web.Response:
+    reads = farm.reads
+    blocks = await reads.blocked_workers(job_id)
     names = {worker.id: worker.name for worker in await reads.workers()} if blocks else {}
     return json_response(wire.render_blocklist(blocks, names))
 
 
-async def remove_job_blocklist(request: web.Request) -> None:
-    """DELETE /api/v3/jobs/{job_id}/blocklist"""
+async def remove_job_blocklist(request: web.Request, farm: Farm, job_id: JobId) -> None:
     entries = wire.parse_blocklist(await read_json(request))
-    await request.app[FARM].manager.job_control.clear_blocks(
-        job_in_path(request),
+    await farm.manager.job_control.clear_blocks(
+        job_id,
         {
             (WorkerId(worker), entry.task_type)
             for entry in entries
@@ -314,14 +287,11 @@ async def remove_job_blocklist(request: web.Request) -> None:
     )
 
 
-async def fetch_job_last_rendered(request: web.Request) -> JobLastRenderedImageInfo | None:
-    """GET /api/v3/jobs/{job_id}/last-rendered"""
-    return await _last_rendered(request.app[FARM], job_in_path(request))
+async def fetch_job_last_rendered(farm: Farm, job_id: JobId) -> JobLastRenderedImageInfo | None:
+    return await _last_rendered(farm, job_id)
 
 
-async def fetch_global_last_rendered(request: web.Request) -> JobLastRenderedImageInfo | None:
-    """GET /api/v3/jobs/last-rendered"""
-    farm = request.app[FARM]
+async def fetch_global_last_rendered(farm: Farm) -> JobLastRenderedImageInfo | None:
     job = farm.previews.last_job
     if job is None or await farm.reads.job(job) is None:  # it may have been deleted since
         return None
@@ -333,11 +303,11 @@ async def _last_rendered(farm: Farm, job: JobId) -> JobLastRenderedImageInfo | N
     return render_last_rendered(job) if await farm.previews.has(job) else None
 
 
-async def rerender_frames(request: web.Request) -> wire.FramesAskedFor:
-    """POST /api/p2p/v1/jobs/{job_id}/frames"""
-    body = await read_record(request, wire.FramesWanted, "request for frames")
-    requeued, added = await request.app[FARM].manager.rerendering.render_frames(
-        job_in_path(request), body.frames, request_id(request)
+async def rerender_frames(
+    request: web.Request, farm: Farm, job_id: JobId, body: wire.FramesWanted
+) -> wire.FramesAskedFor:
+    requeued, added = await farm.manager.rerendering.render_frames(
+        job_id, body.frames, request_id(request)
     )
     return wire.FramesAskedFor(
         requeued=[*map(format_task_id, requeued)], added=[*map(format_task_id, added)]
@@ -349,26 +319,65 @@ async def rerender_frames(request: web.Request) -> wire.FramesAskedFor:
 MAX_PRIORITY: Final = 100
 
 
-async def set_conditions(request: web.Request) -> None:
-    """POST /api/p2p/v1/jobs/{job_id}/conditions"""
+async def set_conditions(request: web.Request, farm: Farm, job_id: JobId) -> None:
     change = parse_conditions_change(await read_json(request))
-    changes = request.app[FARM].manager.condition_changes
-    await changes.change(job_in_path(request), change, request_id(request))
+    await farm.manager.condition_changes.change(job_id, change, request_id(request))
 
 
-async def continue_anyway(request: web.Request) -> None:
-    """POST /api/p2p/v1/jobs/{job_id}/continue"""
-    changes = request.app[FARM].manager.condition_changes
-    await changes.continue_anyway(job_in_path(request), request_id(request))
+async def continue_anyway(request: web.Request, farm: Farm, job_id: JobId) -> None:
+    await farm.manager.condition_changes.continue_anyway(job_id, request_id(request))
 
 
-async def fetch_priority_outlook(request: web.Request) -> JobOutlook:
-    """GET /api/p2p/v1/jobs/{job_id}/outlook?priority=…"""
-    manager = request.app[FARM].manager
-    job = await manager.job_control.job(job_in_path(request))
+async def fetch_priority_outlook(request: web.Request, farm: Farm, job_id: JobId) -> JobOutlook:
+    manager = farm.manager
+    job = await manager.job_control.job(job_id)
     priority = job.priority
     if "priority" in request.query:
         if (wanted := parse_number(request.query["priority"])) is None or wanted > MAX_PRIORITY:
             raise Refused(f"The `priority` must be a number from 0 to {MAX_PRIORITY}.")
         priority = wanted
     return render_outlook(await manager.forecast.with_priority(job, priority))
+
+
+# --- Handlers for authors of job types: show the errors of scripts, and preview a job's tasks.
+
+MAX_SHOWN_TASKS: Final = 100
+
+
+async def fetch_job_type_states(farm: Farm) -> job_types.JobTypeStates:
+    types = await farm.compiler.all_job_types()
+    return job_types.JobTypeStates(
+        job_types=[
+            job_types.JobTypeState(
+                name=name, label=job_type.label, description=job_type.description
+            )
+            if isinstance(job_type, JobType)
+            else job_types.JobTypeState(name=name, problem=job_type.problem)
+            for name, job_type in types.items()
+        ]
+    )
+
+
+async def try_job_type(request: web.Request, farm: Farm) -> job_types.Trial:
+    settings = job_types.parse_trial(await read_json(request))
+    now_ms = clock.now_ms()
+    compile_request = CompileRequest(
+        job_id=format_id(clock.fresh_job_id()), name="a trial", type=request.match_info["typeName"],
+        priority=50, type_etag="", settings=settings, metadata={},
+        created=clock.utc_datetime(now_ms),
+        time_zone="", shaman_checkout_id="", worker_tag="",
+    )  # fmt: skip
+    async with farm.compiler.compile(compile_request) as job:
+        first = [part async for part in job.slices][:1]
+        tasks = (await asyncio.to_thread(decode_tasks, first))[:MAX_SHOWN_TASKS]
+        return job_types.Trial(
+            total=job.task_count,
+            warnings=job.warnings,
+            tasks=[
+                job_types.TriedTask(
+                    no=task.no, name=task.name, type=task.type, commands=Raw(task.commands),
+                    after=list(task.depends_on)[:MAX_SHOWN_TASKS],
+                )
+                for task in tasks
+            ],
+        )  # fmt: skip

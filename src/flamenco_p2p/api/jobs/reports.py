@@ -10,17 +10,11 @@ from aiohttp import web
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.files.artifacts import send_attempt_log
-from flamenco_p2p.api.operations.query_parameters import parse_number
-from flamenco_p2p.api.request_context import (
-    FARM,
-    empty_response,
-    job_in_path,
-    read_id,
-    task_in_path,
-)
+from flamenco_p2p.api.queries import parse_number
+from flamenco_p2p.api.request_context import Farm, empty_response, read_id
 from flamenco_p2p.api.streaming import cached_json_response
 from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.farm.ids import AttemptId, format_id
+from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, format_id
 from flamenco_p2p.features.software.service import with_causes
 from flamenco_p2p.files.artifacts.task_logs import search_logs
 from flamenco_p2p.manager.manager import Manager
@@ -44,25 +38,22 @@ MAX_TIMELINE_TTL_S: Final = 120.0
 FORECAST_TTL_S: Final = 5.0
 
 
-async def fetch_job_counts(request: web.Request) -> wire.JobCounts:
-    """GET /api/p2p/v1/jobs/counts"""
-    return wire.render_counts(await request.app[FARM].manager.job_reports.lists.job_counts())
+async def fetch_job_counts(farm: Farm) -> wire.JobCounts:
+    return wire.render_counts(await farm.manager.job_reports.lists.job_counts())
 
 
-async def fetch_job_details(request: web.Request) -> wire.JobDetails:
-    """GET /api/p2p/v1/jobs/{job_id}"""
-    return await request.app[FARM].manager.job_reports.details(job_in_path(request))
+async def fetch_job_details(farm: Farm, job_id: JobId) -> wire.JobDetails:
+    return await farm.manager.job_reports.details(job_id)
 
 
-async def fetch_timeline(request: web.Request) -> web.Response:
-    """GET /api/p2p/v1/timeline?hours=…"""
+async def fetch_timeline(request: web.Request, farm: Farm) -> web.Response:
     hours = parse_number(request.query.get("hours", "12"))
     if not hours or hours > MAX_HOURS:
         raise Refused(f"The `hours` must be a number from 1 to {MAX_HOURS}.")
     span_s = hours * 3600
     # Cached for about one pixel of the timeline.
     ttl_s = min(MAX_TIMELINE_TTL_S, span_s / TIMELINE_SLOTS)
-    render = partial(_timeline, request.app[FARM].manager, span_s * 1000)
+    render = partial(_timeline, farm.manager, span_s * 1000)
     return await cached_json_response(request, ("timeline", span_s), render, ttl_s)
 
 
@@ -79,85 +70,68 @@ async def _timeline(manager: Manager, span_ms: int) -> bytes:
     )
 
 
-async def fetch_forecast(request: web.Request) -> web.Response:
-    """GET /api/p2p/v1/outlook"""
-    forecast = request.app[FARM].manager.forecast
+async def fetch_forecast(request: web.Request, farm: Farm) -> web.Response:
 
     async def render() -> bytes:
-        estimate = await forecast.forecast()
+        estimate = await farm.manager.forecast.forecast()
         return b"" if estimate is None else encode(wire.render_forecast(estimate))
 
     return await cached_json_response(request, "outlook", render, FORECAST_TTL_S)
 
 
-async def fetch_running(request: web.Request) -> RunningTasks:
-    """GET /api/p2p/v1/running"""
-    task_timeouts = request.app[FARM].manager.task_timeouts
-    return RunningTasks(tasks=await task_timeouts.running_tasks(clock.now_ms()))
+async def fetch_running(farm: Farm) -> RunningTasks:
+    return RunningTasks(tasks=await farm.manager.task_timeouts.running_tasks(clock.now_ms()))
 
 
-async def explain_waiting_job(request: web.Request) -> wire.WhyWaiting:
-    """GET /api/p2p/v1/jobs/{job_id}/why"""
-    job, reasons = await request.app[FARM].manager.job_reports.why_job(job_in_path(request))
-    reasons = await with_causes(reasons, request.app[FARM].software.coordinator.software_of)
+async def explain_waiting_job(farm: Farm, job_id: JobId) -> wire.WhyWaiting:
+    job, reasons = await farm.manager.job_reports.why_job(job_id)
+    reasons = await with_causes(reasons, farm.software.coordinator.software_of)
     return wire.render_waiting_reasons(job, reasons)
 
 
-async def explain_waiting_task(request: web.Request) -> wire.WhyWaiting:
-    """GET /api/p2p/v1/tasks/{task_id}/why"""
-    task, job, reasons = await request.app[FARM].manager.job_reports.why_task(task_in_path(request))
-    reasons = await with_causes(reasons, request.app[FARM].software.coordinator.software_of)
+async def explain_waiting_task(farm: Farm, task_id: TaskKey) -> wire.WhyWaiting:
+    task, job, reasons = await farm.manager.job_reports.why_task(task_id)
+    reasons = await with_causes(reasons, farm.software.coordinator.software_of)
     return wire.render_waiting_reasons(job, reasons, task)
 
 
-async def fetch_job_errors(request: web.Request) -> JobErrors:
-    """GET /api/p2p/v1/jobs/{job_id}/errors"""
-    manager = request.app[FARM].manager
-    job, errors = await manager.repairs.errors(job_in_path(request))
+async def fetch_job_errors(farm: Farm, job_id: JobId) -> JobErrors:
+    manager = farm.manager
+    job, errors = await manager.repairs.errors(job_id)
     return render_errors(job, errors, manager.live_state.named_worker)
 
 
-async def fetch_job_groups(request: web.Request) -> wire.JobGroups:
-    """GET /api/p2p/v1/jobs/{job_id}/groups"""
-    job = job_in_path(request)
-    groups = await request.app[FARM].manager.job_reports.task_groups(job)
-    return wire.JobGroups(job_id=format_id(job), groups=groups)
+async def fetch_job_groups(farm: Farm, job_id: JobId) -> wire.JobGroups:
+    groups = await farm.manager.job_reports.task_groups(job_id)
+    return wire.JobGroups(job_id=format_id(job_id), groups=groups)
 
 
-async def fetch_machine_time(request: web.Request) -> wire.JobMachineTime:
-    """GET /api/p2p/v1/jobs/{job_id}/machine-time"""
-    reports = request.app[FARM].manager.job_reports
-    return wire.render_machine_time(*await reports.machine_time(job_in_path(request)))
+async def fetch_machine_time(farm: Farm, job_id: JobId) -> wire.JobMachineTime:
+    return wire.render_machine_time(*await farm.manager.job_reports.machine_time(job_id))
 
 
-async def fetch_task_attempts(request: web.Request) -> TaskAttempts:
-    """GET /api/p2p/v1/tasks/{task_id}/attempts"""
-    farm = request.app[FARM]
-    task = task_in_path(request)
-    attempts = await farm.manager.job_reports.attempts(task)
-    workers = farm.manager.live_state.named_worker
-    return render_attempts(task, attempts, workers, clock.now_ms())
+async def fetch_task_attempts(farm: Farm, task_id: TaskKey) -> TaskAttempts:
+    attempts = await farm.manager.job_reports.attempts(task_id)
+    return render_attempts(task_id, attempts, farm.manager.live_state.named_worker, clock.now_ms())
 
 
-async def fetch_attempt_log(request: web.Request) -> web.StreamResponse:
-    """GET /api/p2p/v1/tasks/{task_id}/attempts/{attempt_id}/log"""
-    task = task_in_path(request)
+async def fetch_attempt_log(
+    request: web.Request, farm: Farm, task_id: TaskKey
+) -> web.StreamResponse:
     attempt_id = AttemptId(
         read_id(request.match_info["attempt_id"], "attempt", "the task's attempts")
     )
-    attempts = await request.app[FARM].manager.job_reports.attempts(task)
+    attempts = await farm.manager.job_reports.attempts(task_id)
     if attempt_id not in {attempt.id for attempt in attempts}:
         raise Unknown("There is no such attempt.", remedy="See the task's attempts.")
-    return await send_attempt_log(request, task, attempt_id) or empty_response()
+    return await send_attempt_log(request, task_id, attempt_id) or empty_response()
 
 
-async def search_job_logs(request: web.Request) -> SaidInLogs:
-    """GET /api/p2p/v1/jobs/{job_id}/logs?text=…"""
-    farm, job = request.app[FARM], job_in_path(request)
+async def search_job_logs(request: web.Request, farm: Farm, job_id: JobId) -> SaidInLogs:
     text, after = request.query.get("text", ""), parse_number(request.query.get("after", "0"))
     if not text or "\n" in text:
         raise Refused("The `text` to find must be a part of one line.")
     if after is None:
         raise Refused("`after` must be the `next` of the previous response.")
-    await farm.manager.job_control.job(job)
-    return await asyncio.to_thread(search_logs, farm.files, job, text, after)
+    await farm.manager.job_control.job(job_id)
+    return await asyncio.to_thread(search_logs, farm.files, job_id, text, after)

@@ -7,16 +7,12 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 from aiohttp import web
 from msgspec import structs
 
-from flamenco_p2p.api.operations.query_parameters import read_task_query
+from flamenco_p2p.api.queries import read_task_query
 from flamenco_p2p.api.request_context import (
-    FARM,
     Farm,
     empty_response,
-    job_in_path,
-    read_record,
     request_id,
     suppress_if_resent,
-    task_in_path,
     task_in_path_or_404,
 )
 from flamenco_p2p.api.streaming import stream_json_list
@@ -33,13 +29,13 @@ from flamenco_p2p.wire.json import encode, rfc3339
 PAGE_SIZE = 1000
 
 
-async def fetch_job_tasks(request: web.Request) -> web.StreamResponse:
-    """GET /api/v3/jobs/{job_id}/tasks"""
-    farm, job = request.app[FARM], job_in_path(request)
+async def fetch_job_tasks(request: web.Request, farm: Farm, job_id: JobId) -> web.StreamResponse:
     query = read_task_query(request.query)
     lists = farm.manager.job_reports.lists
-    total = None if query is None else await lists.count_tasks(job, query)
-    return await stream_json_list(request, "tasks", _tasks(farm, job, query or TaskQuery()), total)
+    total = None if query is None else await lists.count_tasks(job_id, query)
+    return await stream_json_list(
+        request, "tasks", _tasks(farm, job_id, query or TaskQuery()), total
+    )
 
 
 async def _tasks(farm: Farm, job: JobId, query: TaskQuery) -> AsyncIterator[bytes]:
@@ -80,10 +76,8 @@ def _render_page(
         )  # fmt: skip
 
 
-async def fetch_task(request: web.Request) -> wire.Task:
-    """GET /api/v3/tasks/{task_id}"""
-    farm = request.app[FARM]
-    task, _, failed = await find_task(farm.reads, task_in_path(request))
+async def fetch_task(farm: Farm, task_id: TaskKey) -> wire.Task:
+    task, _, failed = await find_task(farm.reads, task_id)
     live_state = farm.manager.live_state
     if (lease := live_state.lease_of(task.worker, task.key)) is not None:
         task = structs.replace(task, activity=lease.activity, touched_ms=lease.last_report_ms)
@@ -92,48 +86,39 @@ async def fetch_task(request: web.Request) -> wire.Task:
     return wire.render_task(task, worker, failed_by, None if lease is None else lease.steps_done)
 
 
-async def set_task_status(request: web.Request) -> None:
-    """POST /api/v3/tasks/{task_id}/setstatus"""
-    change = await read_record(request, wire.TaskStatusChange, "status change")
-    await request.app[FARM].manager.job_control.set_task_status(
-        task_in_path_or_404(request), change.status, change.reason, request_id(request)
+async def set_task_status(request: web.Request, farm: Farm, body: wire.TaskStatusChange) -> None:
+    await farm.manager.job_control.set_task_status(
+        task_in_path_or_404(request), body.status, body.reason, request_id(request)
     )
 
 
-async def set_status_of_tasks(request: web.Request) -> None:
-    """POST /api/p2p/v1/jobs/{job_id}/tasks/setstatus"""
-    change = await read_record(request, wire.TasksStatusChange, "status change")
-    await request.app[FARM].manager.job_control.set_status_of_tasks(
-        job_in_path(request), change.tasks, TaskStatus(change.status), change.reason,
+async def set_status_of_tasks(
+    request: web.Request, farm: Farm, job_id: JobId, body: wire.TasksStatusChange
+) -> None:
+    await farm.manager.job_control.set_status_of_tasks(
+        job_id, body.tasks, TaskStatus(body.status), body.reason,
         request_id(request),
     )  # fmt: skip
 
 
-async def try_task_elsewhere(request: web.Request) -> None:
-    """POST /api/p2p/v1/tasks/{task_id}/elsewhere"""
+async def try_task_elsewhere(request: web.Request, farm: Farm) -> None:
     with suppress_if_resent(request, Conflict):
-        await request.app[FARM].manager.failures.move_to_other_worker(
+        await farm.manager.failures.move_to_other_worker(
             task_in_path_or_404(request), "Taken from its worker on request", request_id(request)
         )
 
 
-async def fetch_task_log_tail(request: web.Request) -> web.Response:
-    """GET /api/v3/tasks/{task_id}/logtail"""
-    farm = request.app[FARM]
-    key = task_in_path(request)
-    await farm.manager.job_control.task(key)
-    await farm.artifact_replication.fetch_log(key)
-    tail = await farm.logs.tail(key)
+async def fetch_task_log_tail(farm: Farm, task_id: TaskKey) -> web.Response:
+    await farm.manager.job_control.task(task_id)
+    await farm.artifact_replication.fetch_log(task_id)
+    tail = await farm.logs.tail(task_id)
     if not tail:
         return empty_response()
     return web.Response(body=tail, headers={"Content-Type": "text/plain; charset=UTF-8"})
 
 
-async def fetch_task_log_info(request: web.Request) -> TaskLogInfo | None:
-    """GET /api/v3/tasks/{task_id}/log"""
-    farm = request.app[FARM]
-    key = task_in_path(request)
-    await farm.manager.job_control.task(key)
-    await farm.artifact_replication.fetch_log(key)
-    size = await farm.logs.size(key)
-    return render_task_log_info(key, size) if size else None
+async def fetch_task_log_info(farm: Farm, task_id: TaskKey) -> TaskLogInfo | None:
+    await farm.manager.job_control.task(task_id)
+    await farm.artifact_replication.fetch_log(task_id)
+    size = await farm.logs.size(task_id)
+    return render_task_log_info(task_id, size) if size else None

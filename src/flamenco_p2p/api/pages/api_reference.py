@@ -15,10 +15,9 @@ from typing import Any
 import msgspec
 from aiohttp import web
 
-from flamenco_p2p.api.operations.openapi import openapi_document
-from flamenco_p2p.api.operations.table import REFERENCE_PATH
+from flamenco_p2p.api.openapi import openapi_document
 from flamenco_p2p.api.pages.farm_page import text_page
-from flamenco_p2p.api.request_context import FARM
+from flamenco_p2p.api.request_context import FARM, REFERENCE_PATH
 from flamenco_p2p.farm.errors import Unknown
 
 

@@ -19,9 +19,8 @@ from typing import TYPE_CHECKING, Any, Final
 from aiohttp import hdrs, web
 from msgspec import Struct
 
-from flamenco_p2p.api.operations.table import REFERENCE_PATH
 from flamenco_p2p.api.pages.farm_page import text_page
-from flamenco_p2p.api.request_context import json_response
+from flamenco_p2p.api.request_context import REFERENCE_PATH, json_response
 from flamenco_p2p.bundled_files import bundled_file
 from flamenco_p2p.farm.errors import Unknown
 

@@ -19,8 +19,8 @@ from urllib.parse import urlsplit
 from aiohttp import hdrs, web
 from msgspec import Struct
 
-from flamenco_p2p.api.local_user import is_from_this_machine
-from flamenco_p2p.api.pages.extension_repository import drag_and_drop_link
+from flamenco_p2p.api.access import is_from_this_machine
+from flamenco_p2p.api.pages.addon_and_redirects import drag_and_drop_link
 from flamenco_p2p.api.request_context import FARM, Farm, is_stranger
 from flamenco_p2p.distribution.addon_archive import is_installed
 from flamenco_p2p.farm.errors import Unknown

@@ -15,10 +15,9 @@ from typing import Final, NamedTuple
 import msgspec
 from aiohttp import hdrs, web
 
-from flamenco_p2p.api.cluster.machines import fetch_machines
-from flamenco_p2p.api.operations.table import DOWNLOADS_PATH
+from flamenco_p2p.api.machines import fetch_machines
 from flamenco_p2p.api.pages.farm_page import text_page
-from flamenco_p2p.api.request_context import FARM, is_stranger
+from flamenco_p2p.api.request_context import DOWNLOADS_PATH, FARM, is_stranger
 from flamenco_p2p.api.streaming import FileResponse
 from flamenco_p2p.distribution.installation import setup_files
 from flamenco_p2p.distribution.own_wheel import build_wheel, wheel_name

@@ -6,9 +6,9 @@ from aiohttp import web
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.operations.query_parameters import WorkerQuery, read_worker_query
+from flamenco_p2p.api.queries import WorkerQuery, read_worker_query
 from flamenco_p2p.api.request_context import (
-    FARM,
+    Farm,
     read_id,
     read_json,
     request_id,
@@ -31,9 +31,9 @@ from flamenco_p2p.wire.workers.workers import (
 )
 
 
-async def fetch_workers(request: web.Request) -> wire.WorkerList:
-    """GET /api/v3/worker-mgt/workers; without parameters, the response is exactly Flamenco's."""
-    live_state = request.app[FARM].manager.live_state
+async def fetch_workers(request: web.Request, farm: Farm) -> wire.WorkerList:
+    """Without parameters, the response is exactly Flamenco's."""
+    live_state = farm.manager.live_state
     workers = sorted(live_state.workers.values(), key=lambda worker: worker.id)
     if (query := read_worker_query(request.query)) is None:
         return wire.render_workers(workers, live_state.seen_ms)
@@ -44,7 +44,7 @@ async def fetch_workers(request: web.Request) -> wire.WorkerList:
     )
     if not (submitter := request.query.get("submitter")):
         return listed
-    availability = request.app[FARM].manager.worker_availability
+    availability = farm.manager.worker_availability
     own = [format_id(one.id) for one in page if availability.would_be_own(one.id, submitter)]
     return structs.replace(listed, own=own)
 
@@ -58,9 +58,7 @@ def _matches(worker: Worker, query: WorkerQuery) -> bool:
     )
 
 
-async def fetch_worker(request: web.Request) -> wire.Worker:
-    """GET /api/v3/worker-mgt/workers/{worker_id}"""
-    farm = request.app[FARM]
+async def fetch_worker(request: web.Request, farm: Farm) -> wire.Worker:
     live_state = farm.manager.live_state
     worker = farm.manager.worker_administration.worker(_worker_in_path(request))
     task, _ = await farm.reads.last_task(worker.id) or (None, None)
@@ -76,53 +74,44 @@ async def fetch_worker(request: web.Request) -> wire.Worker:
     )
 
 
-async def delete_worker(request: web.Request) -> None:
-    """DELETE /api/v3/worker-mgt/workers/{worker_id}"""
+async def delete_worker(request: web.Request, farm: Farm) -> None:
     with suppress_if_resent(request, Unknown):
-        await request.app[FARM].manager.machines.remove_worker(
-            _worker_in_path(request), request_id(request)
-        )
+        await farm.manager.machines.remove_worker(_worker_in_path(request), request_id(request))
 
 
-async def request_worker_status_change(request: web.Request) -> None:
-    """POST /api/v3/worker-mgt/workers/{worker_id}/setstatus"""
+async def request_worker_status_change(request: web.Request, farm: Farm) -> None:
     change = wire.parse_status_change_request(await read_json(request))
-    await request.app[FARM].manager.worker_administration.request_status(
+    await farm.manager.worker_administration.request_status(
         _worker_in_path(request),
         StatusRequest(status=change.status, is_lazy=change.is_lazy),
         request_id(request),
     )
 
 
-async def set_worker_tags(request: web.Request) -> None:
-    """POST /api/v3/worker-mgt/workers/{worker_id}/settags"""
+async def set_worker_tags(request: web.Request, farm: Farm) -> None:
     tags = parse_tag_change(await read_json(request))
-    await request.app[FARM].manager.worker_administration.set_tags(
+    await farm.manager.worker_administration.set_tags(
         _worker_in_path(request), tags, request_id(request)
     )
 
 
-async def fetch_sleep_schedule(request: web.Request) -> WorkerSleepSchedule | None:
-    """GET /api/v3/worker-mgt/workers/{worker_id}/sleep-schedule"""
-    worker = request.app[FARM].manager.live_state.workers.get(_worker_in_path(request))
+async def fetch_sleep_schedule(request: web.Request, farm: Farm) -> WorkerSleepSchedule | None:
+    worker = farm.manager.live_state.workers.get(_worker_in_path(request))
     if worker is None or worker.sleep is None:
         return None
     return render_sleep_schedule(worker.sleep)
 
 
-async def set_sleep_schedule(request: web.Request) -> None:
-    """POST /api/v3/worker-mgt/workers/{worker_id}/sleep-schedule"""
+async def set_sleep_schedule(request: web.Request, farm: Farm) -> None:
     schedule = parse_sleep_schedule(await read_json(request))
-    await request.app[FARM].manager.worker_administration.set_schedule(
+    await farm.manager.worker_administration.set_schedule(
         _worker_in_path(request), schedule, request_id(request)
     )
 
 
-async def preview_sleep_schedule(request: web.Request) -> SleepPreview:
-    """POST /api/p2p/v1/sleep-schedules/preview"""
+async def preview_sleep_schedule(request: web.Request, farm: Farm) -> SleepPreview:
     schedule = parse_sleep_schedule(await read_json(request))
-    scheduler = request.app[FARM].manager.sleep_scheduler
-    description, now = await scheduler.preview(schedule, clock.now_ms())
+    description, now = await farm.manager.sleep_scheduler.preview(schedule, clock.now_ms())
     return SleepPreview(words=description, now=now)
 
 
@@ -133,33 +122,31 @@ def _worker_in_path(request: web.Request) -> WorkerId:
 # --- Handlers for worker tags.
 
 
-async def fetch_tags(request: web.Request) -> WorkerTagList:
-    """GET /api/v3/worker-mgt/tags; ids begin with their time, so the oldest tag comes first."""
-    tags = request.app[FARM].manager.live_state.tags
+async def fetch_tags(farm: Farm) -> WorkerTagList:
+    """Ids begin with their time, so the oldest tag comes first."""
+    tags = farm.manager.live_state.tags
     return WorkerTagList(tags=[render_tag(tags[id_]) for id_ in sorted(tags)])
 
 
-async def create_tag(request: web.Request) -> WorkerTag:
-    """POST /api/v3/worker-mgt/tags; a retried request does not create a second tag."""
+async def create_tag(request: web.Request, farm: Farm) -> WorkerTag:
+    """A retried request does not create a second tag."""
     body = parse_tag(await read_json(request))
     tag = Tag(
         id=body.chosen_id or TagId(request_id(request)),
         name=body.name,
         description=body.description or "",
     )
-    await request.app[FARM].manager.worker_administration.create_tag(tag, request_id(request))
+    await farm.manager.worker_administration.create_tag(tag, request_id(request))
     return render_tag(tag)
 
 
-async def fetch_tag(request: web.Request) -> WorkerTag:
-    """GET /api/v3/worker-mgt/tag/{tag_id}"""
-    return render_tag(request.app[FARM].manager.worker_administration.tag(_tag_in_path(request)))
+async def fetch_tag(request: web.Request, farm: Farm) -> WorkerTag:
+    return render_tag(farm.manager.worker_administration.tag(_tag_in_path(request)))
 
 
-async def update_tag(request: web.Request) -> None:
-    """PUT /api/v3/worker-mgt/tag/{tag_id}"""
+async def update_tag(request: web.Request, farm: Farm) -> None:
     body = parse_tag(await read_json(request))
-    await request.app[FARM].manager.worker_administration.update_tag(
+    await farm.manager.worker_administration.update_tag(
         _tag_in_path(request),
         body.name,
         None if body.description is UNSET else body.description,
@@ -167,11 +154,8 @@ async def update_tag(request: web.Request) -> None:
     )
 
 
-async def delete_tag(request: web.Request) -> None:
-    """DELETE /api/v3/worker-mgt/tag/{tag_id}"""
-    await request.app[FARM].manager.worker_administration.remove_tag(
-        _tag_in_path(request), request_id(request)
-    )
+async def delete_tag(request: web.Request, farm: Farm) -> None:
+    await farm.manager.worker_administration.remove_tag(_tag_in_path(request), request_id(request))
 
 
 def _tag_in_path(request: web.Request) -> TagId:

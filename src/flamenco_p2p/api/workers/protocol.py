@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -12,7 +12,6 @@ from aiohttp import web
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.request_context import (
-    FARM,
     Farm,
     caller_of,
     client_disconnected,
@@ -21,12 +20,10 @@ from flamenco_p2p.api.request_context import (
     json_response,
     read_body,
     read_json,
-    read_record,
     request_id,
     requested_wait_s,
     task_in_path,
     task_in_path_or_404,
-    worker_credentials,
 )
 from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.devices import DeviceNeed
@@ -47,28 +44,13 @@ from flamenco_p2p.wire.files.transferred_files import ResultFile
 from flamenco_p2p.wire.jobs import tasks as wire
 from flamenco_p2p.wire.workers import workers as wire_workers
 
-WorkerHandler = Callable[[web.Request, Farm, WorkerId], Awaitable[object]]
-
 OWN_USER_AGENT = "flamenco-p2p/"  # these workers upload a thumbnail of each frame themselves
 IMAGE_TYPES = frozenset({"image/jpeg", "image/png"})
 SIGN_ON_RETRY_S = 0.5
 MAX_SECRET_BYTES = 72  # as in Flamenco's manager
 
 
-def require_worker(handle: WorkerHandler) -> Callable[[web.Request], Awaitable[object]]:
-    """Return a handler that accepts only workers, by their id and password."""
-
-    async def handler(request: web.Request) -> object:
-        farm = request.app[FARM]
-        name, password = worker_credentials(request)
-        worker = farm.manager.worker_sessions.authenticate(name, password)
-        return await handle(request, farm, worker)
-
-    return handler
-
-
-async def register_worker(request: web.Request) -> wire_workers.RegisteredWorker:
-    """POST /api/v3/worker/register-worker"""
+async def register_worker(request: web.Request, farm: Farm) -> wire_workers.RegisteredWorker:
     registration = wire_workers.parse_registration(await read_json(request))
     if len(registration.secret.encode()) > MAX_SECRET_BYTES:
         raise Refused(
@@ -77,7 +59,7 @@ async def register_worker(request: web.Request) -> wire_workers.RegisteredWorker
         )
     if caller_of(request).checked and caller_of(request).role < Role.SUBMIT:
         await wait_until_admitted(request, registration.name or wire_workers.DEFAULT_NAME)
-    worker = await request.app[FARM].manager.worker_sessions.register(
+    worker = await farm.manager.worker_sessions.register(
         name=registration.name or wire_workers.DEFAULT_NAME,
         secret=registration.secret,
         platform=registration.platform,
@@ -88,11 +70,10 @@ async def register_worker(request: web.Request) -> wire_workers.RegisteredWorker
     return wire_workers.render_registered(worker)
 
 
-@require_worker
 async def sign_on(
     request: web.Request, farm: Farm, worker: WorkerId
 ) -> wire_workers.WorkerStateChange:
-    """POST /api/v3/worker/sign-on: held until it succeeds, because workers do not retry."""
+    """Held until it succeeds, because workers do not retry."""
     details = wire_workers.parse_sign_on(await read_json(request))
     decision = SignOnWorker(
         worker=worker,
@@ -118,15 +99,11 @@ async def sign_on(
         return wire_workers.WorkerStateChange(status_requested=status)
 
 
-@require_worker
 async def sign_off(request: web.Request, farm: Farm, worker: WorkerId) -> None:
-    """POST /api/v3/worker/sign-off"""
     await farm.manager.worker_sessions.sign_off(worker, request_id(request))
 
 
-@require_worker
 async def worker_state(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
-    """GET /api/v3/worker/state"""
     wait_s = requested_wait_s(request)
     requested = await farm.manager.worker_sessions.wait_for_requested_status(worker, wait_s)
     return _with_preference_applied(
@@ -146,23 +123,18 @@ def _with_preference_applied(response: web.Response, wait_s: float) -> web.Respo
     return response
 
 
-@require_worker
 async def worker_state_changed(request: web.Request, farm: Farm, worker: WorkerId) -> None:
-    """POST /api/v3/worker/state-changed"""
     change = wire_workers.parse_state_changed(await read_json(request))
     await farm.manager.worker_sessions.record_status(worker, change.status, request_id(request))
 
 
-@require_worker
-async def report_availability(request: web.Request, farm: Farm, worker: WorkerId) -> None:
-    """POST /api/p2p/v1/worker/availability"""
-    report = await read_record(request, wire_workers.AvailabilityReport, "report")
-    farm.manager.worker_availability.report(worker, report.availability)
+async def report_availability(
+    farm: Farm, worker: WorkerId, body: wire_workers.AvailabilityReport
+) -> None:
+    farm.manager.worker_availability.report(worker, body.availability)
 
 
-@require_worker
 async def schedule_task(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
-    """POST /api/v3/worker/task"""
     farm.manager.live_state.mark_seen(worker, clock.now_ms())
     wait_s = requested_wait_s(request)
     running = map(parse_task_id, request.query.get("running", "").split(","))
@@ -181,9 +153,7 @@ async def schedule_task(request: web.Request, farm: Farm, worker: WorkerId) -> w
             return _with_preference_applied(empty_response(), wait_s)
 
 
-@require_worker
 async def reserve_next_task(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
-    """POST /api/p2p/v1/worker/task/{task_id}/next"""
     assignment = await farm.manager.dispatch.reserve_next(
         worker,
         task_in_path(request),
@@ -193,9 +163,7 @@ async def reserve_next_task(request: web.Request, farm: Farm, worker: WorkerId) 
     return await _assignment_response(farm, worker, assignment)
 
 
-@require_worker
 async def get_task_beside(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
-    """POST /api/p2p/v1/worker/task/{task_id}/beside"""
     assignment = await farm.manager.dispatch.task_beside(
         worker, task_in_path(request), _batch_size(request)
     )
@@ -220,9 +188,7 @@ async def _assignment_response(
     return json_response(wire.render_assigned_task(assignment, commands, steps, is_own=is_own))
 
 
-@require_worker
 async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> None:
-    """POST /api/v3/worker/task/{task_id}"""
     task = task_in_path(request)
     update = wire.parse_task_update(await read_json(request))
     report = TaskUpdate(
@@ -282,17 +248,13 @@ async def _storable_need(farm: Farm, need: DeviceNeed) -> DeviceNeed | None:
     return need
 
 
-@require_worker
 async def may_worker_run(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
-    """GET /api/v3/worker/task/{task_id}/may-i-run"""
     wait_s = requested_wait_s(request)
     permission = await farm.manager.permissions.may_run(worker, task_in_path(request), wait_s)
     return _with_preference_applied(json_response(permission), wait_s)
 
 
-@require_worker
 async def task_output_produced(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
-    """POST /api/v3/worker/task/{task_id}/output-produced"""
     farm.manager.live_state.mark_seen(worker, clock.now_ms())
     if request.content_type not in IMAGE_TYPES:
         raise Refused("Only JPEG and PNG pictures are accepted.", remedy="Convert it first.")

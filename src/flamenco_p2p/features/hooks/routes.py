@@ -17,7 +17,7 @@ FETCH_HOOKS = Route[None, wire.HookList](
 SAVE_HOOK = Route[records.Hook, None](
     "PUT", "/api/p2p/v1/hooks/{name}", "features.hooks.handlers.save_hook",
     "Add a hook, or replace one, which keeps its waiting events.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE)
+    Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="hook")
 DELETE_HOOK = Route[None, None](
     "DELETE", "/api/p2p/v1/hooks/{name}", "features.hooks.handlers.delete_hook",
     "Delete a hook with its waiting events.",
@@ -29,4 +29,4 @@ SKIP_HOOK_EVENTS = Route[None, None](
 REPORT_HOOK_PROGRESS = Route[wire.HookReport, None](
     "PUT", "/api/p2p/v1/hooks/{name}/progress", "features.hooks.handlers.report_hook_progress",
     "Store how far a hook has come; for the node that runs it.",
-    Role.MACHINE, Routing.MANAGER_WRITE)
+    Role.MACHINE, Routing.MANAGER_WRITE, body_name="progress")

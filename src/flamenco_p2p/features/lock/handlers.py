@@ -12,8 +12,7 @@ from typing import Final
 from aiohttp import web
 from msgspec import structs
 
-from flamenco_p2p.api.local_user import is_from_this_machine
-from flamenco_p2p.api.middleware.network_access import READ_ONLY_VISITORS
+from flamenco_p2p.api.access import READ_ONLY_VISITORS, is_from_this_machine
 from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
@@ -56,9 +55,8 @@ _EFFECTS: Final = (
 )
 
 
-async def fetch_access(request: web.Request) -> wire.FarmAccess:
-    """GET /api/p2p/v1/access"""
-    farm, role = request.app[FARM], _role_in_words(request)
+async def fetch_access(request: web.Request, farm: Farm) -> wire.FarmAccess:
+    role = _role_in_words(request)
     if role != "everything":
         return wire.FarmAccess(locked=farm.lock.lines.locked, role=role)
     access, room = farm.lock.access, farm.manager.waiting_room
@@ -149,10 +147,8 @@ def is_found_nearby(farm: Farm) -> bool:
     return view.announced or len(view.nodes) > 1
 
 
-async def lock_farm(request: web.Request) -> wire.LockedFarm:
-    """POST /api/p2p/v1/access/lock"""
-    farm, context = request.app[FARM], context_of(request)
-    locking = await read_record(request, wire.Locking, "request")
+async def lock_farm(request: web.Request, farm: Farm, body: wire.Locking) -> wire.LockedFarm:
+    context = context_of(request)
     if outdated := _outdated(farm):
         raise Conflict(
             f"The farm cannot be locked while {list_some(sorted(outdated.values()))} "
@@ -164,15 +160,13 @@ async def lock_farm(request: web.Request) -> wire.LockedFarm:
         caller = wire.parse_caller(request.headers.get(wire.CALLER_HEADER, ""), via=b"")
     stays_in = caller.role >= Role.EVERYTHING
     await farm.manager.access.lock(
-        farm.lock.lines.own.public, locking.machines, farm.cluster.view().farm
+        farm.lock.lines.own.public, body.machines, farm.cluster.view().farm
     )
     link = None if stays_in else await _new_link(request, f"Locked from {address}", "everything")
     return wire.LockedFarm(link=link)
 
 
-async def unlock_farm(request: web.Request) -> None:
-    """POST /api/p2p/v1/access/unlock"""
-    farm = request.app[FARM]
+async def unlock_farm(request: web.Request, farm: Farm) -> None:
     await farm.manager.machines.forget_unadmitted()
     await farm.manager.access.unlock(
         farm.lock.locks, caller_of(request).via or farm.lock.lines.own.public
@@ -181,9 +175,7 @@ async def unlock_farm(request: web.Request) -> None:
     farm.manager.waiting_room.clear()
 
 
-async def remove_machine(request: web.Request) -> None:
-    """DELETE /api/p2p/v1/access/machines/{key}"""
-    farm = request.app[FARM]
+async def remove_machine(request: web.Request, farm: Farm) -> None:
     access = await farm.manager.access.locked_access()
     keys = {key.hex(): key for key in (*access.machines, *access.removed)}
     if (key := keys.get(request.match_info["key"])) is None:
@@ -209,10 +201,8 @@ async def remove_machine(request: web.Request) -> None:
         await farm.manager.machines.let_go(node)
 
 
-async def add_link(request: web.Request) -> wire.NewLink:
-    """POST /api/p2p/v1/access/links"""
-    wanted = await read_record(request, wire.LinkWanted, "link")
-    return await _new_link(request, wanted.name, wanted.role)
+async def add_link(request: web.Request, body: wire.LinkWanted) -> wire.NewLink:
+    return await _new_link(request, body.name, body.role)
 
 
 async def _new_link(request: web.Request, name: str, role: LinkRole) -> wire.NewLink:
@@ -228,14 +218,12 @@ def entry_url(request: web.Request) -> str:
     return (url or url_for_others(farm.host, farm.url())).rstrip("/")
 
 
-async def revoke_link(request: web.Request) -> None:
-    """DELETE /api/p2p/v1/access/links/{link}"""
-    await request.app[FARM].manager.access.revoke_link(request.match_info["link"])
+async def revoke_link(request: web.Request, farm: Farm) -> None:
+    await farm.manager.access.revoke_link(request.match_info["link"])
 
 
-async def record_link_use(request: web.Request) -> None:
-    """POST /api/p2p/v1/access/links/{link}/used"""
-    await request.app[FARM].manager.access.record_use(request.match_info["link"])
+async def record_link_use(request: web.Request, farm: Farm) -> None:
+    await farm.manager.access.record_use(request.match_info["link"])
 
 
 # --- Handlers that let machines and Flamenco's workers into a locked farm.
@@ -243,9 +231,7 @@ async def record_link_use(request: web.Request) -> None:
 _WORKER_POLL_S: Final = 0.25
 
 
-async def ask_to_join(request: web.Request) -> web.Response:
-    """POST /api/p2p/v1/access/applications"""
-    farm = request.app[FARM]
+async def ask_to_join(request: web.Request, farm: Farm) -> web.Response:
     key, machine, _ = await _read_application(request)
     if key in farm.lock.access.machines:
         return json_response(await _invitation(farm, key))
@@ -255,9 +241,7 @@ async def ask_to_join(request: web.Request) -> web.Response:
     return empty_response(202)
 
 
-async def join_with_code(request: web.Request) -> wire.Invitation:
-    """POST /api/p2p/v1/access/applications/with-code"""
-    farm = request.app[FARM]
+async def join_with_code(request: web.Request, farm: Farm) -> wire.Invitation:
     key, machine, application = await _read_application(request)
     member = caller_of(request).via or farm.lock.lines.own.public
     proofs_of = partial(code_proofs, newcomer=key, member=member, nonce=application.nonce)
@@ -333,34 +317,29 @@ async def wait_until_admitted(request: web.Request, name: str) -> None:
         room.leave(applicant_id)
 
 
-async def admit_applicant(request: web.Request) -> None:
-    """POST /api/p2p/v1/access/requests/{applicant}"""
-    manager, applicant_id = request.app[FARM].manager, request.match_info["applicant"]
+async def admit_applicant(request: web.Request, farm: Farm) -> None:
+    manager, applicant_id = farm.manager, request.match_info["applicant"]
     applicant = await manager.waiting_room.find(applicant_id)
     if applicant.machine is not None and not applicant.admitted:
         await manager.access.admit(bytes.fromhex(applicant_id), applicant.machine)
     applicant.admitted = True
 
 
-async def decline_applicant(request: web.Request) -> None:
-    """DELETE /api/p2p/v1/access/requests/{applicant}"""
-    applicant = await request.app[FARM].manager.waiting_room.find(request.match_info["applicant"])
+async def decline_applicant(request: web.Request, farm: Farm) -> None:
+    applicant = await farm.manager.waiting_room.find(request.match_info["applicant"])
     applicant.admitted = False
 
 
-async def create_code(request: web.Request) -> wire.NewCode:
-    """POST /api/p2p/v1/access/codes"""
-    manager = request.app[FARM].manager
-    wanted = await read_record(request, wire.CodeWanted, "request")
+async def create_code(request: web.Request, farm: Farm, body: wire.CodeWanted) -> wire.NewCode:
+    manager = farm.manager
     await manager.access.locked_access()
-    code = manager.waiting_room.new_code(outside=wanted.outside)
+    code = manager.waiting_room.new_code(outside=body.outside)
     address = entry_url(request).removeprefix("http://")
-    nearby = is_found_nearby(request.app[FARM])
+    nearby = is_found_nearby(farm)
     return wire.NewCode(code=code, valid_s=CODE_VALID_S, address=address, nearby=nearby)
 
 
-async def join_farm(request: web.Request) -> wire.JoinedFarm:
-    """POST /api/p2p/v1/node/join"""
+async def join_farm(request: web.Request, farm: Farm) -> wire.JoinedFarm:
     if not is_from_this_machine(request):
         raise NotAllowed(
             "A code is entered on the machine that joins.",
@@ -371,5 +350,5 @@ async def join_farm(request: web.Request) -> wire.JoinedFarm:
         named = Address(*parse_host(joining.address)) if joining.address else None
     except ValueError as error:
         raise Refused(f"The address is invalid: {error}.") from None
-    name = await request.app[FARM].applicant.join(joining.code, named)
+    name = await farm.applicant.join(joining.code, named)
     return wire.JoinedFarm(name=name)

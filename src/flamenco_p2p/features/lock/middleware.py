@@ -17,15 +17,16 @@ from aiohttp.typedefs import Handler
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.local_user import (
-    has_valid_token,
-    is_from_this_machine,
-    is_own_user,
-    is_proxied,
+from flamenco_p2p.api.access import has_valid_token, is_from_this_machine, is_own_user, is_proxied
+from flamenco_p2p.api.middleware import error_response
+from flamenco_p2p.api.request_context import (
+    CALLER,
+    FORWARDED,
+    WORKER_ROUTES,
+    Farm,
+    role_of,
+    worker_credentials,
 )
-from flamenco_p2p.api.middleware.error_responses import error_response
-from flamenco_p2p.api.operations.table import WORKER_ROUTES, role_of
-from flamenco_p2p.api.request_context import CALLER, FORWARDED, Farm, worker_credentials
 from flamenco_p2p.api.server import LINK_KEY
 from flamenco_p2p.api.streaming import disconnect
 from flamenco_p2p.client.connection import Connection

@@ -29,7 +29,7 @@ REMOVE_MACHINE = Route[None, None](
 ADD_LINK = Route[wire.LinkWanted, wire.NewLink](
     "POST", "/api/p2p/v1/access/links", "features.lock.handlers.add_link",
     "Make a link with a role.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE)
+    Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="link")
 REVOKE_LINK = Route[None, None](
     "DELETE", "/api/p2p/v1/access/links/{link}", "features.lock.handlers.revoke_link",
     "Revoke a link.",

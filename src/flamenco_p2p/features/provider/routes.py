@@ -18,7 +18,7 @@ FETCH_PROVIDER = Route[None, wire.ProviderStatus](
 SET_PROVIDER = Route[records.Hook, None](
     "PUT", "/api/p2p/v1/provider", "features.provider.handlers.set_provider",
     "Set the `address` that is asked for machines, and the `node` that calls it.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE)
+    Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="provider")
 DELETE_PROVIDER = Route[None, None](
     "DELETE", "/api/p2p/v1/provider", "features.provider.handlers.delete_provider",
     "Ask for no more machines.",
@@ -30,9 +30,9 @@ RESUME_PROVIDER = Route[None, None](
 CLAIM_MACHINE_REQUEST = Route[wire.RequestClaim, wire.MachineRequest | None](
     "POST", "/api/p2p/v1/provider/requests", "features.provider.handlers.claim_machine_request",
     "Get the request that is due, once; for the node that calls the provider.",
-    Role.MACHINE, Routing.MANAGER_WRITE)
+    Role.MACHINE, Routing.MANAGER_WRITE, body_name="claim")
 REPORT_FAILED_CALL = Route[wire.FailedCall, None](
     "PUT", "/api/p2p/v1/provider/requests/{name}/failure",
     "features.provider.handlers.report_failed_call",
     "Store why a request has failed; for the node that calls the provider.",
-    Role.MACHINE, Routing.MANAGER_WRITE)
+    Role.MACHINE, Routing.MANAGER_WRITE, body_name="failure")

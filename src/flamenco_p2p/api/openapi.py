@@ -102,6 +102,8 @@ def _describe_operation(operation: Route[Any, Any]) -> dict[str, Any]:
         described["security"] = [{"worker_auth": []}]
     else:
         described["x-role"] = operation.role.name.lower()  # in a locked farm
+        if operation.only:
+            described["summary"] += f" Only for {operation.only.value}."
     if operation.operation_id in _LINKED_IDS:
         first = str(min(operation.answers))
         described["responses"][first]["links"] = _links(*_LINKED_IDS[operation.operation_id])

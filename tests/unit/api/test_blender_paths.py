@@ -13,9 +13,11 @@ import aiohttp
 import pytest
 from aiohttp import web
 
+from flamenco_p2p import routes
 from flamenco_p2p.api import settings
-from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.request_context import FARM, Farm, responding
+from flamenco_p2p.api.app import load_handler
+from flamenco_p2p.api.middleware import error_middleware
+from flamenco_p2p.api.request_context import FARM, Farm
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.unit.loopback import served
 
@@ -60,8 +62,8 @@ async def node(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Node]:
             cluster=SimpleNamespace(is_member_address=lambda _: False),
         ),
     )
-    app.router.add_get("/", responding(settings.find_blender_exe_path))
-    app.router.add_post("/", responding(settings.check_blender_exe_path))
+    app.router.add_get("/", load_handler(routes.FIND_BLENDER_EXE_PATH.handler))
+    app.router.add_post("/", load_handler(routes.CHECK_BLENDER_EXE_PATH.handler))
     monkeypatch.setattr(shutil, "which", {"blender": "/usr/bin/blender", "b": "/usr/bin/true"}.get)
     async with served(app) as node.url:
         yield node

@@ -9,11 +9,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
-from flamenco_p2p.api.middleware.network_access import (
-    SAFE_METHODS,
-    WRITE_OPERATIONS,
-    ReadOnlyVisitors,
-)
+from flamenco_p2p.api.access import SAFE_METHODS, WRITE_OPERATIONS, ReadOnlyVisitors
 from flamenco_p2p.api.request_context import FARM
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.rules.settings.farm_settings import FarmSettings

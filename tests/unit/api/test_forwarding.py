@@ -12,7 +12,7 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from flamenco_p2p.api.middleware import forwarding
+from flamenco_p2p.api import forwarding
 from flamenco_p2p.api.request_context import FORWARDED, FORWARDED_FOR, requested_wait_s
 from flamenco_p2p.farm.errors import Conflict, NotManager, TemporarilyUnavailable
 from flamenco_p2p.routes import ROUTES

@@ -10,15 +10,9 @@ from typing import Final
 from aiohttp import web
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.local_user import (
-    is_from_this_machine,
-    is_own_user,
-    is_proxied,
-    require_local_user,
-)
-from flamenco_p2p.api.middleware.network_access import failure_for
-from flamenco_p2p.api.operations.query_parameters import parse_number
-from flamenco_p2p.api.request_context import FARM, read_id, read_record, request_id
+from flamenco_p2p.api.access import failure_for, is_from_this_machine, is_own_user, is_proxied
+from flamenco_p2p.api.queries import parse_number
+from flamenco_p2p.api.request_context import FARM, Farm, read_id, request_id
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView
 from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused
@@ -44,7 +38,6 @@ _GOODBYE_S: Final = 3.0
 
 
 async def get_cluster(request: web.Request) -> Cluster:
-    """GET /api/p2p/v1/cluster"""
     return render_cluster(request)
 
 
@@ -97,31 +90,21 @@ def _render_unknown_farm(stranger: ForeignFarmView) -> StrangeFarm:
     )  # fmt: skip
 
 
-async def accept_farm(request: web.Request) -> None:
-    """POST /api/p2p/v1/cluster/accept
-
-    The request may have the farm's name, because the manager may not know that farm.
-    """
-    farm = request.app[FARM]
-    acceptance = await read_record(request, FarmAcceptance, "acceptance")
-    other_farm = FarmId(read_id(acceptance.farm, "farm", "`flamenco-p2p status`"))
+async def accept_farm(request: web.Request, farm: Farm, body: FarmAcceptance) -> None:
+    """The request may have the farm's name, because the manager may not know that farm."""
+    other_farm = FarmId(read_id(body.farm, "farm", "`flamenco-p2p status`"))
     met = {stranger.farm: stranger for stranger in farm.cluster.view().strangers}.get(other_farm)
-    name = acceptance.name or ("" if met is None else met.name)
+    name = body.name or ("" if met is None else met.name)
     await farm.applicant.require_open(other_farm, "" if met is None else met.url)
     await farm.manager.job_control.accept_farm(other_farm, name, request_id(request))
 
 
-async def add_trusted_networks(request: web.Request) -> None:
-    """POST /api/p2p/v1/cluster/homes"""
-    trusted = await read_record(request, HomeNetworks, "list of networks")
-    job_control = request.app[FARM].manager.job_control
-    await job_control.trust_networks(trusted.fingerprints, request_id(request))
+async def add_trusted_networks(request: web.Request, farm: Farm, body: HomeNetworks) -> None:
+    await farm.manager.job_control.trust_networks(body.fingerprints, request_id(request))
 
 
-async def fetch_networks(request: web.Request) -> Networks:
-    """GET /api/p2p/v1/node/networks"""
+async def fetch_networks(farm: Farm) -> Networks:
     nearby = await asyncio.to_thread(networks.find_nearby_networks)
-    farm = request.app[FARM]
     return Networks(
         url=await asyncio.to_thread(networks.url_for_others, farm.host, farm.url()),
         networks=tuple(
@@ -134,26 +117,20 @@ async def fetch_networks(request: web.Request) -> Networks:
     )  # fmt: skip
 
 
-async def stop_node(request: web.Request) -> None:
-    """POST /api/p2p/v1/node/stop"""
-    require_local_user(request)
-    request.app[FARM].stop()
+async def stop_node(farm: Farm) -> None:
+    farm.stop()
 
 
-async def quit_node(request: web.Request) -> None:
-    """POST /api/p2p/v1/node/quit"""
+async def quit_node(request: web.Request, farm: Farm) -> None:
     if not is_from_this_machine(request) or is_proxied(request) or not await is_own_user(request):
         raise NotAllowed(
             "Only the user who runs this node can quit it.",
             remedy="Open its page on its machine, as that user.",
         )
-    request.app[FARM].stop()
+    farm.stop()
 
 
-async def leave_farm(request: web.Request) -> None:
-    """POST /api/p2p/v1/node/leave"""
-    farm = request.app[FARM]
-    require_local_user(request)
+async def leave_farm(request: web.Request, farm: Farm) -> None:
     if request.query.get("lose_results") != "true":
         await farm.manager.machines.require_no_results(farm.node_id)
     others = [one.url for one in farm.cluster.view().nodes if one.online and one.id != farm.node_id]
@@ -172,17 +149,16 @@ async def _say_goodbye(node: NodeId, others: Sequence[str]) -> None:
                 return
 
 
-async def forget_machine(request: web.Request) -> None:
-    """DELETE /api/p2p/v1/nodes/{node_id}"""
-    machines = request.app[FARM].manager.machines
+async def forget_machine(request: web.Request, farm: Farm) -> None:
+    machines = farm.manager.machines
     node = NodeId(read_id(request.match_info["node_id"], "machine", "`flamenco-p2p nodes --json`"))
     if parse_id(request.headers.get(NODE_HEADER, "")) == node:
         await machines.let_go(node)
     else:
         await machines.forget(node, lose_results=request.query.get("lose_results") == "true")
-    for key, machine in request.app[FARM].lock.access.machines.items():
+    for key, machine in farm.lock.access.machines.items():
         if machine.node == format_id(node):
-            await request.app[FARM].manager.access.remove(key)
+            await farm.manager.access.remove(key)
 
 
 # --- Tell the doctor on another machine whether this node can connect to it.
@@ -193,10 +169,7 @@ _LARGEST_PORT: Final = 65535
 
 
 async def check_reachability(request: web.Request) -> Reach:
-    """GET /api/p2p/v1/doctor/reach?port=…[&host=…]
-
-    `host`, if given, must be the address of the caller.
-    """
+    """`host`, if given, must be the address of the caller."""
     caller = request.remote or ""
     if request.query.get("host", caller) != caller:
         raise NotAllowed(

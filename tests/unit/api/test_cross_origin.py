@@ -7,7 +7,7 @@ from collections.abc import Mapping
 import pytest
 from aiohttp.test_utils import make_mocked_request
 
-from flamenco_p2p.api.middleware.network_access import CrossOriginPolicy
+from flamenco_p2p.api.access import CrossOriginPolicy
 from flamenco_p2p.system.networks import Networks
 
 ORIGINS = CrossOriginPolicy(Networks(), frozenset({"anna", "farm.studio.example"}))

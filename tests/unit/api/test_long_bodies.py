@@ -11,7 +11,7 @@ import pytest
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api.middleware import forwarding
+from flamenco_p2p.api import forwarding
 from flamenco_p2p.api.request_context import MAX_JSON_BYTES, context_of, iter_body, json_response
 from tests.unit.api import several_nodes
 from tests.unit.api.several_nodes import Election, Node, client, nodes

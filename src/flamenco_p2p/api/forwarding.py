@@ -22,11 +22,9 @@ from msgspec import DecodeError, Struct, json
 from yarl import URL
 
 from flamenco_p2p import __version__, clock
-from flamenco_p2p.api.events import EVENT_STREAM_TYPE, LOG_POSITION_HEADER, parse_log_position
-from flamenco_p2p.api.operations.table import routing_of
+from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import (
     CHUNK_BYTES,
-    FARM,
     FORWARDED,
     FORWARDED_FOR,
     MAX_JSON_BYTES,
@@ -39,13 +37,14 @@ from flamenco_p2p.api.request_context import (
     read_body,
     request_id,
     requested_wait_s,
+    routing_of,
 )
-from flamenco_p2p.api.streaming import disconnect
+from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, disconnect
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.farm.cluster import Manager
-from flamenco_p2p.farm.errors import NotManager, TemporarilyUnavailable, WrongNode
-from flamenco_p2p.farm.ids import format_id, parse_id
+from flamenco_p2p.farm.errors import NotManager, TemporarilyUnavailable
+from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.features.lock.wire import CALLER_HEADER, format_caller
 from flamenco_p2p.features.software.rules import numbers
 from flamenco_p2p.system.background import background
@@ -430,13 +429,16 @@ def response_headers(answer: aiohttp.ClientResponse) -> dict[str, str]:
     }
 
 
-# --- Refuse requests for another node that had this address before, or has the usual port.
+LOG_POSITION_HEADER: Final = "X-Farm-Known"
+"""The id of a client's last state event: the node that answers must have applied as much."""
 
 
-@web.middleware
-async def addressee_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Raise `WrongNode` if the request names another node as its addressee."""
-    addressee = request.headers.get(ADDRESSEE_HEADER)
-    if addressee is not None and parse_id(addressee) != request.app[FARM].node_id:
-        raise WrongNode("Another node has this address.", remedy="Start the one that you mean.")
-    return await handler(request)
+def format_log_position(cluster: ClusterStatus, index: int) -> str:
+    """Return the text for an index in the log."""
+    return f"{cluster.view().generation.hex()}-{index}"
+
+
+def parse_log_position(cluster: ClusterStatus, text: str) -> int | None:
+    """Return the index; None if the text is invalid or from another generation."""
+    generation, _, index = text.rpartition("-")
+    return parse_number(index) if generation == cluster.view().generation.hex() else None

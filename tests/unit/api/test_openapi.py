@@ -10,7 +10,7 @@ from msgspec import Raw, Struct, json
 from openapi_schema_validator import OAS30Validator, OAS31Validator
 from openapi_spec_validator import validate
 
-from flamenco_p2p.api.operations.openapi import flamenco_document, openapi_document
+from flamenco_p2p.api.openapi import flamenco_document, openapi_document
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.routes import ROUTES

@@ -13,10 +13,11 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from flamenco_p2p.api.cluster import membership
-from flamenco_p2p.api.middleware.error_responses import error_middleware
-from flamenco_p2p.api.middleware.network_access import READ_ONLY_VISITORS, ReadOnlyVisitors
-from flamenco_p2p.api.request_context import FARM, Farm, responding
+from flamenco_p2p import routes
+from flamenco_p2p.api.access import READ_ONLY_VISITORS, ReadOnlyVisitors
+from flamenco_p2p.api.app import load_handler
+from flamenco_p2p.api.middleware import error_middleware
+from flamenco_p2p.api.request_context import FARM, Farm
 from flamenco_p2p.farm.cluster import ClusterView, ForeignFarmView, NodeView
 from flamenco_p2p.farm.ids import FarmId, JobId, NodeId, RequestId, format_id
 from flamenco_p2p.features.lock.records import Access
@@ -124,12 +125,12 @@ async def node() -> AsyncIterator[Node]:
         ),
     )
     app[READ_ONLY_VISITORS] = ReadOnlyVisitors(app[FARM], Networks())
-    app.router.add_get("/cluster", responding(membership.get_cluster))
-    app.router.add_post("/accept", responding(membership.accept_farm))
-    app.router.add_post("/homes", responding(membership.add_trusted_networks))
-    app.router.add_get("/networks", responding(membership.fetch_networks))
-    app.router.add_post("/leave", responding(membership.leave_farm))
-    app.router.add_get("/reach", responding(membership.check_reachability))
+    app.router.add_get("/cluster", load_handler(routes.GET_CLUSTER.handler))
+    app.router.add_post("/accept", load_handler(routes.ACCEPT_FARM.handler))
+    app.router.add_post("/homes", load_handler(routes.ADD_TRUSTED_NETWORKS.handler))
+    app.router.add_get("/networks", load_handler(routes.FETCH_NETWORKS.handler))
+    app.router.add_post("/leave", load_handler(routes.LEAVE_FARM.handler))
+    app.router.add_get("/reach", load_handler(routes.CHECK_REACHABILITY.handler))
     async with served(app) as node.url:
         yield node
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.api.cluster import other_nodes
+from flamenco_p2p.api import other_nodes
 from flamenco_p2p.system import hardware
 from flamenco_p2p.wire.workers.machines import Load
 

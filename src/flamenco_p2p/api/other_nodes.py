@@ -14,7 +14,7 @@ from aiohttp import hdrs, web
 from yarl import URL
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.middleware.forwarding import relayed_body, response_headers
+from flamenco_p2p.api.forwarding import relayed_body, response_headers
 from flamenco_p2p.api.request_context import FARM, read_body
 from flamenco_p2p.api.streaming import disconnect, send_chunks
 from flamenco_p2p.client.lines import NotAMember

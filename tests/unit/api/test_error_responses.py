@@ -8,7 +8,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
-from flamenco_p2p.api.middleware.error_responses import error_middleware
+from flamenco_p2p.api.middleware import error_middleware
 
 
 @pytest.mark.parametrize(

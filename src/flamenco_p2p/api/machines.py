@@ -15,7 +15,8 @@ import msgspec
 from aiohttp import web
 from msgspec import UNSET, structs
 
-from flamenco_p2p.api.cluster.other_nodes import (
+from flamenco_p2p.api.access import is_from_this_machine
+from flamenco_p2p.api.other_nodes import (
     COMMAND_LOCK,
     COMMAND_TIMEOUT_S,
     LOAD_HISTORY,
@@ -23,8 +24,7 @@ from flamenco_p2p.api.cluster.other_nodes import (
     forward_to_node,
     node_url,
 )
-from flamenco_p2p.api.local_user import is_from_this_machine
-from flamenco_p2p.api.request_context import FARM, json_response, read_json, read_record
+from flamenco_p2p.api.request_context import FARM, Farm, json_response, read_json, read_record
 from flamenco_p2p.api.streaming import cached_json_response
 from flamenco_p2p.autostart import switch
 from flamenco_p2p.data_folder import read_start_command
@@ -58,7 +58,6 @@ CACHE_TTL_S: Final = 4.0
 
 
 async def fetch_machine(request: web.Request) -> Machine:
-    """GET /api/p2p/v1/node/machine"""
     return await _own_machine(request.app, past="past" in request.query)
 
 
@@ -76,7 +75,6 @@ async def _own_machine(app: web.Application, *, past: bool) -> Machine:
 
 
 async def fetch_machines(request: web.Request) -> web.Response:
-    """GET /api/p2p/v1/machines"""
     past = "past" in request.query
     find = partial(_all_machines, request.app, past=past)
     return await cached_json_response(request, ("machines", past), find, CACHE_TTL_S)
@@ -101,7 +99,6 @@ async def _all_machines(app: web.Application, *, past: bool) -> bytes:
 
 
 async def render_test_frame(request: web.Request) -> web.Response:
-    """POST /api/p2p/v1/nodes/{node_id}/test-frame"""
     if (url := node_url(request)) is not None:
         return await forward_to_node(request, url)
     programs = own_worker(request).programs
@@ -114,7 +111,6 @@ async def render_test_frame(request: web.Request) -> web.Response:
 
 
 async def run_doctor(request: web.Request) -> web.Response:
-    """POST /api/p2p/v1/nodes/{node_id}/doctor"""
     if (url := node_url(request)) is not None:
         return await forward_to_node(request, url)
     try:
@@ -129,7 +125,6 @@ async def run_doctor(request: web.Request) -> web.Response:
 
 
 async def install_addon(request: web.Request) -> Said:
-    """POST /api/p2p/v1/node/addon"""
     if not is_from_this_machine(request):
         raise NotAllowed(
             "The add-on can only be installed from a browser on the same machine.",
@@ -176,14 +171,12 @@ async def _remote_machine(app: web.Application, url: str, *, past: bool) -> Mach
 
 
 async def fetch_use(request: web.Request) -> web.Response:
-    """GET /api/p2p/v1/nodes/{node_id}/use"""
     if (url := node_url(request)) is not None:
         return await forward_to_node(request, url)
     return json_response(render_use(own_worker(request)))
 
 
 async def change_use(request: web.Request) -> web.Response:
-    """PUT /api/p2p/v1/nodes/{node_id}/use"""
     if (url := node_url(request)) is not None:
         return await forward_to_node(request, url)
     values, worker = _parse_change(await read_json(request)), own_worker(request)
@@ -225,17 +218,15 @@ def render_use(worker: WorkerService) -> UseSettings:
 
 
 async def fetch_autostart(request: web.Request) -> Autostart:
-    """GET /api/p2p/v1/node/autostart"""
     _require_this_machine(request)
     return await asyncio.to_thread(switch.read_state)
 
 
-async def set_autostart(request: web.Request) -> Autostart:
-    """PUT /api/p2p/v1/node/autostart"""
+async def set_autostart(request: web.Request, farm: Farm) -> Autostart:
     _require_this_machine(request)
     wanted = await read_record(request, Autostart, "setting")
     if wanted.is_on:
-        data_dir = request.app[FARM].files.root.parent
+        data_dir = farm.files.root.parent
         await asyncio.to_thread(switch.switch_on, data_dir, at_boot=wanted.at_boot)
     else:
         await asyncio.to_thread(switch.switch_off)

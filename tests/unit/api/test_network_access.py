@@ -10,7 +10,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
-from flamenco_p2p.api.middleware.network_access import (
+from flamenco_p2p.api.access import (
     CrossOriginPolicy,
     HostNames,
     NetworkAccess,
@@ -127,7 +127,7 @@ async def test_only_programs_may_use_a_public_name_that_resolves_to_this_machine
 async def test_an_alias_outlasts_the_name_server_but_not_a_move(
     name_server: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("flamenco_p2p.api.middleware.network_access.REMEMBER_S", 0.0)
+    monkeypatch.setattr("flamenco_p2p.api.access.REMEMBER_S", 0.0)
     names = HostNames(NAMES, "10.1.0.5".__eq__)
     assert await names.accepts(ALIAS, WORKER)
     name_server.clear()

@@ -1,1 +1,0 @@
-"""Routes for the nodes of the farm: members, machines, reachability."""

@@ -1,0 +1,220 @@
+"""Small middlewares: errors, the addressee, OPTIONS, indented JSON, secrets, the requester.
+
+A person whose browser may not open a page gets the reason as plain text.
+
+While the farm has no manager, workers get a response that they can handle (`Routing`).
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from typing import Final
+from urllib.parse import unquote, urlsplit
+
+import msgspec
+from aiohttp import hdrs, web
+from aiohttp.typedefs import Handler
+
+from flamenco_p2p.api.request_context import (
+    FARM,
+    caller_of,
+    client_disconnected,
+    context_of,
+    empty_response,
+    entry_node_of,
+    json_response,
+    read_json,
+    routing_of,
+    worker_credentials,
+)
+from flamenco_p2p.farm.errors import (
+    FarmError,
+    NotAllowed,
+    TemporarilyUnavailable,
+    WrongNode,
+    unexpected,
+)
+from flamenco_p2p.farm.ids import parse_id
+from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
+from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
+from flamenco_p2p.rules.secrets import Secrets
+from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
+from flamenco_p2p.wire.farm_info import Error
+from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING
+from flamenco_p2p.wire.json import BadBody, decode
+from flamenco_p2p.wire.route import Routing
+
+log = logging.getLogger(__name__)
+
+HTTP_ERROR_MESSAGES = {
+    404: "There is nothing at this address.",
+    405: "This address does not support that method.",
+    413: "The request is too large.",
+}
+
+
+@web.middleware
+async def error_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Turn the exception of a handler into a response."""
+    try:
+        return await handler(request)
+    except TemporarilyUnavailable as error:
+        return _unavailable_response(request, error)
+    except FarmError as error:
+        if isinstance(error, NotAllowed) and _opens_page(request):
+            headers = {"X-Content-Type-Options": "nosniff"}
+            return web.Response(status=error.status, text=f"{error}\n", headers=headers)
+        return error_response(error.status, str(error))
+    except web.HTTPException as error:
+        if error.status < 400:
+            raise
+        response = error_response(error.status, HTTP_ERROR_MESSAGES.get(error.status, error.reason))
+        if "Allow" in error.headers:
+            response.headers["Allow"] = error.headers["Allow"]
+        return response
+    except Exception as error:
+        if isinstance(error, ConnectionError) and client_disconnected(request):
+            return empty_response()  # nobody receives it
+        log.exception("%s %s failed", request.method, request.path)
+        return error_response(500, str(unexpected("The node has an internal error", error)))
+
+
+def _opens_page(request: web.Request) -> bool:
+    return request.headers.get("Accept", "").startswith("text/html,application/xhtml+xml")
+
+
+def _unavailable_response(request: web.Request, error: TemporarilyUnavailable) -> web.Response:
+    # A node that forwarded the request gets the error, and chooses the response for its client.
+    if error.status == 503 and not context_of(request).forwarded:
+        match routing_of(request.match_info.route.name):
+            case Routing.WORKER_POLL:
+                return empty_response()
+            case Routing.WORKER_KEEP_ALIVE:
+                return json_response(KEEP_RUNNING)
+            case Routing.WORKER_REPORT:
+                if request.transport is not None:
+                    request.transport.close()
+                return empty_response()
+            case _:
+                pass
+    response = error_response(error.status, str(error))
+    response.headers["Retry-After"] = "1"
+    return response
+
+
+def error_response(status: int, message: str) -> web.Response:
+    """Return an error as JSON."""
+    return json_response(Error(code=status, message=message), status=status)
+
+
+@web.middleware
+async def addressee_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Raise `WrongNode` if the request names another node as its addressee."""
+    addressee = request.headers.get(ADDRESSEE_HEADER)
+    if addressee is not None and parse_id(addressee) != request.app[FARM].node_id:
+        raise WrongNode("Another node has this address.", remedy="Start the one that you mean.")
+    return await handler(request)
+
+
+@web.middleware
+async def options_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Answer OPTIONS requests for all addresses."""
+    if request.method != hdrs.METH_OPTIONS:
+        return await handler(request)
+    response = web.Response(status=204)
+    no_such_method = request.match_info.http_exception
+    if isinstance(no_such_method, web.HTTPMethodNotAllowed):
+        # A fixed path such as /jobs/types does not have the methods of /jobs/{job_id}.
+        methods_of_path = {
+            route.method
+            for route in request.app.router.routes()
+            if route.resource is not None and route.resource.canonical == request.path
+        }
+        methods = {*(methods_of_path or no_such_method.allowed_methods), hdrs.METH_OPTIONS}
+        response.headers[hdrs.ALLOW] = ",".join(sorted(methods))
+    return response
+
+
+@web.middleware
+async def pretty_json_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Indent JSON if the query has `pretty`. `stream_json_list` indents long lists itself."""
+    response = await handler(request)
+    if (
+        "pretty" in request.query
+        and isinstance(response, web.Response)
+        and isinstance(response.body, bytes)
+        and response.content_type == "application/json"
+    ):
+        response.body = msgspec.json.format(response.body.strip(), indent=2) + b"\n"
+    return response
+
+
+# --- Mask secrets in what workers report, before it is forwarded, stored or published.
+# Each node on the way does it: only the worker's own node knows the secrets of that machine.
+
+_REPORTS: Final = frozenset({"taskUpdate", "reportAvailability"})
+_OUTPUT_FIELDS: Final = frozenset({"log", "activity", "remarks", "reason", "batch", "batch_logs"})
+
+
+@web.middleware
+async def masking_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Replace the body of a report that contains secrets."""
+    if request.match_info.route.name in _REPORTS and request.content_type == "application/json":
+        with suppress(NotAllowed, BadBody, RecursionError):  # the handler refuses these
+            _, password = worker_credentials(request)
+            report = decode(await read_json(request), object, "report")
+            secrets = request.app[FARM].manager.settings.secrets.including(password)
+            if (masked := _masked(report, secrets)) != report:
+                context_of(request).body = msgspec.json.encode(masked)
+    return await handler(request)
+
+
+def _masked(value: object, secrets: Secrets, field: str = "") -> object:
+    match value:
+        case str():
+            return secrets.mask(value, follows_cut=field == "log")
+        case list():
+            return [_masked(one, secrets) for one in value]
+        case dict():
+            keys = _OUTPUT_FIELDS.intersection(value)
+            return value | {key: _masked(value[key], secrets, key) for key in keys}
+        case _:
+            return value
+
+
+# --- Record who requests a change, for the farm's journal.
+# The journal gets the machine, and the name in the header `From`. That name is not checked; in a
+# locked farm, the name of the link stands for the machine.
+
+MAX_NAME_LENGTH: Final = 80
+
+
+@web.middleware
+async def requester_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Make the requester known to the decisions of this request."""
+    if routing_of(request.match_info.route.name) is not Routing.MANAGER_WRITE:
+        return await handler(request)
+    token = CURRENT_REQUESTER.set(Requester(_requester_name(request), _requester_machine(request)))
+    try:
+        return await handler(request)
+    finally:
+        CURRENT_REQUESTER.reset(token)  # further requests of this connection share the context
+
+
+def _requester_name(request: web.Request) -> str:
+    name = unquote(request.headers.get(hdrs.FROM, ""))
+    return "".join(char for char in name if char.isprintable())[:MAX_NAME_LENGTH].strip()
+
+
+def _requester_machine(request: web.Request) -> str:
+    """Return the machine's name if it belongs to the farm, otherwise its address."""
+    farm, context = request.app[FARM], context_of(request)
+    if (link := farm.lock.access.links.get(caller_of(request).link)) is not None:
+        return f"the link “{link.name}”"
+    nodes = farm.cluster.view().nodes
+    if parse_ip(context.client_address).is_loopback:
+        entry_node = entry_node_of(request)
+        return next((node.name for node in nodes if node.id == entry_node), farm.node_name)
+    names = [node.name for node in nodes if urlsplit(node.url).hostname == context.client_address]
+    return names[0] if names else context.client_address

@@ -1,1 +1,0 @@
-"""Middlewares: code that runs for each request before and after its handler."""

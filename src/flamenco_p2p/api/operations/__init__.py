@@ -1,1 +1,0 @@
-"""The table of all operations, their query parameters, and the OpenAPI document."""
