@@ -14,7 +14,8 @@ from blender_asset_tracer.blendfile import BlendFileBlock
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.submit.blend.data_blocks import Blend
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
-from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
+from flamenco_p2p.submit.blend.scan import scan_blend
+from flamenco_p2p.submit.blend.scan_messages import ScanResult
 from tests.projects.blenders import OLD
 from tests.projects.older import without_collections
 

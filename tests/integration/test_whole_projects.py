@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
+from flamenco_p2p.submit.blend.scan import scan_blend
+from flamenco_p2p.submit.blend.scan_messages import ScanResult
 from flamenco_p2p.submit.file_upload import write_edited_blend
 from tests.integration.terminal import Farm
 from tests.on_disk import files_below

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 import signal
 import subprocess
 from contextlib import AsyncExitStack, closing, suppress
@@ -124,7 +123,7 @@ def test_a_node_started_with_nohup_outlives_its_terminal(stopped: Farm) -> None:
 
 def test_the_data_of_a_node_is_no_file_of_a_project_around_it(started: Farm) -> None:
     (started.folder / "slate.txt").touch()
-    assert [*files_below(str(started.folder), re.compile(".*"))] == [f"{started.folder}/slate.txt"]
+    assert [*files_below(str(started.folder))] == [f"{started.folder}/slate.txt"]
 
 
 def waiting_blenders(farm: Farm) -> set[int]:

@@ -30,11 +30,11 @@ from flamenco_p2p.submit.job_settings import (
     IDLE_S,
     AskNode,
     OpenScene,
-    default_output_root,
+    is_path_of_other_system,
     opened_scene,
     parse_setting,
 )
-from flamenco_p2p.submit.output_folder_check import is_path_of_other_system
+from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.wire.jobs.submissions import BlenderProfile, SceneQuestion, WantedWay
 from flamenco_p2p.wire.older_nodes import if_new

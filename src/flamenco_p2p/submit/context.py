@@ -31,13 +31,8 @@ from flamenco_p2p.rules.files.transfer_mode import (
 )
 from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.submit.blend.scan_messages import ANY_JOB, NeededFile
-from flamenco_p2p.submit.file_upload import (
-    FileUpload,
-    OnStored,
-    Progress,
-    UploadTarget,
-    ignore_blobs,
-)
+from flamenco_p2p.submit.file_upload import FileUpload, OnStored, Progress, ignore_blobs
+from flamenco_p2p.submit.upload_targets import UploadTarget
 
 CallScript = Callable[[Path, str, Sequence[object]], Awaitable[None]]
 """Calls a function of a script in Blender with these arguments."""

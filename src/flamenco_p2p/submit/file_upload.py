@@ -13,10 +13,10 @@ import shutil
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Executor
-from contextlib import AbstractContextManager, ExitStack
+from contextlib import ExitStack
 from pathlib import Path
 from threading import Lock
-from typing import IO, Final, Protocol, TypeVar
+from typing import IO, Final, TypeVar
 from uuid import uuid4
 
 import msgspec
@@ -28,6 +28,7 @@ from flamenco_p2p.files.blend_file import open_blend
 from flamenco_p2p.files.blobs.store import FileChanged
 from flamenco_p2p.store.local import DigestCache, FileVersion
 from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile
+from flamenco_p2p.submit.upload_targets import UploadTarget
 from flamenco_p2p.system.disk import PIECE_BYTES
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 
@@ -46,37 +47,6 @@ OnStored = Callable[[Sequence[Blob]], None]
 
 def ignore_blobs(_: Sequence[Blob]) -> None:
     """Do nothing with stored blobs."""
-
-
-class UploadTarget(Protocol):
-    """The blob store for a job's files: on this node or on another one.
-
-    Methods that are not `async` block, and are called from several threads. `node`: the id of that
-    node.
-    """
-
-    node: str
-
-    def keep_incoming(self) -> AbstractContextManager[object]:
-        """Keep all blobs that are stored or found while this context is open."""
-
-    async def spare_bytes(self) -> int:
-        """Return how much fits without deleting anything."""
-
-    async def make_room(self, size: int) -> None:
-        """Make room for `size` bytes. Raises `TemporarilyUnavailable` if that is impossible."""
-
-    def has_each(self, blobs: Sequence[Blob]) -> Sequence[bool]:
-        """Return for each blob whether it is stored, and will be kept for a while."""
-
-    def put_file(self, path: str, on_progress: Callable[[int], None]) -> Blob:
-        """Store the present content of a file.
-
-        `on_progress` gets the size of each piece; an exception it raises ends the call.
-        """
-
-    def put_manifest(self, files: Iterable[ManifestFile]) -> Blob:
-        """Store a list of files."""
 
 
 class BlendChanged(TemporarilyUnavailable):

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -26,13 +26,13 @@ from flamenco_p2p.farm.jobs import OverrideValue
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.errors import quote_error
+from flamenco_p2p.rules.files.transfer_mode import is_windows_path
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
 from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.system.process_activity import idle_timeout
 
 _SCRIPT: Final = Path(__file__).with_name("read_scene.py")
 ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
-Number = TypeVar("Number", int, float)
 
 AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
 """Returns the answer of `read_scene` in the Blender of this machine's node; b"": there is none."""
@@ -67,9 +67,9 @@ class SceneAnswer(msgspec.Struct, frozen=True):
     scene: SceneSummary
 
 
-def default_output_root(blendfile: Path) -> str:
-    """Return the default folder for rendered frames: `render`, beside the .blend."""
-    return str(blendfile.parent / "render")
+def is_path_of_other_system(path: str) -> bool:
+    """Return whether a path is absolute on Windows only, and this is another system."""
+    return sys.platform != "win32" and is_windows_path(path)
 
 
 def parse_setting(job_type: Mapping[str, Any], key: str, text: str) -> str | int | float | bool:
@@ -86,10 +86,8 @@ def parse_setting(job_type: Mapping[str, Any], key: str, text: str) -> str | int
             if word not in _TRUE_WORDS | _FALSE_WORDS:
                 raise _invalid_value(key, text, "Use true or false.")
             return word in _TRUE_WORDS
-        case "int32":
-            return _within_limits(setting, text, _whole_number(key, text))
-        case "float":
-            return _within_limits(setting, text, _number(key, text))
+        case "int32" | "float":
+            return _number(setting, text)
         case other:
             raise Refused(
                 f'The job type gives the setting "{key}" an unknown type: {other}.',
@@ -275,33 +273,21 @@ def _find_setting(job_type: Mapping[str, Any], key: str) -> Mapping[str, Any]:
     )
 
 
-def _whole_number(key: str, text: str) -> int:
+def _number(setting: Mapping[str, Any], text: str) -> float:
+    key, is_whole = setting["key"], setting["type"] == "int32"
     try:
-        number = int(text)
+        number = int(text) if is_whole else float(text)
     except ValueError:
-        raise _invalid_value(key, text, "Use a whole number.") from None
-    if not -(2**31) <= number < 2**31:
+        raise _invalid_value(key, text, f"Use a {'whole ' if is_whole else ''}number.") from None
+    if is_whole and not -(2**31) <= number < 2**31:
         raise _invalid_value(key, text, "Use a whole number of 32 bits.")
-    return number
-
-
-def _number(key: str, text: str) -> float:
-    try:
-        number = float(text)
-    except ValueError:
-        raise _invalid_value(key, text, "Use a number.") from None
     if not math.isfinite(number):
         raise _invalid_value(key, text, "Use a finite number.")
-    return number
-
-
-def _within_limits(setting: Mapping[str, Any], text: str, number: Number) -> Number:
     limits = setting.get("propargs") or {}
-    low, high = limits.get("min", -math.inf), limits.get("max", math.inf)
-    if number < low:
-        raise _invalid_value(setting["key"], text, f"It must be at least {low}.")
-    if number > high:
-        raise _invalid_value(setting["key"], text, f"It must be at most {high}.")
+    if number < (low := limits.get("min", -math.inf)):
+        raise _invalid_value(key, text, f"It must be at least {low}.")
+    if number > (high := limits.get("max", math.inf)):
+        raise _invalid_value(key, text, f"It must be at most {high}.")
     return number
 
 

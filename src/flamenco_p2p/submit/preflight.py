@@ -1,31 +1,44 @@
-"""Say what submitting a .blend would involve, with the steps that a submission takes, too."""
+"""Check a .blend, its files and its output folder. A submission takes the same steps."""
 
 from __future__ import annotations
 
 import asyncio
 import os
+import shutil
+import sys
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Final
 
 import msgspec
 
 from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.rules.files.transfer_mode import TransferChoice, choose_transfer_mode
+from flamenco_p2p.rules.files.transfer_mode import (
+    TransferChoice,
+    choose_transfer_mode,
+)
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
+from flamenco_p2p.submit.blend.scan import scan_blend
+from flamenco_p2p.submit.blend.scan_messages import ScanResult
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import Progress
-from flamenco_p2p.submit.output_folder_check import output_problems
+from flamenco_p2p.submit.job_settings import is_path_of_other_system
 from flamenco_p2p.submit.profile_files import brings_addons, profile_files, profile_problems
+from flamenco_p2p.system.disk import flush_open
+from flamenco_p2p.system.errors import file_error_text, is_disk_full
 from flamenco_p2p.wire.jobs.submissions import (
     BlenderProfile,
     Preflight,
     PreflightWanted,
+    Problem,
     SubmissionWanted,
 )
+
+_TEST_DATA: Final = bytes(64 * 1024)
 
 
 async def preflight(request: PreflightWanted, context: SubmissionContext) -> Preflight:
@@ -96,7 +109,9 @@ async def complete_scan(
     paths_differ: bool,
 ) -> None:  # fmt: skip
     """Add to a scan the problems of the output folder, and what the artist's Blender brings."""
-    scan.problems += await output_problems(output, copies_files=copies_files)
+    if output and (problem := await asyncio.to_thread(output_folder_problem, output)):
+        # It blocks the job only if this machine delivers the results.
+        scan.problems.append(msgspec.structs.replace(problem, blocks=copies_files))
     if not copies_files:
         scan.problems += profile_problems(profile, copies_files=False)
         if paths_differ:  # only copies get their edits
@@ -107,3 +122,36 @@ async def complete_scan(
     scan.files += found.files
     scan.problems += found.problems
     scan.device = msgspec.structs.replace(scan.device, platform=found.platform)
+
+
+def output_folder_problem(folder: str) -> Problem | None:
+    """Return why files cannot be saved in a folder, which need not exist yet. Blocks."""
+    if is_path_of_other_system(folder):
+        return problems.unwritable(folder, "it is a path of Windows")
+    if sys.platform == "win32" and '"' in folder:
+        why = "it contains a quotation mark (in a terminal, leave out a backslash before one)"
+        return problems.unwritable(folder, why)
+    path = Path(os.path.abspath(folder))  # noqa: PTH100 -- symlinks stay as the artist knows them
+    try:
+        parents = (one for one in (path, *path.parents) if os.path.lexists(one))
+        if (existing := next(parents, None)) is None:
+            return problems.unwritable(folder, f"“{path.anchor}” is not connected")
+        if not existing.is_dir():
+            return problems.unwritable(folder, f"“{existing}” is not a folder")
+        _test_write(existing, path.relative_to(existing))
+    except (OSError, ValueError) as error:  # the name may have invalid characters
+        why = "the disk is full" if is_disk_full(error) else file_error_text(error)
+        return problems.unwritable(folder, why)
+    return None
+
+
+def _test_write(folder: Path, subfolder: Path) -> None:
+    """Write a file in new subfolders of a folder, and delete them again."""
+    test_folder = Path(tempfile.mkdtemp(prefix=".fp2p", dir=folder))
+    try:
+        (test_folder / subfolder).mkdir(parents=True, exist_ok=True)
+        with (test_folder / subfolder / "0").open("wb", buffering=0) as file:
+            file.write(_TEST_DATA)
+            flush_open(file.fileno())
+    finally:
+        shutil.rmtree(test_folder, ignore_errors=True)

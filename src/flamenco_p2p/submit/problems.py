@@ -11,7 +11,7 @@ from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.wire.jobs.submissions import Problem
 
-ASK = "Restore the file or choose another one in Blender, or submit the job without it."
+_RESTORE = "Restore the file or choose another one in Blender, or submit the job without it."
 _BAKE = "Bake it in Blender, then save the .blend; or use the job type Bake, Then Render."
 _LASTING: Final = frozenset(
     {
@@ -19,6 +19,9 @@ _LASTING: Final = frozenset(
         "cache",
     }
 )  # fmt: skip
+
+MISSING_FILES: Final = frozenset({"missing", "unreadable", "unsaved"})
+"""The kinds of problems with which Blender renders a scene all the same."""
 
 
 def is_lasting(problem: Problem) -> bool:
@@ -29,12 +32,9 @@ def is_lasting(problem: Problem) -> bool:
 def missing(
     path: str, used_by: str, *, blocks: bool, seen: bool = True, there: str = ""
 ) -> Problem:
-    """Report a missing file.
-
-    `seen`: its absence would be noticed in the result. `there`: where it seems to be now.
-    """
+    """`seen`: its absence would be noticed in the result. `there`: where it seems to be now."""
     sentence = f"“{path}” is missing; the {used_by} uses it."
-    remedy = ASK if seen else "No action is needed: no frame shows it."
+    remedy = _RESTORE if seen else "No action is needed: no frame shows it."
     there = there.encode(errors="replace").decode()
     if there:
         remedy = (
@@ -57,20 +57,17 @@ def with_users(problem: Problem, users: Sequence[str]) -> Problem:
 
 
 def without_content(path: str, used_by: str, why: str, *, blocks: bool) -> Problem:
-    """Report a file that exists without its content."""
     sentence = f"“{path}” has no content: {why}. The {used_by} uses it."
     remedy = "Fetch or restore the file, or submit the job without it."
     return _problem("missing", path, used_by, sentence, remedy, blocks=blocks)
 
 
 def awaited(path: str, used_by: str, job: str) -> Problem:
-    """Report a file that a job has yet to make."""
     sentence = f"“{path}” will come from the job “{job}”; the {used_by} uses it."
     return _problem("awaited", path, used_by, sentence, "No action is needed.")
 
 
 def waits_for_all_frames() -> Problem:
-    """Report that a job does not wait frame by frame, although it should."""
     sentence = (
         "The job waits for the whole of the job before, not frame by frame: "
         "a frame of this scene may read other frames than its own."
@@ -99,20 +96,17 @@ def built_path(folder: str, used_by: str, *, copied: bool) -> Problem:
 
 
 def fixed_path(path: str, used_by: str) -> Problem:
-    """Report an absolute path in a file that cannot be adapted for other machines."""
     sentence = f"The {used_by} refers to “{path}”, a path that other machines do not have."
     remedy = "Save it with relative paths, or submit from a shared folder (--way shared)."
     return _problem("fixed", path, used_by, sentence, remedy)
 
 
-def unreadable(path: str, used_by: str, why: str, *, blocks: bool) -> Problem:
-    """Report a file that exists but cannot be used."""
+def unreadable(path: str, used_by: str, why: str) -> Problem:
     sentence = f"“{path}” cannot be read: {why}. The {used_by} uses it."
-    return _problem("unreadable", path, used_by, sentence, ASK, blocks=blocks)
+    return _problem("unreadable", path, used_by, sentence, _RESTORE, blocks=True)
 
 
 def outside_project(folder: str, count: int, used_by: str) -> Problem:
-    """Report files outside of the project. They are copied all the same."""
     files = "A file is" if count == 1 else f"{count} files are"
     sentence = f"{files} outside of the project, in “{folder}”."
     remedy = "No action is needed: the farm copies these files, too."
@@ -128,7 +122,6 @@ def not_shared(folder: str, count: int, used_by: str) -> Problem:
 
 
 def absolute_paths(path: str) -> Problem:
-    """Report paths that other systems cannot follow in a shared folder."""
     sentence = f"“{path}” has absolute paths, so machines of other systems miss these files."
     remedy = (
         "Use File > External Data > Make Paths Relative, or have the job's files copied "
@@ -138,21 +131,18 @@ def absolute_paths(path: str) -> Problem:
 
 
 def large_file(path: str, size_bytes: int, used_by: str) -> Problem:
-    """Report a file that takes long to copy."""
     sentence = f"“{path}” has {size_text(size_bytes)}; the {used_by} uses it."
     remedy = "It is copied only once. Later jobs with the same file start immediately."
     return _problem("large", path, used_by, sentence, remedy)
 
 
-def unsaved(used_by: str, *, blocks: bool) -> Problem:
-    """Report an image that exists only in the memory of a running Blender."""
+def unsaved(used_by: str) -> Problem:
     sentence = f"The {used_by} was never saved."
     remedy = "Save or pack it in Blender, then save the .blend."
-    return _problem("unsaved", "", used_by, sentence, remedy, blocks=blocks)
+    return _problem("unsaved", "", used_by, sentence, remedy, blocks=True)
 
 
 def unbaked(path: str, used_by: str) -> Problem:
-    """Report a simulation that each machine would compute by itself."""
     sentence = (
         f"A simulation of the {used_by} is not baked: each machine simulates all earlier frames, "
         "and results may differ a little."
@@ -161,7 +151,6 @@ def unbaked(path: str, used_by: str) -> Problem:
 
 
 def unbaked_bodies(used_by: str) -> Problem:
-    """Report rigid bodies, which Blender simulates only for its viewport."""
     sentence = (
         f"The simulation of the rigid bodies of the {used_by} is not baked: Blender does not "
         "simulate them while it renders, so they may not move."
@@ -170,7 +159,6 @@ def unbaked_bodies(used_by: str) -> Problem:
 
 
 def earlier_results(path: str, scene: str) -> Problem:
-    """Report a compositor that adds to the frames before."""
     sentence = (
         f"The compositor of the scene “{scene}” reads the results of earlier frames (“{path}”), "
         "which other machines render."
@@ -180,7 +168,6 @@ def earlier_results(path: str, scene: str) -> Problem:
 
 
 def texture_cache(path: str) -> Problem:
-    """Report cached textures that only the artist's machine has."""
     sentence = (
         f"The texture cache “{path}” is not copied. Without it, the scene needs more memory, and "
         "textures may look a little different."
@@ -190,13 +177,11 @@ def texture_cache(path: str) -> Problem:
 
 
 def path_too_long(path: str, used_by: str) -> Problem:
-    """Report a path that is too long for its field in the .blend."""
     sentence = f"The path to “{path}” is too long for the {used_by}."
     return _problem("deep", path, used_by, sentence, "Use shorter folder names.", blocks=True)
 
 
 def too_many_files(path: str, most: int) -> Problem:
-    """Report a setting that names a folder with far more than a job's files."""
     sentence = (
         f"A setting of the job names the folder “{path}”, which has more than {most:,} files."
     )
@@ -205,19 +190,16 @@ def too_many_files(path: str, most: int) -> Problem:
 
 
 def no_room(sentence: str, remedy: str) -> Problem:
-    """Report that this machine has no space for the job's files."""
     return _problem("room", "", "", sentence, remedy, blocks=True)
 
 
 def unwritable(folder: str, why: str) -> Problem:
-    """Report that frames cannot be delivered to the output folder."""
     sentence = f"Nothing can be saved in “{folder}”: {why}."
     remedy = "Choose another output folder, or make this one writable."
     return _problem("output", folder, "job", sentence, remedy, blocks=True)
 
 
 def distant_passes(path: str) -> Problem:
-    """Report File Output nodes whose files cannot be delivered to their own folder."""
     sentence = (
         f"A File Output node saves to “{path}”, too far from the frames: its files arrive in a "
         "folder beside them instead."
@@ -227,7 +209,6 @@ def distant_passes(path: str) -> Problem:
 
 
 def unshared_passes(path: str) -> Problem:
-    """Report File Output nodes that save outside the shared folders."""
     sentence = (
         f"A File Output node saves to “{path}”, which is not known to be shared: its files may "
         "stay on the machines that render them."
@@ -237,7 +218,6 @@ def unshared_passes(path: str) -> Problem:
 
 
 def no_preview_video(size_bytes: int) -> Problem:
-    """Report that the frames which a job skips are too large to be copied for its video."""
     sentence = (
         f"There is no preview video: the skipped frames have {size_text(size_bytes)}, which each "
         "machine would have to download."
@@ -246,10 +226,7 @@ def no_preview_video(size_bytes: int) -> Problem:
 
 
 def no_camera(scene: str, others: Sequence[str] = ()) -> Problem:
-    """Report a scene without camera, which Blender does not render.
-
-    `others`: cameras that it has but does not use.
-    """
+    """`others`: cameras that the scene has but does not use."""
     sentence = f"The scene “{scene}” has no camera."
     if others:
         sentence = f"The scene “{scene}” {CAMERA_TO_CHOOSE}{others[0]}”."
@@ -258,35 +235,30 @@ def no_camera(scene: str, others: Sequence[str] = ()) -> Problem:
 
 
 def no_layer(scene: str) -> Problem:
-    """Report a scene whose frames would be empty."""
     sentence = f"No view layer of the scene “{scene}” is rendered: its frames would be empty."
     remedy = "Turn on “Use for Rendering” in Blender's view layer properties."
     return _problem("layers", "", f"scene “{scene}”", sentence, remedy, blocks=True)
 
 
 def empty_region(scene: str) -> Problem:
-    """Report a render region without area, which Blender does not render."""
     sentence = f"The render region of the scene “{scene}” is empty."
     remedy = "Draw it again in Blender, or turn off “Render Region”."
     return _problem("region", "", f"scene “{scene}”", sentence, remedy, blocks=True)
 
 
 def reversed_frame_range(scene: str) -> Problem:
-    """Report a frame range without frames."""
     sentence = f"The last frame of the scene “{scene}” comes before its first one."
     remedy = "Correct the frame range, or choose the frames to render."
     return _problem("frames", "", f"scene “{scene}”", sentence, remedy)
 
 
 def other_engine(scene: str, engine: str) -> Problem:
-    """Report a render engine that an add-on provides."""
     sentence = f"The scene “{scene}” is rendered by “{engine}”, which does not come with Blender."
     remedy = "Install its add-on on every machine that renders, or choose another engine."
     return _problem("engine", "", f"scene “{scene}”", sentence, remedy)
 
 
 def former_engine(scene: str, engine: str) -> Problem:
-    """Report a render engine that an add-on provided before Blender 2.80."""
     sentence = (
         f"The scene “{scene}” is set to “{engine}”, an add-on from before Blender 2.80. "
         "Without it, Blender renders it with EEVEE."
@@ -296,7 +268,6 @@ def former_engine(scene: str, engine: str) -> Problem:
 
 
 def needed_addon(path: str, title: str, reason: str, *, copies_files: bool) -> Problem:
-    """Report an add-on that machines need to have already."""
     why = f": {reason}" if reason else ""
     sentence = f"The scene uses the add-on “{title}”{why}. Other machines may not have it."
     remedy = "Submit the job with its add-ons, or install it on the machines."
@@ -306,12 +277,7 @@ def needed_addon(path: str, title: str, reason: str, *, copies_files: bool) -> P
 
 
 def more_problems(count: int) -> Problem:
-    """Report how many problems were left out."""
     return _problem("more", "", "", f"There are {count:,} more problems.", "Fix these first.")
-
-
-MISSING_FILES: Final = frozenset({"missing", "unreadable", "unsaved"})
-"""The kinds of problems with which Blender renders a scene all the same."""
 
 
 def _problem(

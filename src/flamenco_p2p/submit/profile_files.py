@@ -34,6 +34,15 @@ _ARCHIVE: Final = ".ocioz"
 _LEFT_OUT: Final = frozenset({"__pycache__", ".git", ".svn", ".mypy_cache", ".DS_Store"})
 _PROGRAMS: Final = (".so", ".pyd", ".dll", ".dylib", ".exe")
 
+_TABLES: Final = "tables"
+_SEARCH_PATH: Final = lazy_pattern(
+    r"^search_path:[ \t]*(?P<line>[^\n]*)\n(?P<list>(?:[ \t]*-[^\n]*\n)*)", re.MULTILINE
+)
+_SOURCE: Final = lazy_pattern(
+    r"(?P<key>\bsrc:[ \t]*)"
+    r"(?:\"(?P<double>[^\"\n]+)\"|'(?P<single>[^'\n]+)'|(?P<plain>[^\s,}][^,}\n]*))"
+)
+
 
 class ProfileFiles(Struct):
     """The files, and what may go wrong. `platform`: the only one on which the add-ons run."""
@@ -44,7 +53,7 @@ class ProfileFiles(Struct):
 
 
 def brings_addons(profile: BlenderProfile) -> bool:
-    """Return whether the artist allows to copy an add-on that the scene uses."""
+    """Return whether the artist allows copying an add-on that the scene uses."""
     return any(addon.copy for addon in profile.addons)
 
 
@@ -87,7 +96,7 @@ def _add_addon(found: ProfileFiles, addon: UsedAddon) -> None:
         _add(found, files)
     except OSError as error:
         why = file_error_text(error)
-        found.problems.append(problems.unreadable(addon.path, "scene", why, blocks=True))
+        found.problems.append(problems.unreadable(addon.path, "scene", why))
         return
     if any(one.suffix in _PROGRAMS or ".so." in one.name for one in files.values()):
         found.platform = os_name()
@@ -116,7 +125,7 @@ def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
         _add(found, {COLOURS: edited, **{f"{beside}/{at}": one for at, one in copy.files.items()}})
     except OSError as error:
         why = file_error_text(error)
-        found.problems.append(problems.unreadable(config, "variable OCIO", why, blocks=True))
+        found.problems.append(problems.unreadable(config, "variable OCIO", why))
         return ""
     return place
 
@@ -124,18 +133,6 @@ def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
 def _add(found: ProfileFiles, files: Mapping[str, Path]) -> None:
     for place, path in files.items():
         found.files.append(NeededFile.of(path, f"{FOLDER}/{place}"))
-
-
-# --- Copies an OCIO colour configuration with the tables that it uses.
-
-_TABLES: Final = "tables"
-_SEARCH_PATH: Final = lazy_pattern(
-    r"^search_path:[ \t]*(?P<line>[^\n]*)\n(?P<list>(?:[ \t]*-[^\n]*\n)*)", re.MULTILINE
-)
-_SOURCE: Final = lazy_pattern(
-    r"(?P<key>\bsrc:[ \t]*)"
-    r"(?:\"(?P<double>[^\"\n]+)\"|'(?P<single>[^'\n]+)'|(?P<plain>[^\s,}][^,}\n]*))"
-)
 
 
 class ColourConfig(Struct, frozen=True):

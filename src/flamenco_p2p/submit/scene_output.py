@@ -15,8 +15,7 @@ from flamenco_p2p.rules.files.transfer_mode import CHECKOUT_REFERENCE, OUTPUT_PA
 from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths, frame_path
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend.scan import ScanResult
-from flamenco_p2p.submit.blend.scan_messages import NeededFile
+from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 
 MAX_SKIPPED_BYTES: Final = 500_000_000  # each machine waits for them before its first frame
 _FOLDER: Final = "skipped-frames"  # in the checkout

@@ -45,8 +45,8 @@ from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, without_rep
 from flamenco_p2p.rules.jobs.job_summary import BAKES_FIRST
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.paths import absolute
-from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
-from flamenco_p2p.submit.blend.scan_messages import NeededFile
+from flamenco_p2p.submit.blend.scan import scan_blend
+from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 from flamenco_p2p.submit.context import (
     SubmissionContext,
     awaited_ids,

@@ -30,17 +30,38 @@ CANCEL_CHECK_S: Final = 0.5  # how soon a cancelled upload is noticed
 
 
 class DiskSpace(Protocol):
-    """This node's disk space for files of jobs. See `UploadTarget`."""
+    """A node's disk space for the files of jobs."""
 
-    def keep_incoming(self) -> AbstractContextManager[object]: ...
+    def keep_incoming(self) -> AbstractContextManager[object]:
+        """Keep all blobs that are stored or found while this context is open."""
 
-    async def spare_bytes(self) -> int: ...
+    async def spare_bytes(self) -> int:
+        """Return how much fits without deleting anything."""
 
-    async def make_room(self, size: int) -> None: ...
+    async def make_room(self, size: int) -> None:
+        """Make room for `size` bytes. Raises `TemporarilyUnavailable` if that is impossible."""
+
+
+class UploadTarget(DiskSpace, Protocol):
+    """A blob store. These methods block, and are called from several threads."""
+
+    node: str  # the id of its node
+
+    def has_each(self, blobs: Sequence[Blob]) -> Sequence[bool]:
+        """Return for each blob whether it is stored, and will be kept for a while."""
+
+    def put_file(self, path: str, on_progress: Callable[[int], None]) -> Blob:
+        """Store the present content of a file.
+
+        `on_progress` gets the size of each piece; an exception it raises ends the call.
+        """
+
+    def put_manifest(self, files: Iterable[ManifestFile]) -> Blob:
+        """Store a list of files."""
 
 
 class LocalUploadTarget:
-    """The blobs of this node; `node`: its id."""
+    """The blobs of this node."""
 
     def __init__(self, blobs: BlobStore, node: str, disk_space: DiskSpace) -> None:
         self.node = node
@@ -54,11 +75,9 @@ class LocalUploadTarget:
         return [self._blobs.touch_intact(blob) for blob in blobs]
 
     def put_file(self, path: str, on_progress: Callable[[int], None]) -> Blob:
-        """Store the present content of a file."""
         return self._blobs.put_file(path, on_progress)
 
     def put_manifest(self, files: Iterable[ManifestFile]) -> Blob:
-        """Store a list of files."""
         return put_manifest(self._blobs, files)
 
 
@@ -87,7 +106,6 @@ class RemoteUploadTarget:
         """Do nothing: the node makes room by itself."""
 
     def has_each(self, blobs: Sequence[Blob]) -> Sequence[bool]:
-        """Return for each blob whether the node has it."""
         for_s = clock.steady_s() - self._start_s
         answer = self._run_on_loop(self._farm.needed_files(blobs, for_s))
         self.node = answer.node
@@ -95,7 +113,6 @@ class RemoteUploadTarget:
         return [blob not in needed for blob in blobs]
 
     def put_file(self, path: str, on_progress: Callable[[int], None]) -> Blob:
-        """Upload the present content of a file."""
         before = Path(path).stat()
         blob = Blob(sha256_of(path, lambda _: on_progress(0)), before.st_size)
         (is_there,) = self.has_each([blob])
@@ -125,7 +142,6 @@ class RemoteUploadTarget:
                     raise
 
     def put_manifest(self, files: Iterable[ManifestFile]) -> Blob:
-        """Upload a list of files."""
         with tempfile.TemporaryDirectory(prefix="flamenco-p2p-") as folder:
             path = Path(folder) / "manifest"
             with path.open("wb") as target:

@@ -7,8 +7,8 @@ import pytest
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob, place_results
 from flamenco_p2p.rules.files.checkout_layout import CheckoutLayout
+from flamenco_p2p.submit.blend.awaited_paths import AwaitedPaths
 from flamenco_p2p.submit.blend.data_blocks import FileReference
-from flamenco_p2p.submit.blend.file_finder import AwaitedPaths
 from flamenco_p2p.submit.context import awaited_settings
 
 SHOT = AwaitedJob(id="", name="shot", root=b"/film/render", folders=("shot/today",))

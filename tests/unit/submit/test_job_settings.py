@@ -19,11 +19,11 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.submit.blend.data_blocks import Blend
 from flamenco_p2p.submit.job_settings import (
     SceneSummary,
-    default_output_root,
     opened_scene,
     parse_setting,
     running_blender,
 )
+from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.forked_blender import READING, forking
 from tests.jobtypes.in_this_process import settings_of, shipped

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.submit.output_folder_check import output_folder_problem
+from flamenco_p2p.submit.preflight import output_folder_problem
 from tests.small_disk import small_disk
 
 

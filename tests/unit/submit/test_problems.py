@@ -18,9 +18,8 @@ from flamenco_p2p.submit.blend.data_blocks import FileReference, ReferenceKind, 
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer, ResolvedReference
 from flamenco_p2p.submit.blend.file_finder import LARGE_BYTES
 from flamenco_p2p.submit.blend.file_references import READERS
-from flamenco_p2p.submit.blend.scan import ScanResult
 from flamenco_p2p.submit.blend.scan_child import PathRewriting, folder_problems
-from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile
+from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile, ScanResult
 from flamenco_p2p.submit.preflight import complete_scan
 from flamenco_p2p.wire.jobs.submissions import BlenderProfile, Problem
 

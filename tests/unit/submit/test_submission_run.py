@@ -23,7 +23,8 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.placement import ExpectedJob
 from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.submit import submission_run as module
-from flamenco_p2p.submit.blend.scan import ScanResult, scan_blend
+from flamenco_p2p.submit.blend.scan import scan_blend
+from flamenco_p2p.submit.blend.scan_messages import ScanResult
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import OnStored
 from flamenco_p2p.submit.preflight import preflight

@@ -12,7 +12,7 @@ from flamenco_p2p.cli.errors import ErrorReportingGroup
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.features.hooks.executables import check_interpreted_script, find_program
 from flamenco_p2p.files import blend_file
-from flamenco_p2p.submit.output_folder_check import output_folder_problem
+from flamenco_p2p.submit.preflight import output_folder_problem
 
 
 @pytest.fixture(autouse=True)

@@ -36,8 +36,9 @@ from flamenco_p2p.library.submission import (
 )
 from flamenco_p2p.library.submitted_job import SubmittedJob
 from flamenco_p2p.rules.units import size_text
-from flamenco_p2p.submit.job_settings import OpenScene, default_output_root
+from flamenco_p2p.submit.job_settings import OpenScene
 from flamenco_p2p.submit.job_submission import submit_job
+from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.jobs.submissions import (
     BlenderProfile,

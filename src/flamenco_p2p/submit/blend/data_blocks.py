@@ -3,8 +3,8 @@
 A .blend is a sequence of pieces. Each data-block (a mesh, a material) is one piece; the pieces
 after it, up to the next data-block, belong to it. Pointers are the addresses at which things were
 in memory when the file was saved. So every pointer to a data-block can be found without knowing the
-structure that contains it. The library follows only pointers that it knows, and misses files with
-every new version of Blender.
+structure that contains it. Blender Asset Tracer follows only pointers that it knows, and misses
+files with every new version of Blender.
 """
 
 from __future__ import annotations
@@ -27,6 +27,13 @@ _NOT_DATA_BLOCKS: Final = frozenset({b"DNA1", _FILE, b"REND", b"TEST", b"USER", 
 _RAW: Final = 0  # structure number of plain bytes
 _MAX_RAW: Final = 256 * 1024  # larger than any list of pointers
 _MOST_VERSIONS: Final = 4  # whose structures are kept: a few megabytes each
+
+_NOUNS: Final = {
+    b"CA": "camera", b"CF": "cache file", b"GR": "collection", b"IM": "image", b"LA": "light",
+    b"LI": "library", b"MA": "material", b"MC": "movie clip", b"ME": "mesh", b"NT": "node group",
+    b"OB": "object", b"SC": "scene", b"SO": "sound", b"TE": "texture", b"VF": "font",
+    b"VO": "volume", b"WO": "world",
+}  # fmt: skip
 
 
 class TextSlot(NamedTuple):
@@ -80,6 +87,10 @@ class DataBlock(NamedTuple):
         return self.pieces[0]
 
     @property
+    def kind(self) -> bytes:
+        return self.name[:2]
+
+    @property
     def is_linked(self) -> bool:
         """Whether it only stands for a data-block in another file."""
         return bool(self.head.code == LINKED)
@@ -88,6 +99,11 @@ class DataBlock(NamedTuple):
     def title(self) -> str:
         """Its name for artists, without the letters of its type."""
         return self.name[2:].decode(errors="replace")
+
+    @property
+    def label(self) -> str:
+        """Its type and name for artists: `image “wood”`."""
+        return f"{_NOUNS.get(self.kind, 'data')} “{self.title}”"
 
 
 class Blend:
@@ -154,6 +170,14 @@ class Blend:
         """Return the addresses of the data-blocks to which a data-block points."""
         return set().union(*(targets for _, targets in self.links(data_block)))
 
+    def animated_paths(self, owner: DataBlock) -> Iterator[str]:
+        """Yield the properties of a data-block that its drivers and actions animate."""
+        used = (self.data_blocks[address] for address in self.dependencies_of(owner))
+        for one in (owner, *(one for one in used if one.kind == b"AC")):
+            for curve in self.pieces_of(one, b"FCurve"):
+                if (path := self.block_at(curve[b"rna_path"])) is not None:
+                    yield text_of(path)
+
     def links(self, data_block: DataBlock) -> Sequence[tuple[BlendFileBlock, set[int]]]:
         """Return the pieces that point to other data-blocks, with the addresses of those."""
         key = data_block.head.addr_old
@@ -198,7 +222,6 @@ class Blend:
         return self.data_blocks.get(data_block.head.get(field, 0))
 
     def block_at(self, address: int) -> BlendFileBlock | None:
-        """Return the piece with an address."""
         return self._file.block_from_addr.get(address)
 
     def packed_file(self, head: BlendFileBlock) -> bytes:
@@ -212,7 +235,6 @@ class Blend:
         return b"" if piece.sdna_index == _RAW else piece.dna_type_id
 
     def pieces_of(self, data_block: DataBlock, structure: bytes) -> list[BlendFileBlock]:
-        """Return those pieces of a data-block that have this structure."""
         return [piece for piece in data_block.pieces if self.structure(piece) == structure]
 
     def slot(self, piece: BlendFileBlock, field: bytes) -> TextSlot:
@@ -242,9 +264,6 @@ def list_items(blend: Blend, owner: BlendFileBlock, *field: bytes) -> Iterator[B
 def array_items(piece: BlendFileBlock) -> Iterable[BlendFileBlock]:
     """Return the structures of a piece that may have several."""
     return dynamic_array(piece) if piece.count > 1 else (piece,)
-
-
-# --- What is found in a data-block: paths, and problems that need no look at files.
 
 
 class ReferenceKind(StrEnum):
@@ -292,18 +311,6 @@ class SceneWarning(StrEnum):
 Finding = FileReference | SceneWarning
 Reader = Callable[[Blend, BlendFileBlock], Iterator[Finding]]
 
-_NOUNS: Final = {
-    b"CA": "camera", b"CF": "cache file", b"GR": "collection", b"IM": "image", b"LA": "light",
-    b"LI": "library", b"MA": "material", b"MC": "movie clip", b"ME": "mesh", b"NT": "node group",
-    b"OB": "object", b"SC": "scene", b"SO": "sound", b"TE": "texture", b"VF": "font",
-    b"VO": "volume", b"WO": "world",
-}  # fmt: skip
-
-
-def data_block_label(data_block: DataBlock) -> str:
-    """Return the name of a data-block for artists: `image “wood”`."""
-    return f"{_NOUNS.get(data_block.name[:2], 'data')} “{data_block.title}”"
-
 
 def path_in(
     blend: Blend,
@@ -318,7 +325,6 @@ def path_in(
 
 
 def text_in(block: BlendFileBlock, field: bytes) -> str:
-    """Return the text in a field."""
     value: bytes = block.get(field, b"")
     return value.decode(errors="surrogateescape")
 

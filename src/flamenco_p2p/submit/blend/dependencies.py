@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 from itertools import islice
 from pathlib import Path
@@ -24,6 +24,7 @@ from flamenco_p2p.rules.files.file_names import TILE_MARKS
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
+from flamenco_p2p.submit.blend.awaited_paths import AwaitedPaths, same_frame_paths
 from flamenco_p2p.submit.blend.data_blocks import (
     Blend,
     DataBlock,
@@ -31,17 +32,12 @@ from flamenco_p2p.submit.blend.data_blocks import (
     Finding,
     ReferenceKind,
     SceneWarning,
-    data_block_label,
 )
 from flamenco_p2p.submit.blend.file_finder import (
-    ANY,
     LARGE_BYTES,
     MAX_IN_FOLDER,
-    AwaitedPaths,
     FileFinder,
     MissingFiles,
-    project_of,
-    project_settings_files,
 )
 from flamenco_p2p.submit.blend.file_references import file_references
 from flamenco_p2p.submit.blend.linked_files import Link, links_in
@@ -50,10 +46,12 @@ from flamenco_p2p.submit.blend.paths import (
     files_below,
     is_absolute,
     linked_path,
+    project_of,
+    project_settings_files,
     split_built_path,
 )
 from flamenco_p2p.submit.blend.render_visibility import visible_in_render
-from flamenco_p2p.submit.blend.same_frames import same_frame_paths
+from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.submit.blend.scene_checks import (
     absolute_node_folders,
     device_need,
@@ -63,13 +61,12 @@ from flamenco_p2p.submit.blend.scene_checks import (
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.jobs.submissions import Problem
 
-
-class FileState(NamedTuple):
-    """Values that change when a file changes."""
-
-    size: int
-    mtime_ns: int
-    inode: int
+_WITH_OWN_NAMES: Final = (ReferenceKind.FOLDER, ReferenceKind.BESIDE, ReferenceKind.BUILT)
+_WARNINGS: Final[Mapping[SceneWarning, Callable[[str], Problem]]] = {
+    SceneWarning.UNSAVED: problems.unsaved,
+    SceneWarning.UNBAKED: partial(problems.unbaked, ""),
+    SceneWarning.UNBAKED_BODIES: problems.unbaked_bodies,
+}
 
 
 class ResolvedReference(NamedTuple):
@@ -104,7 +101,7 @@ class DependencyTracer:
         self.awaited = AwaitedPaths(awaited)
         self.blendfile = blendfile
         self.whole_folders = tuple(whole_folders)
-        self.files: dict[str, FileState] = {}
+        self.files: dict[str, NeededFile] = {}  # without places and edits
         self.used_by: dict[str, str] = {}
         self.references: dict[str, list[ResolvedReference]] = defaultdict(list)
         self.links: dict[str, list[tuple[Link, str]]] = {}
@@ -134,7 +131,7 @@ class DependencyTracer:
         for path in project_settings_files(project_of(self.blendfile)):
             self.add(path, "project")
         for folder in self.whole_folders:
-            self._add_folder(folder, files_below(folder, ANY))
+            self._add_folder(folder, files_below(folder))
         with Blend(Path(self.blendfile)) as blend:
             scenes = self._rendered(blend)
             if self._scene is not None and len(scenes) == 1:
@@ -144,25 +141,27 @@ class DependencyTracer:
             self._trace(blend, blend.data_blocks, visible_in_render(blend, scenes))
         while self._pending:
             path = self._pending.pop()
-            names = dict(self._traced_data_blocks[path])
             try:
                 with Blend(self._packed.get(path, Path(path)), Path(path)) as blend:
-                    wanted = {a: data_block.name for a, data_block in blend.data_blocks.items()}
-                    wanted = {a: name for a, name in wanted.items() if name in names}
-                    visible = [a for a, name in wanted.items() if names[name]]
-                    for address in visible:
-                        if wanted[address] == self._linked_scene:
-                            self._check_scene(blend, address)
-                    self._trace(blend, _closure(blend, wanted), visible_in_render(blend, visible))
+                    self._trace_library(blend, self._traced_data_blocks[path])
             except Exception as error:  # a damaged file can raise anything
-                problem = problems.unreadable(
-                    path, self.used_by[path], blend_error_text(error), blocks=True
-                )
+                problem = problems.unreadable(path, self.used_by[path], blend_error_text(error))
                 self.problems.append(problem)
         for path, is_sure in overridden:
             self._add_overridden(path, is_sure=is_sure)
         self.problems += self._missing.problems.values()
         self._check_texture_cache()
+
+    def _trace_library(self, blend: Blend, names: Mapping[bytes, bool]) -> None:
+        """Trace the linked data-blocks. `names`: whether each of them affects the picture."""
+        blocks = blend.data_blocks
+        wanted = [address for address, one in blocks.items() if one.name in names]
+        visible = [address for address in wanted if names[blocks[address].name]]
+        for address in visible:
+            if blocks[address].name == self._linked_scene:
+                self._check_scene(blend, address)
+        used = set(reachable(wanted, lambda one: blend.dependencies_of(blocks[one])))
+        self._trace(blend, used, visible_in_render(blend, visible))
 
     def _add_overridden(self, path: str, *, is_sure: bool) -> None:
         """Add what an override names. It may replace any sequence that the file has."""
@@ -192,11 +191,7 @@ class DependencyTracer:
 
     def _rendered(self, blend: Blend) -> list[int]:
         """Return the address of the scene to render, or those of all scenes if that is unknown."""
-        scenes = {
-            a: data_block
-            for a, data_block in blend.data_blocks.items()
-            if data_block.name.startswith(b"SC")
-        }
+        scenes = {a: one for a, one in blend.data_blocks.items() if one.kind == b"SC"}
         name = os.fsencode(self._scene or "")
         chosen = [a for a, data_block in scenes.items() if data_block.name[2:] == name]
         if blend.open_scene in (chosen or scenes):  # a linked scene may have the name of another
@@ -215,7 +210,7 @@ class DependencyTracer:
                 if library is not None:
                     linked[library.name][data_block.name] = address in visible
                 continue
-            if data_block.name.startswith(b"LI"):
+            if data_block.kind == b"LI":
                 continue
             relative_to = blendfile if library is None else self._library_path(blend, library)
             for found in self._read(blend, data_block):
@@ -227,15 +222,13 @@ class DependencyTracer:
                     if address in visible:
                         self.device = join_device_needs(self.device, _need_of_file(found.text))
                         self.awaited.check_frames(found, reference.target, same_frames)
-                    self._resolve(
-                        blendfile, reference, data_block_label(data_block), shown=address in visible
-                    )
+                    self._resolve(blendfile, reference, data_block.label, shown=address in visible)
                 elif (
                     address in visible
                     and (warning := (blendfile, data_block.name, found)) not in self._warnings
                 ):
                     self._warnings.add(warning)
-                    self.problems.append(_warning_problem(found, data_block_label(data_block)))
+                    self.problems.append(_WARNINGS[found](data_block.label))
         self._missing.name_users(blend, visible)
         self._queue_libraries(blend, linked)
 
@@ -249,7 +242,7 @@ class DependencyTracer:
             # Paths in a packed library cannot be changed.
             yield found._replace(slot=None) if path in self._packed else found
             # Older Blenders look for the strips of linked scenes beside the file that they open.
-            if path != self.blendfile and data_block.name.startswith(b"SC"):
+            if path != self.blendfile and data_block.kind == b"SC":
                 beside = absolute(found.text, self.blendfile)
                 if beside != absolute(found.text, path):
                     yield found._replace(text=beside, slot=None, sure=False)
@@ -259,14 +252,12 @@ class DependencyTracer:
         blendfile = blend.path.as_posix()
         for library in blend.data_blocks.values():
             names = linked.get(library.name, {})
-            for found in self._read(blend, library) if library.name.startswith(b"LI") else ():
+            for found in self._read(blend, library) if library.kind == b"LI" else ():
                 assert isinstance(found, FileReference)  # noqa: S101 -- of a library
                 path = absolute(found.text, blendfile)
                 if found.kind is ReferenceKind.NO_FILE or names:
                     reference = ResolvedReference(found, path, blendfile)
-                    self._resolve(
-                        blendfile, reference, data_block_label(library), shown=any(names.values())
-                    )
+                    self._resolve(blendfile, reference, library.label, shown=any(names.values()))
                 if names and (content := blend.packed_file(library.head)):
                     self._unpack(path, content)
                 elif path not in self.files or path in self._without_content:
@@ -362,9 +353,9 @@ class DependencyTracer:
             why = "you do not have permission to read it"
             if path not in self._unreadable:
                 self._unreadable.add(path)
-                self.problems.append(problems.unreadable(path, used_by, why, blocks=True))
+                self.problems.append(problems.unreadable(path, used_by, why))
             return True
-        self.files[path] = FileState(status.st_size, status.st_mtime_ns, status.st_ino)
+        self.files[path] = NeededFile.of(path, "", status)
         if why := missing_content(path, status):
             self._without_content[path] = why
         if status.st_size >= LARGE_BYTES:
@@ -380,7 +371,7 @@ class DependencyTracer:
         """Add a file or folder; return whether it was added."""
         if not os.path.isdir(path):  # noqa: PTH112
             return self._add_file(path, used_by)
-        files = list(islice(files_below(path, ANY), MAX_IN_FOLDER + 1))
+        files = list(islice(files_below(path), MAX_IN_FOLDER + 1))
         self._add_folder(path, files[:MAX_IN_FOLDER], used_by)
         if len(files) > MAX_IN_FOLDER:
             self.problems.append(problems.too_many_files(path, MAX_IN_FOLDER))
@@ -392,9 +383,6 @@ class DependencyTracer:
         for path in files:
             self._add_file(path, used_by)
             self.found_by_name.append((folder, path))
-
-
-_WITH_OWN_NAMES: Final = (ReferenceKind.FOLDER, ReferenceKind.BESIDE, ReferenceKind.BUILT)
 
 
 def _start_of_search(reference: ResolvedReference) -> str | None:
@@ -409,21 +397,6 @@ def _need_of_file(path: str) -> DeviceNeed:
     """Return what Blender needs to read a file that affects the picture."""
     feature = FILE_FEATURES.get(os.path.splitext(path)[1].lower())  # noqa: PTH122 -- for speed
     return NO_DEVICE_NEED if feature is None else DeviceNeed(features=(feature,))
-
-
-def _closure(blend: Blend, addresses: Iterable[int]) -> set[int]:
-    """Return these data-blocks with all their direct and indirect dependencies."""
-    return set(reachable(addresses, lambda one: blend.dependencies_of(blend.data_blocks[one])))
-
-
-def _warning_problem(warning: SceneWarning, used_by: str) -> Problem:
-    match warning:
-        case SceneWarning.UNSAVED:
-            return problems.unsaved(used_by, blocks=True)
-        case SceneWarning.UNBAKED:
-            return problems.unbaked("", used_by)
-        case SceneWarning.UNBAKED_BODIES:
-            return problems.unbaked_bodies(used_by)
 
 
 def blend_error_text(error: Exception) -> str:

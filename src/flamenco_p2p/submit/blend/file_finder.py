@@ -1,4 +1,4 @@
-"""Find the files to which a path refers: one, a sequence, tiles, or whatever a scene builds."""
+"""Find the files to which a path refers (one, a sequence, tiles), and report missing ones."""
 
 from __future__ import annotations
 
@@ -9,11 +9,9 @@ from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 from flamenco_p2p.files.blend_file import placeholder_of
-from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, AwaitedJob
-from flamenco_p2p.rules.files.checkout_layout import CheckoutLayout
 from flamenco_p2p.rules.files.file_names import (
     TILE_MARKS,
     frame_name_pattern,
@@ -22,20 +20,16 @@ from flamenco_p2p.rules.files.file_names import (
 )
 from flamenco_p2p.rules.files.transfer_mode import is_inside
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend.data_blocks import (
-    Blend,
-    FileReference,
-    ReferenceKind,
-    data_block_label,
-)
+from flamenco_p2p.submit.blend.data_blocks import Blend, FileReference, ReferenceKind
 from flamenco_p2p.submit.blend.paths import VARIABLE, files_below, split_built_path
-from flamenco_p2p.submit.blend.scan_messages import ANY_JOB
 from flamenco_p2p.wire.jobs.submissions import Problem
 
 LARGE_BYTES: Final = 1_000_000_000
 MAX_IN_FOLDER: Final = 20_000
 MAX_UNASKED: Final = 1_000  # files in a folder into which a scene only seems to build paths
-ANY: Final = re.compile(".*", re.DOTALL)
+
+_LEVELS_ABOVE: Final = 3
+_MAX_SEARCHED: Final = 20_000  # files and folders
 
 
 class FileFinder:
@@ -65,7 +59,7 @@ class FileFinder:
             case ReferenceKind.NO_FILE:
                 return
             case ReferenceKind.FOLDER | ReferenceKind.BESIDE:
-                yield from files_below(target, re.compile(named.matching or ".*", re.DOTALL))
+                yield from files_below(target, named.matching)
             case ReferenceKind.BUILT:
                 yield from self._built_files(named, target, used_by, shown=shown)
 
@@ -123,10 +117,8 @@ class FileFinder:
                 self._folders[folder] = []
         head, _, tail = split_number(name)
         start, end = len(_normalized(head)), len(_normalized(tail))
-        exact, similar = (
-            pattern_of(name),
-            re.compile(pattern_of(_normalized(name)).pattern, re.IGNORECASE),
-        )
+        exact = pattern_of(name)
+        similar = re.compile(pattern_of(_normalized(name)).pattern, re.IGNORECASE)
         for listed in self._folders[folder]:
             if exact.fullmatch(listed):
                 yield f"{folder}/{listed}"
@@ -143,7 +135,7 @@ def _files_that_start(folder: str, start: str) -> Iterator[str]:
     for name in names:
         if name.startswith(start):
             path = f"{folder}/{name}"
-            yield from files_below(path, ANY) if os.path.isdir(path) else (path,)  # noqa: PTH112
+            yield from files_below(path) if os.path.isdir(path) else (path,)  # noqa: PTH112
 
 
 def _size_of(files: Iterable[str]) -> int:
@@ -152,12 +144,6 @@ def _size_of(files: Iterable[str]) -> int:
 
 def _normalized(name: str) -> str:
     return unicodedata.normalize("NFC", name)
-
-
-# --- Report the files that a scene lacks.
-
-_LEVELS_ABOVE: Final = 3
-_MAX_SEARCHED: Final = 20_000  # files and folders
 
 
 class MissingFiles:
@@ -178,9 +164,7 @@ class MissingFiles:
         earlier, needed = self.problems.get(path), shown and named.needed
         if earlier is None or (needed and not earlier.blocks):
             if placeholder := placeholder_of(path):
-                why = (
-                    f"it is only in the cloud, and “{os.path.basename(placeholder)}” stands for it"  # noqa: PTH119
-                )
+                why = f"it is only in the cloud, and “{Path(placeholder).name}” stands for it"
                 self.problems[path] = problems.without_content(path, used_by, why, blocks=needed)
             elif named.kind is not ReferenceKind.FOLDER:
                 seen = shown and named.seen
@@ -228,11 +212,10 @@ class MissingFiles:
             self.problems.setdefault(path, problem)
 
     def add_linked(self, path: str, used_by: str) -> None:
-        """Report a file that another file than a .blend names."""
+        """Report a file that is named by a file other than a .blend."""
         self.problems.setdefault(path, problems.missing(path, used_by, blocks=False))
 
     def add_without_content(self, path: str, why: str, used_by: str, *, needed: bool) -> None:
-        """Report a file that exists without its content."""
         if path not in self.problems or (needed and not self.problems[path].blocks):
             self.problems[path] = problems.without_content(path, used_by, why, blocks=needed)
 
@@ -284,161 +267,14 @@ def _users_of_images(blend: Blend, visible: Iterable[int]) -> dict[str, list[str
     users: dict[str, list[str]] = {}
     blocks = blend.data_blocks
     for user in sorted((blocks[one] for one in visible), key=lambda one: one.name):
-        reached = [user] if user.name[:2] in (b"MA", b"WO", b"LA") else []
+        reached = [user] if user.kind in (b"MA", b"WO", b"LA") else []
         seen: set[int] = set()
         for data_block in reached:  # grows meanwhile
             for address in blend.dependencies_of(data_block) - seen:
                 seen.add(address)
-                if blocks[address].name.startswith(b"NT"):
+                if blocks[address].kind == b"NT":
                     reached.append(blocks[address])
-                elif blocks[address].name.startswith(b"IM"):
-                    image = data_block_label(blocks[address])
-                    users.setdefault(image, []).append(data_block_label(user))
+                elif blocks[address].kind == b"IM":
+                    image = blocks[address].label
+                    users.setdefault(image, []).append(user.label)
     return users
-
-
-# --- Find the project to which a .blend belongs, and the files of its settings.
-
-# The folder of a project contains one of these.
-MARKERS: Final = (".blender_project", ".git", ".svn", ".hg", ".subversion")
-PROJECT_SETTINGS: Final = ".blender_project/project.toml"
-_ROOT: Final = "{project_root}"
-_SEARCH_PATH: Final = re.compile(r'^search_path:\s*["\']?([^"\'\n]+)', re.MULTILINE)
-
-
-def project_of(blendfile: str) -> str:
-    """Return the project folder of a .blend: its nearest parent with a marker, or its own one."""
-    folder = Path(blendfile).parent
-    for each in (folder, *folder.parents):
-        if any((each / marker).exists() for marker in MARKERS):
-            return each.as_posix()
-    return folder.as_posix()
-
-
-def project_settings_files(root: str) -> Iterator[str]:
-    """Yield the files and folders of a project's settings, whether or not they exist.
-
-    `root`: the project's folder.
-    """
-    settings = f"{root}/{PROJECT_SETTINGS}"
-    if not os.path.exists(settings):  # noqa: PTH110 - this raises no errors
-        return
-    import tomllib  # few projects have settings
-
-    try:
-        color_config = tomllib.loads(Path(settings).read_text(encoding="utf-8")).get("ocio_config")
-    except (OSError, UnicodeError, tomllib.TOMLDecodeError):
-        return  # Blender does not read it either
-    yield settings
-    if not isinstance(color_config, str) or "/" not in color_config.replace("\\", "/"):
-        return  # a config that comes with Blender
-    config = Path(os.path.normpath(color_config.replace(_ROOT, root).replace("\\", "/")))
-    yield config.as_posix()
-    try:
-        search_path = _SEARCH_PATH.search(config.read_text(encoding="utf-8", errors="replace"))
-    except OSError:
-        return
-    for folder in search_path[1].split(":") if search_path else ():
-        yield (config.parent / folder.strip()).as_posix()
-
-
-# --- Recognize the paths in a scene that lead to results of the jobs that its job waits for.
-
-
-class _Found(NamedTuple):
-    """`folder`: absolute. `names`: a pattern for paths in it. `first`: one of them, for people."""
-
-    job: AwaitedJob
-    folder: str
-    names: str
-    first: str
-    used_by: str
-
-
-class AwaitedPaths:
-    """`found_by_name`: files that need a place, each with its folder; see `CheckoutLayout`.
-
-    `other_frames`: the jobs of which a frame may read other frames than its own; with `ANY_JOB` if
-    it reads any sequence in that way.
-    """
-
-    def __init__(self, jobs: Sequence[AwaitedJob]) -> None:
-        self._jobs = jobs
-        self._found: dict[_Found, bool] = {}  # whether frames need them
-        self.found_by_name: list[tuple[str, str]] = []
-        self.other_frames: set[str] = set()
-
-    def check_frames(
-        self, named: FileReference, target: str, same_frames: Callable[[], Container[object]]
-    ) -> None:
-        """Note which frames the scene reads of a path in the picture; see `same_frame_paths`."""
-        is_listed = named.kind is ReferenceKind.LISTED
-        folder = target if is_listed else target.rpartition("/")[0]
-        is_sequence = named.kind is ReferenceKind.FRAMES or len(named.names) > 1
-        if named.sure and named.needed and not (is_sequence and named.slot in same_frames()):
-            self.other_frames.update(job.id for job in self._jobs if job.saves_into(folder))
-            self.other_frames.update([ANY_JOB] * is_sequence)
-
-    def add(self, named: FileReference, target: str, used_by: str, *, shown: bool) -> bool:
-        """Note a path in a .blend; return whether one of the jobs has yet to make its files."""
-        if not (self._jobs and named.sure):
-            return False
-        folder, _, name = target.rpartition("/")
-        names = [name]
-        match named.kind:
-            case ReferenceKind.FILE:
-                pattern = re.escape(name)
-            case ReferenceKind.FRAMES:
-                pattern = frame_name_pattern(name).pattern
-            case ReferenceKind.TILES:
-                pattern = tile_name_pattern(name).pattern
-            case ReferenceKind.LISTED if named.names:
-                folder, names = target, [*(one for one, _ in named.names), *names_of_views(named)]
-                pattern = "|".join(sorted({frame_name_pattern(one).pattern for one in names}))
-            case _:
-                return False
-        return self._add(folder, names, pattern, used_by, needed=shown and named.needed)
-
-    def add_setting(self, path: str) -> bool:
-        """Note a path in the job's settings: a file, a folder, or names with `*` or `#`."""
-        folder, _, name = path.rpartition("/")
-        if not os.path.splitext(name)[1] and not re.search("[*#]", name):  # noqa: PTH122
-            return self._add(path, ["*"], ".*", "job", needed=True)
-        pattern = re.sub(r"(\\#)+", "[0-9]+", re.escape(name)).replace(r"\*", "[^/]*")
-        pattern += r"(\.\w+)?"  # Blender adds the extension
-        return self._add(folder, [name], pattern, "job", needed=True)
-
-    def _add(
-        self, folder: str, names: Sequence[str], pattern: str, used_by: str, *, needed: bool
-    ) -> bool:
-        is_text = not re.search("[\ud800-\udfff]", folder + pattern)  # as the paths of results are
-        jobs = [job for job in self._jobs if is_text and job.saves_into(folder)]
-        for job in jobs:
-            found = _Found(job, folder, pattern, names[0], used_by)
-            self._found[found] = (needed and not job.is_delivered) or self._found.get(found, False)
-        self.found_by_name += [(folder, f"{folder}/{name}") for name in names if jobs]
-        return not all(job.is_delivered for job in jobs)
-
-    def files(self, layout: CheckoutLayout) -> Iterator[AwaitedFiles]:
-        """Yield what the checkout lists."""
-        for one, needed in self._found.items():
-            yield AwaitedFiles(
-                job_id=one.job.id, job_name=one.job.name, names=one.names,
-                folder=one.job.among_results(one.folder) or "",
-                place=layout.folder_path(one.folder),
-                needed=f"“{one.folder}/{one.first}”" if needed else "",
-                only_newer=one.job.is_delivered,
-            )  # fmt: skip
-
-    def notes(self, *, lacks_files: bool) -> Iterator[Problem]:
-        """Yield a note for each path that frames need, and that a job has yet to deliver.
-
-        `lacks_files`: the scene does, so a job of which it reads nothing may save elsewhere.
-        """
-        read = {one.job for one in self._found}
-        for job in self._jobs if lacks_files else ():
-            if job not in read:
-                yield problems.saves_elsewhere("/".join((job.path, *job.folders[:1])), job.name)
-        for one, needed in self._found.items():
-            if needed:
-                yield problems.awaited(f"{one.folder}/{one.first}", one.used_by, one.job.name)

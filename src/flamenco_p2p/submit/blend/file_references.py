@@ -29,14 +29,41 @@ from flamenco_p2p.submit.blend.data_blocks import (
 from flamenco_p2p.submit.blend.linked_files import imported_files
 from flamenco_p2p.submit.blend.render_visibility import unrendered_pieces
 
-# --- Find the caches of simulations in a data-block, and the simulations that are not baked.
-
 _BAKED, _ON_DISK, _EXTERNAL = 1, 64, 512  # flags of a PointCache
 _PACKED_BAKE: Final = 1
 _OWN_FOLDER: Final = 2  # flag of a bake
 _EMITTER, _STILL = 0, 0
 _MUTED_WORLD, _ACTIVE_BODY = 1, 0
 _SIMULATION: Final = b"GeometryNodeSimulationOutput"
+
+_STRIP_IMAGE, _STRIP_MOVIE = 0, 3
+_STRIP_HAS_VIEWS, _VIEW_FILES, _RENDERS_VIEWS = 1 << 29, 0, 1 << 21
+_LITERAL: Final = re.compile(rb"""([\"'])((?:(?!\1)[^\\\n])+)\1""")
+# Files at the path of frames are earlier results, as are those at the scene's own output path.
+_OUTPUT_PATH: Final = re.compile(rb"""\brender\.filepath\s*=\s*[rf]?(["'])//[^"']*\1""")
+_FRAMES: Final = "render"  # the folder to which jobs save their frames, if none is chosen
+_FOLDER_NAME: Final = re.compile(r"\w[\w -]*(?:/[\w -]+)*")
+_FILE_NAME: Final = re.compile(r"[^:*?<>|]*\.[A-Za-z]\w{0,7}")
+_IMAGE_SOURCES: Final = {
+    1: ReferenceKind.FILE, 2: ReferenceKind.FRAMES, 3: ReferenceKind.FILE, 6: ReferenceKind.TILES,
+}  # fmt: skip
+_CUSTOM_CAMERA: Final = 3
+
+
+def file_references(blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
+    """Yield the files that a data-block itself refers to, and warnings."""
+    unrendered: set[int] | None = None
+    for piece in data_block.pieces:
+        if (reader := READERS.get(blend.structure(piece))) is None:
+            continue
+        for one in array_items(piece):
+            for finding in reader(blend, one):
+                if unrendered is None:
+                    unrendered = unrendered_pieces(blend, data_block)
+                if piece.addr_old not in unrendered:
+                    yield finding
+                elif isinstance(finding, FileReference):
+                    yield finding._replace(needed=False, seen=False)
 
 
 def _point_cache(blend: Blend, cache: BlendFileBlock) -> Iterator[Finding]:
@@ -74,7 +101,7 @@ def _moves_bodies(blend: Blend, world: BlendFileBlock) -> bool:
     members = [blend.data_blocks[one] for one in blend.dependencies_of(collection)]
     return any(
         one.is_linked
-        or one.name.startswith(b"GR")
+        or one.kind == b"GR"
         or any(body[b"type"] == _ACTIVE_BODY for body in blend.pieces_of(one, b"RigidBodyOb"))
         for one in members
     )
@@ -142,53 +169,6 @@ def _simulates(blend: Blend, modifier: BlendFileBlock, bake: int) -> bool:
     return True  # a node group in another file
 
 
-SIMULATION_READERS: Final[Mapping[bytes, Reader]] = {
-    b"PointCache": _point_cache,
-    b"ClothModifierData": _unbaked(b"point_cache"),
-    b"SoftBody_Shared": _unbaked(b"pointcache"),
-    b"RigidBodyWorld": _rigid_bodies,
-    b"ParticleSystem": _particles,
-    b"FluidDomainSettings": _fluid,
-    b"OceanModifierData": _ocean,
-    b"NodesModifierData": _node_bakes,
-}
-
-# --- Find the file paths in a data-block, and problems that can be seen without looking at files.
-
-_STRIP_IMAGE, _STRIP_MOVIE = 0, 3
-_STRIP_HAS_VIEWS, _VIEW_FILES, _RENDERS_VIEWS = 1 << 29, 0, 1 << 21
-_LITERAL: Final = re.compile(rb"""([\"'])((?:(?!\1)[^\\\n])+)\1""")
-# Files at the path of frames are earlier results, as are those at the scene's own output path.
-_OUTPUT_PATH: Final = re.compile(rb"""\brender\.filepath\s*=\s*[rf]?(["'])//[^"']*\1""")
-_FRAMES: Final = "render"  # the folder to which jobs save their frames, if none is chosen
-_FOLDER_NAME: Final = re.compile(r"\w[\w -]*(?:/[\w -]+)*")
-_FILE_NAME: Final = re.compile(r"[^:*?<>|]*\.[A-Za-z]\w{0,7}")
-_IMAGE_SOURCES: Final = {
-    1: ReferenceKind.FILE, 2: ReferenceKind.FRAMES, 3: ReferenceKind.FILE, 6: ReferenceKind.TILES,
-}  # fmt: skip
-_CUSTOM_CAMERA: Final = 3
-
-
-def file_references(blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
-    """Yield the files that a data-block itself refers to, and warnings."""
-    unrendered: set[int] | None = None
-    for piece in data_block.pieces:
-        if (reader := READERS.get(blend.structure(piece))) is None:
-            continue
-        for one in array_items(piece):
-            for finding in reader(blend, one):
-                unrendered = (
-                    unrendered_pieces(blend, data_block) if unrendered is None else unrendered
-                )
-                if piece.addr_old not in unrendered:
-                    yield finding
-                elif isinstance(finding, FileReference):
-                    yield finding._replace(needed=False, seen=False)
-
-
-# --- readers
-
-
 def _image(blend: Blend, image: BlendFileBlock) -> Iterator[Finding]:
     kind = _IMAGE_SOURCES.get(image.get(b"source", 1))
     packed = _is_packed(image) or image.get((b"packedfiles", b"first"), 0)
@@ -203,20 +183,20 @@ def _image(blend: Blend, image: BlendFileBlock) -> Iterator[Finding]:
 
 
 def _library(blend: Blend, library: BlendFileBlock) -> Iterator[Finding]:
-    """Read a library.
-
-    If this file contains it, or all that is used of it, only other paths depend on its path.
-    """
+    """If this file contains a library, or all it uses of it, its path only anchors other paths."""
     inside = library.get(b"archive_parent_library", 0) or _is_packed(library)
     yield from path_in(
         blend, library, b"name", ReferenceKind.NO_FILE if inside else ReferenceKind.LIBRARY
     )
 
 
-def _file_field(field: bytes, **more: Any) -> Reader:
+def _file_field(
+    field: bytes, has_frames: Callable[[BlendFileBlock], bool] = lambda _: False, **more: Any
+) -> Reader:
     def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
         if not _is_packed(block):
-            yield from path_in(blend, block, field, **more)
+            kind = ReferenceKind.FRAMES if has_frames(block) else ReferenceKind.FILE
+            yield from path_in(blend, block, field, kind, **more)
 
     return read
 
@@ -226,28 +206,16 @@ def _font(blend: Blend, font: BlendFileBlock) -> Iterator[Finding]:
         yield from path_in(blend, font, b"name")
 
 
-def _file_or_frames(field: bytes, has_frames: Callable[[BlendFileBlock], bool]) -> Reader:
-    def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
-        kind = ReferenceKind.FRAMES if has_frames(block) else ReferenceKind.FILE
-        yield from _file_field(field, kind=kind)(blend, block)
-
-    return read
-
-
-def _optional_file(mode: bytes, field: bytes) -> Reader:
+def _optional_file(blend: Blend, node: BlendFileBlock, prefix: bytes = b"") -> Iterator[Finding]:
     """Read a structure that contains either a text or the path of a file."""
-
-    def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
-        if block.get(mode, 0) == 1:
-            yield from path_in(blend, block, field)
-
-    return read
+    if node.get(prefix + b"mode", 0) == 1:
+        yield from path_in(blend, node, prefix + b"filepath")
 
 
 def _camera(blend: Blend, camera: BlendFileBlock) -> Iterator[Finding]:
     """Read a camera, whose lens may be a shader since Blender 5."""
     if camera[b"type"] == _CUSTOM_CAMERA:
-        yield from _optional_file(b"custom_mode", b"custom_filepath")(blend, camera)
+        yield from _optional_file(blend, camera, b"custom_")
 
 
 def _strip(blend: Blend, sequence: BlendFileBlock) -> Iterator[Finding]:
@@ -271,7 +239,7 @@ def _views(blend: Blend) -> Iterator[BlendFileBlock]:
     """Yield the views, such as left and right, of scenes that render several."""
     for data_block in blend.data_blocks.values():
         if (
-            data_block.name.startswith(b"SC")
+            data_block.kind == b"SC"
             and not data_block.is_linked
             and data_block.head[(b"r", b"scemode")] & _RENDERS_VIEWS
         ):
@@ -301,11 +269,6 @@ def _socket(blend: Blend, socket: BlendFileBlock) -> Iterator[Finding]:
         yield from path_in(blend, socket, b"value", ReferenceKind.BUILT, sure=False)
 
 
-def _text_node(blend: Blend, node: BlendFileBlock) -> Iterator[Finding]:
-    """Read a node that outputs a text, which may be a path."""
-    yield from _possible_path(blend, node[b"string"])
-
-
 def _property(blend: Blend, value: BlendFileBlock) -> Iterator[Finding]:
     """Read an input of a geometry nodes modifier, which may be a path."""
     name = text_in(value, b"name")
@@ -322,21 +285,28 @@ def _possible_path(blend: Blend, address: int) -> Iterator[Finding]:
 READERS: Final[Mapping[bytes, Reader]] = {
     b"Image": _image,
     b"Library": _library,
-    b"MovieClip": _file_or_frames(b"name", lambda clip: clip[b"source"] == 1),
+    b"MovieClip": _file_field(b"name", lambda clip: clip[b"source"] == 1),
     b"bSound": _file_field(b"name", needed=False),
     b"VFont": _font,
-    b"CacheFile": _file_or_frames(b"filepath", lambda cache: bool(cache.get(b"is_sequence", 0))),
+    b"CacheFile": _file_field(b"filepath", lambda cache: bool(cache.get(b"is_sequence", 0))),
     b"CacheFileLayer": _file_field(b"filepath"),
-    b"Volume": _file_or_frames(b"filepath", lambda volume: bool(volume[b"is_sequence"])),
+    b"Volume": _file_field(b"filepath", lambda volume: bool(volume[b"is_sequence"])),
     b"CustomDataExternal": _file_field(b"filename"),
     b"MeshCacheModifierData": _file_field(b"filepath"),
     b"Camera": _camera,
-    b"NodeShaderScript": _optional_file(b"mode", b"filepath"),
-    b"NodeShaderTexIES": _optional_file(b"mode", b"filepath"),
-    b"NodeInputString": _text_node,
+    b"NodeShaderScript": _optional_file,
+    b"NodeShaderTexIES": _optional_file,
+    b"NodeInputString": lambda blend, node: _possible_path(blend, node[b"string"]),
     b"Sequence": _strip,
     b"Text": _script,
-    **SIMULATION_READERS,
+    b"PointCache": _point_cache,
+    b"ClothModifierData": _unbaked(b"point_cache"),
+    b"SoftBody_Shared": _unbaked(b"pointcache"),
+    b"RigidBodyWorld": _rigid_bodies,
+    b"ParticleSystem": _particles,
+    b"FluidDomainSettings": _fluid,
+    b"OceanModifierData": _ocean,
+    b"NodesModifierData": _node_bakes,
     b"bNodeSocketValueString": _socket,
     b"IDProperty": _property,
 }

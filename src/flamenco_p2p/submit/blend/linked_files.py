@@ -16,6 +16,24 @@ from typing import IO, Final, NamedTuple
 
 from flamenco_p2p.farm.patterns import lazy_pattern
 
+_ASSET: Final = lazy_pattern(
+    rb'@@@(?P<long>[^\n]+?)@@@|@(?P<short>[^@\n]+)@|templateAssetPath = "(?P<clips>[^"\n]+)"'
+)
+_INCLUDE: Final = lazy_pattern(rb'^[ \t]*#[ \t]*include[ \t]*["<](?P<path>[^">\n]+)[">]', re.M)
+_MATERIALS: Final = lazy_pattern(rb"^mtllib[ \t]+(?P<path>[^\r\n]*[^\s])", re.M)
+_TEXTURE: Final = lazy_pattern(
+    rb"^[ \t]*(?:map_\w+|bump|disp|decal|refl|norm)[ \t]+"
+    rb"(?:-\w+(?:[ \t]+(?:[-\d.]+|on|off))*[ \t]+)*"  # options with their values
+    rb"(?P<path>[^\r\n]*[^\s])",
+    re.M,
+)
+_IMPORT: Final = lazy_pattern(
+    r"(?:^|[;:])[ \t]*(?:from +(\.*)([\w.]*) +)?import +(\([^)]*|[^\n;]+)", re.M
+)
+_QUOTED_FILE: Final = lazy_pattern(rb"""["'](?://)?(\w[^"'\\\n:]*\.[A-Za-z]\w{0,7})["']""")
+_CRATE: Final = b"PXR-USDC"
+_WITH_ENDING: Final = lazy_pattern(r"[^\n]*\.[A-Za-z][A-Za-z0-9]{1,5}")
+
 
 class Link(NamedTuple):
     """The path of another file. `start` and `size`: its place in the file; -1: it cannot change.
@@ -38,25 +56,6 @@ def links_in(path: str) -> Iterator[Link]:
         yield Link(f"{os.path.basename(stem)}.oso")  # noqa: PTH119
     with Path(path).open("rb") as file:
         yield from reader(file)
-
-
-_ASSET: Final = lazy_pattern(
-    rb'@@@(?P<long>[^\n]+?)@@@|@(?P<short>[^@\n]+)@|templateAssetPath = "(?P<clips>[^"\n]+)"'
-)
-_INCLUDE: Final = lazy_pattern(rb'^[ \t]*#[ \t]*include[ \t]*["<](?P<path>[^">\n]+)[">]', re.M)
-_MATERIALS: Final = lazy_pattern(rb"^mtllib[ \t]+(?P<path>[^\r\n]*[^\s])", re.M)
-_TEXTURE: Final = lazy_pattern(
-    rb"^[ \t]*(?:map_\w+|bump|disp|decal|refl|norm)[ \t]+"
-    rb"(?:-\w+(?:[ \t]+(?:[-\d.]+|on|off))*[ \t]+)*"  # options with their values
-    rb"(?P<path>[^\r\n]*[^\s])",
-    re.M,
-)
-_IMPORT: Final = lazy_pattern(
-    r"(?:^|[;:])[ \t]*(?:from +(\.*)([\w.]*) +)?import +(\([^)]*|[^\n;]+)", re.M
-)
-_QUOTED_FILE: Final = lazy_pattern(rb"""["'](?://)?(\w[^"'\\\n:]*\.[A-Za-z]\w{0,7})["']""")
-_CRATE: Final = b"PXR-USDC"
-_WITH_ENDING: Final = lazy_pattern(r"[^\n]*\.[A-Za-z][A-Za-z0-9]{1,5}")
 
 
 def _text(pattern: re.Pattern[bytes], *, sure: bool) -> Callable[[IO[bytes]], Iterator[Link]]:

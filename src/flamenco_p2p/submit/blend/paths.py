@@ -1,16 +1,20 @@
-"""Understand paths as Blender and other programs write them. Absolute ones get slashes."""
+"""Paths as Blender and other programs write them, and project folders. Results have slashes."""
 
 from __future__ import annotations
 
 import os
 import re
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.farm.patterns import lazy_pattern
 
 VARIABLE: Final = lazy_pattern("[{%#<]")  # begins a place for a number, as in “f_{frame}.ply”
 _OF_A_NODE: Final = frozenset({"node.json", "raft.db"})
+# The folder of a project contains one of these.
+MARKERS: Final = (".blender_project", ".git", ".svn", ".hg", ".subversion")
+PROJECT_SETTINGS: Final = ".blender_project/project.toml"
 
 
 def absolute(text: str, blendfile: str) -> str:
@@ -44,8 +48,8 @@ def split_built_path(text: str) -> tuple[str, str]:
     return text[:end], text[end:]
 
 
-def files_below(folder: str, pattern: re.Pattern[str]) -> Iterator[str]:
-    """Yield the files below a folder whose relative paths match the pattern.
+def files_below(folder: str, matching: str = "") -> Iterator[str]:
+    """Yield the files below a folder: all, or those whose relative paths match a pattern.
 
     The data folder of a node is left out: it has secrets, and changes all the time.
     """
@@ -56,5 +60,39 @@ def files_below(folder: str, pattern: re.Pattern[str]) -> Iterator[str]:
         parent = parent.replace(os.sep, "/")
         for name in sorted(names):
             path = f"{parent}/{name}"
-            if pattern.fullmatch(path[len(folder) :].lstrip("/")):
+            if not matching or re.fullmatch(matching, path[len(folder) :].lstrip("/"), re.DOTALL):
                 yield path
+
+
+def project_of(blendfile: str) -> str:
+    """Return the project folder of a .blend: its nearest parent with a marker, or its own one."""
+    folder = Path(blendfile).parent
+    for each in (folder, *folder.parents):
+        if any((each / marker).exists() for marker in MARKERS):
+            return each.as_posix()
+    return folder.as_posix()
+
+
+def project_settings_files(root: str) -> Iterator[str]:
+    """Yield the files and folders of the settings of the project in `root`, even missing ones."""
+    settings = f"{root}/{PROJECT_SETTINGS}"
+    if not os.path.exists(settings):  # noqa: PTH110 - this raises no errors
+        return
+    import tomllib  # few projects have settings
+
+    try:
+        color_config = tomllib.loads(Path(settings).read_text(encoding="utf-8")).get("ocio_config")
+    except (OSError, UnicodeError, tomllib.TOMLDecodeError):
+        return  # Blender does not read it either
+    yield settings
+    if not isinstance(color_config, str) or "/" not in color_config.replace("\\", "/"):
+        return  # a config that comes with Blender
+    config = Path(os.path.normpath(color_config.replace("{project_root}", root).replace("\\", "/")))
+    yield config.as_posix()
+    try:
+        text = config.read_text(encoding="utf-8", errors="replace")
+    except OSError:
+        return
+    search_path = re.search(r'(?m)^search_path:\s*["\']?([^"\'\n]+)', text)
+    for folder in search_path[1].split(":") if search_path else ():
+        yield (config.parent / folder.strip()).as_posix()

@@ -20,6 +20,7 @@ from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
 _HIDDEN_OBJECT, _HIDDEN_COLLECTION, _EXCLUDED = 4, 8, 16
 _MODIFIER_RENDERS, _MUTED_STRIP, _MUTED_CHANNEL = 2, 32, 2
 LAYER_RENDERS, USE_SEQUENCER, USE_COMPOSITING = 1, 1, 64
+MUTED_NODE: Final = 512
 _EMPTY: Final = 0  # an object type; its image shows in the viewport only
 
 _EDITOR_ONLY: Final = frozenset(
@@ -33,9 +34,10 @@ _EDITOR_ONLY: Final = frozenset(
     }
 )  # fmt: skip
 _WITH_FORMER_TEXTURES: Final = (b"MA", b"LA", b"WO")  # since 2.80, their textures are in nodes
-_BRUSH: Final = b"BR"
 _MEMBERS: Final = frozenset({b"Base", b"CollectionObject", b"CollectionChild"})
 _COLLECTIONS_VERSION: Final = 280  # before Blender 2.80, scenes contained their objects directly
+
+_ALWAYS_VERSION: Final = 500  # since Blender 5, nodes cannot be switched off
 
 
 def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
@@ -44,13 +46,13 @@ def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
         address
         for address in start
         # objects of other files may use it
-        if (data_block := blend.data_blocks[address]).name.startswith(b"OB")
+        if (data_block := blend.data_blocks[address]).kind == b"OB"
         or not _is_hidden(blend, data_block)
     ]
     excluded = {
         address
         for one in first
-        if blend.data_blocks[one].name.startswith(b"SC")
+        if blend.data_blocks[one].kind == b"SC"
         for address in _excluded_collections(blend, blend.data_blocks[one])
     }
     # Instances and other scenes show collections that these scenes' view layers exclude.
@@ -59,8 +61,8 @@ def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
     while pending:
         address = pending.pop()
         data_block = blend.data_blocks[address]
-        if data_block.name.startswith(_BRUSH):
-            continue  # scenes contain those for painting, with their textures
+        if data_block.kind == b"BR":
+            continue  # scenes contain brushes for painting, with their textures
         unrendered = unrendered_pieces(blend, data_block)
         for piece, targets in blend.links(data_block):
             if piece.addr_old in unrendered:
@@ -73,21 +75,14 @@ def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
             new = targets - _for_viewport(piece, structure)
             if structure == b"Object":
                 new |= _parent_cache_files(blend, piece[b"parent"])
-            new_collections = (
-                set() if by_view_layer else _collections(blend, new) - shown.union(first)
-            )
+            # A scene contains a collection, too.
+            collections = {one for one in new if blend.data_blocks[one].kind in (b"GR", b"SC")}
+            new_collections = set() if by_view_layer else collections - shown.union(first)
             shown |= new_collections
             new = (new - found) | new_collections  # partly followed ones are followed again
             found |= new
             pending += new
     return found
-
-
-def _collections(blend: Blend, addresses: Iterable[int]) -> set[int]:
-    """Return which of these data-blocks are collections, or scenes, which contain one."""
-    return {
-        address for address in addresses if blend.data_blocks[address].name[:2] in (b"GR", b"SC")
-    }
 
 
 def unrendered_pieces(blend: Blend, data_block: DataBlock) -> set[int]:
@@ -100,7 +95,7 @@ def unrendered_pieces(blend: Blend, data_block: DataBlock) -> set[int]:
         if structure == b"Base" and blend.version < _COLLECTIONS_VERSION:
             continue
         if structure in _EDITOR_ONLY or (
-            structure == b"MTex" and data_block.name.startswith(_WITH_FORMER_TEXTURES)
+            structure == b"MTex" and data_block.kind in _WITH_FORMER_TEXTURES
         ):
             unrendered.add(piece.addr_old)
         elif structure.endswith(b"ModifierData"):
@@ -120,13 +115,8 @@ def muted_strips(blend: Blend, owner: BlendFileBlock, *, muted: bool) -> Iterato
 
     `muted`: the owner is muted, and so are all its strips.
     """
-    muted_channels = {
-        channel[b"index"]
-        for channel in (
-            list_items(blend, owner, b"channels") if b"channels" in _fields(owner) else ()
-        )
-        if channel[b"flag"] & _MUTED_CHANNEL
-    }
+    channels = list_items(blend, owner, b"channels") if owner.has_field(b"channels") else ()
+    muted_channels = {one[b"index"] for one in channels if one[b"flag"] & _MUTED_CHANNEL}
     for strip in list_items(blend, owner, b"seqbase"):
         is_muted = (
             muted or bool(strip[b"flag"] & _MUTED_STRIP) or strip[b"machine"] in muted_channels
@@ -134,10 +124,6 @@ def muted_strips(blend: Blend, owner: BlendFileBlock, *, muted: bool) -> Iterato
         if is_muted:
             yield strip.addr_old
         yield from muted_strips(blend, strip, muted=is_muted)
-
-
-def _fields(piece: BlendFileBlock) -> set[bytes]:
-    return {field.name.name_only for field in piece.dna_type.fields}
 
 
 def _for_viewport(piece: BlendFileBlock, structure: bytes) -> set[int]:
@@ -163,9 +149,7 @@ def _parent_cache_files(blend: Blend, parent: int) -> set[int]:
         if data_block.is_linked:
             return cache_files | {parent}
         cache_files |= {
-            one
-            for one in blend.dependencies_of(data_block)
-            if blend.data_blocks[one].name.startswith(b"CF")
+            one for one in blend.dependencies_of(data_block) if blend.data_blocks[one].kind == b"CF"
         }
         parent = data_block.head[b"parent"]
     return cache_files
@@ -175,25 +159,11 @@ def _is_hidden(blend: Blend, data_block: DataBlock) -> bool:
     """Return whether an object or collection is never rendered. Linked ones count as rendered."""
     if data_block.is_linked:
         return False
-    if data_block.name.startswith(b"OB"):
+    if data_block.kind == b"OB":
         hidden = data_block.head[b"restrictflag"] & _HIDDEN_OBJECT
     else:
-        hidden = (
-            data_block.name.startswith(b"GR")
-            and data_block.head.get(b"flag", 0) & _HIDDEN_COLLECTION
-        )
-    return bool(hidden) and not _is_visibility_animated(blend, data_block)
-
-
-def _is_visibility_animated(blend: Blend, data_block: DataBlock) -> bool:
-    """Return whether the visibility in renders is animated."""
-    used = (blend.data_blocks[address] for address in blend.dependencies_of(data_block))
-    for one in (data_block, *(one for one in used if one.name.startswith(b"AC"))):
-        for curve in blend.pieces_of(one, b"FCurve"):
-            path = blend.block_at(curve[b"rna_path"])
-            if path is not None and path.as_bytes_string() == b"hide_render":
-                return True
-    return False
+        hidden = data_block.kind == b"GR" and data_block.head.get(b"flag", 0) & _HIDDEN_COLLECTION
+    return bool(hidden) and "hide_render" not in blend.animated_paths(data_block)
 
 
 def _excluded_collections(blend: Blend, scene: DataBlock) -> set[int]:
@@ -210,26 +180,20 @@ def _excluded_collections(blend: Blend, scene: DataBlock) -> set[int]:
     return excluded - included
 
 
-# --- Find out which nodes affect the result of their tree.
-
-_ALWAYS_VERSION: Final = 500  # since Blender 5, nodes cannot be switched off
-_USE_COMPOSITING, _MUTED = 64, 512  # flags of scenes and nodes
-
-
 def unused_nodes(blend: Blend, data_block: DataBlock) -> Iterator[BlendFileBlock]:
     """Yield a data-block's nodes that are muted or switched off, or lead to no output."""
-    nodes = [piece for piece in data_block.pieces if blend.structure(piece) == b"bNode"]
+    nodes = blend.pieces_of(data_block, b"bNode")
     if not nodes:
         return
     used = _connected(blend, data_block, nodes) if _uses_nodes(blend, data_block) else set()
-    yield from (one for one in nodes if one.addr_old not in used or one[b"flag"] & _MUTED)
+    yield from (one for one in nodes if one.addr_old not in used or one[b"flag"] & MUTED_NODE)
 
 
 def _uses_nodes(blend: Blend, data_block: DataBlock) -> bool:
     head = data_block.head
     if blend.version >= _ALWAYS_VERSION:
         return True
-    if data_block.name.startswith(b"SC") and not head[(b"r", b"scemode")] & _USE_COMPOSITING:
+    if data_block.kind == b"SC" and not head[(b"r", b"scemode")] & USE_COMPOSITING:
         return False
     return bool(head.get(b"use_nodes", 1))  # node groups have no such switch
 

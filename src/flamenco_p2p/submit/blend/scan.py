@@ -12,51 +12,24 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 from uuid import uuid4
 
 import msgspec
-from msgspec import Struct, field
 
-from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import InternalError, Refused
-from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, AwaitedJob
+from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.submit.blend.scan_messages import (
-    MAX_LINE,
     CheckoutPlace,
     NeededFile,
-    ProblemFound,
-    ScanDone,
+    ScanMessage,
     ScanRequest,
+    ScanResult,
     UnreadableBlend,
-    scan_message_decoder,
 )
-from flamenco_p2p.wire.jobs.submissions import Problem
 
-
-class ScanResult(Struct):
-    """What a job needs. `places`: the checkout paths of the .blend and of the extra paths.
-
-    `device`: the devices that the scene needs to be rendered as it is set up. `scene`: its name, if
-    one scene was scanned. `awaited`: the results of other jobs that it reads.
-    """
-
-    files: list[NeededFile] = field(default_factory=list)
-    places: dict[str, str] = field(default_factory=dict)
-    problems: list[Problem] = field(default_factory=list)
-    device: DeviceNeed = NO_DEVICE_NEED
-    scene: str = ""
-    awaited: tuple[AwaitedFiles, ...] = ()
-    other_frames: frozenset[str] = frozenset()  # see `AwaitedPaths`
-
-    @property
-    def size_bytes(self) -> int:
-        """The size of all files together."""
-        return sum(file.size for file in self.files)
-
-    @property
-    def blocking_problems(self) -> tuple[Problem, ...]:
-        """The problems that need the artist's consent."""
-        return tuple(problem for problem in self.problems if problem.blocks)
+MAX_LINE: Final = 64 * 1024 * 1024  # for a .blend with many edits
+_decoder: Final = msgspec.json.Decoder[ScanMessage](ScanMessage)
 
 
 async def scan_blend(
@@ -72,11 +45,7 @@ async def scan_blend(
 ) -> ScanResult:
     """Find the files that a .blend needs. Raises `Refused` if it cannot be read.
 
-    `folder`: an existing one for temporary files. `more`: paths in the job's settings. `shared`:
-    the folders that all machines see, as far as known; None: the files are copied to the machines.
-    `scene`: the one to render; "": the one with which the file opens; None: none. `whole_folders`:
-    those to copy with everything in them. `awaited`: jobs whose results it may read.
-    `overridden`: see `ScanRequest`.
+    `folder`: an existing one for temporary files. `ScanRequest` describes the other arguments.
     """
     request = ScanRequest(
         blendfile=os.fsencode(blendfile),
@@ -121,21 +90,17 @@ async def _run_child(request: ScanRequest, blendfile: Path, unpacked: Path) -> S
 
 
 async def _read_result(lines: asyncio.StreamReader, blendfile: Path) -> ScanResult:
-    result = ScanResult()
+    files, places = [], {}
     async for line in lines:
-        match scan_message_decoder.decode(line):
+        match _decoder.decode(line):
             case NeededFile() as file:
-                result.files.append(file)
+                files.append(file)
             case CheckoutPlace(path=path, place=place):
-                result.places[os.fsdecode(path).replace(os.sep, "/")] = place
-            case ProblemFound(problem=problem):
-                result.problems.append(problem)
+                places[os.fsdecode(path).replace(os.sep, "/")] = place
             case UnreadableBlend(why=why):
                 raise Refused(f"“{blendfile}” cannot be submitted: {why}.")
-            case ScanDone(device=device, scene=scene, awaited=awaited, other_frames=other_frames):
-                result.device, result.scene, result.awaited = device, scene, awaited
-                result.other_frames = other_frames
-                return result
+            case ScanResult() as result:
+                return msgspec.structs.replace(result, files=files, places=places)
     raise InternalError(
         f"Scanning “{blendfile}” failed.",
         remedy="See the node's output. Scanning may need more memory.",

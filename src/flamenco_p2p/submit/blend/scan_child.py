@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import msgspec
+from msgspec import structs
 
 from flamenco_p2p.rules.files.checkout_layout import (
     CheckoutLayout,
@@ -30,16 +31,13 @@ from flamenco_p2p.submit.blend.dependencies import (
     ResolvedReference,
     blend_error_text,
 )
-from flamenco_p2p.submit.blend.file_finder import project_of
-from flamenco_p2p.submit.blend.paths import split_built_path
+from flamenco_p2p.submit.blend.paths import project_of, split_built_path
 from flamenco_p2p.submit.blend.scan_messages import (
     ByteEdit,
     CheckoutPlace,
-    NeededFile,
-    ProblemFound,
-    ScanDone,
     ScanMessage,
     ScanRequest,
+    ScanResult,
     UnreadableBlend,
 )
 from flamenco_p2p.wire.jobs.submissions import Problem
@@ -47,9 +45,10 @@ from flamenco_p2p.wire.jobs.submissions import Problem
 MAX_PROBLEMS = 200
 TRANSFER_PROBLEMS = frozenset({"large", "deep", "built", "folder", "fixed", "cache"})
 
+_FOLDERS = (ReferenceKind.FOLDER, ReferenceKind.LISTED, ReferenceKind.BUILT)
+
 
 def scan(request: ScanRequest) -> Iterator[ScanMessage]:
-    """Yield the result of a scan."""
     tracer = DependencyTracer(
         _text(request.blendfile), request.scene, map(_text, request.whole_folders), request.awaited
     )
@@ -60,15 +59,8 @@ def scan(request: ScanRequest) -> Iterator[ScanMessage]:
         return
     more = [path for path in request.more if tracer.add_setting(_text(path))]
     rewriting = PathRewriting(tracer)
-    for path, state in tracer.files.items():
-        yield NeededFile(
-            path=os.fsencode(path),
-            place=rewriting.place(path),
-            size=state.size,
-            mtime_ns=state.mtime_ns,
-            inode=state.inode,
-            edits=rewriting.edits(path),
-        )
+    for path, file in tracer.files.items():
+        yield structs.replace(file, place=rewriting.place(path), edits=rewriting.edits(path))
     yield CheckoutPlace(path=request.blendfile, place=rewriting.place(tracer.blendfile))
     for raw, is_sure in request.overridden:
         if is_sure or _text(raw) in tracer.files:
@@ -80,10 +72,8 @@ def scan(request: ScanRequest) -> Iterator[ScanMessage]:
             path=raw, place=rewriting.place(path) if is_file else rewriting.layout.folder_path(path)
         )
     if request.shared is None:
-        found_problems = [
-            *tracer.problems,
-            *folder_problems(tracer, [rewriting.root], problems.outside_project),
-        ]
+        outside = folder_problems(tracer, [rewriting.root], problems.outside_project)
+        found_problems = [*tracer.problems, *outside]
     else:
         found_problems = [one for one in tracer.problems if one.kind not in TRANSFER_PROBLEMS]
         if shared := [_text(folder) for folder in request.shared]:
@@ -94,12 +84,15 @@ def scan(request: ScanRequest) -> Iterator[ScanMessage]:
             if not any(is_inside(path, folder) for folder in shared or [rewriting.root])
         ]
     lacks_files = any(one.kind == "missing" and one.blocks for one in found_problems)
-    yield from _report_problems([*found_problems, *tracer.awaited.notes(lacks_files=lacks_files)])
-    awaited = tuple(tracer.awaited.files(rewriting.layout))
-    yield ScanDone(
+    found_problems += tracer.awaited.notes(lacks_files=lacks_files)
+    found_problems.sort(key=lambda problem: not problem.blocks)
+    if len(found_problems) > MAX_PROBLEMS:
+        found_problems[MAX_PROBLEMS:] = [problems.more_problems(len(found_problems) - MAX_PROBLEMS)]
+    yield ScanResult(
+        problems=found_problems,
         device=tracer.device,
         scene=tracer.scene_name,
-        awaited=awaited,
+        awaited=tuple(tracer.awaited.files(rewriting.layout)),
         other_frames=frozenset(tracer.awaited.other_frames),
     )
 
@@ -120,28 +113,8 @@ def folder_problems(
         yield make_problem(folder, len(paths), tracer.used_by[paths[0]])
 
 
-def _report_problems(found_problems: list[Problem]) -> Iterator[ProblemFound]:
-    found_problems.sort(key=lambda problem: not problem.blocks)
-    for problem in found_problems[:MAX_PROBLEMS]:
-        yield ProblemFound(problem=problem)
-    if len(found_problems) > MAX_PROBLEMS:
-        yield ProblemFound(problem=problems.more_problems(len(found_problems) - MAX_PROBLEMS))
-
-
 def _text(path: bytes) -> str:
     return os.fsdecode(path).replace(os.sep, "/")
-
-
-def main() -> None:
-    """Answer the request on stdin."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and kills this process
-    gc.set_threshold(50_000, 2)  # the objects of a .blend are garbage only once it is closed
-    logging.disable()  # the library logs what is reported as a problem
-    Path(os.environ["TMPDIR"]).mkdir()
-    request = msgspec.json.decode(sys.stdin.buffer.read(), type=ScanRequest)
-    for message in scan(request):
-        sys.stdout.buffer.write(msgspec.json.encode(message) + b"\n")
-    sys.stdout.flush()
 
 
 class PathRewriting:
@@ -214,7 +187,15 @@ class PathRewriting:
         yield ByteEdit(slot.start, slot.room, content)
 
 
-_FOLDERS = (ReferenceKind.FOLDER, ReferenceKind.LISTED, ReferenceKind.BUILT)
+def main() -> None:
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and kills this process
+    gc.set_threshold(50_000, 2)  # the objects of a .blend are garbage only once it is closed
+    logging.disable()  # the library logs what is reported as a problem
+    Path(os.environ["TMPDIR"]).mkdir()
+    request = msgspec.json.decode(sys.stdin.buffer.read(), type=ScanRequest)
+    for message in scan(request):
+        sys.stdout.buffer.write(msgspec.json.encode(message) + b"\n")
+    sys.stdout.flush()
 
 
 if __name__ == "__main__":

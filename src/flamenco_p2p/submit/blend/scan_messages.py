@@ -1,16 +1,15 @@
 """Messages between a node and the child process that scans a .blend.
 
-One JSON object per line. Paths are bytes, as the system has them.
+One JSON object per line. Paths are bytes, as the system has them. Files and places come one by one;
+the rest of the `ScanResult` is the last message.
 """
 
 from __future__ import annotations
 
 import os
 from pathlib import Path
-from typing import Final
 
-import msgspec
-from msgspec import Struct
+from msgspec import Struct, field
 
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, AwaitedJob
@@ -59,9 +58,9 @@ class NeededFile(Struct, frozen=True, kw_only=True, tag="file", gc=False, omit_d
     edits: tuple[ByteEdit, ...] = ()
 
     @classmethod
-    def of(cls, path: Path, place: str) -> NeededFile:
-        """Return a file as it is now. Raises `OSError`. Blocks."""
-        status = path.stat()
+    def of(cls, path: Path | str, place: str, status: os.stat_result | None = None) -> NeededFile:
+        """Return a file as it is now, or was with this `status`. Raises `OSError`. Blocks."""
+        status = status or Path(path).stat()
         return cls(
             path=os.fsencode(path), place=place, size=status.st_size, mtime_ns=status.st_mtime_ns,
             inode=status.st_ino,
@@ -75,23 +74,29 @@ class CheckoutPlace(Struct, frozen=True, kw_only=True, tag="named"):
     place: str
 
 
-class ProblemFound(Struct, frozen=True, kw_only=True, tag="trouble"):
-    """A possible problem."""
+class ScanResult(Struct, tag="done"):
+    """What a job needs. `places`: the checkout paths of the .blend and of the extra paths.
 
-    problem: Problem
-
-
-class ScanDone(Struct, frozen=True, kw_only=True, tag="done"):
-    """The scan is complete. `device`: what the scene needs to be rendered as it is set up.
-
-    `scene`: the name of the scene to render; "" if there are several, or none. `awaited`: the
-    results of other jobs that it reads.
+    `device`: the devices that the scene needs to be rendered as it is set up. `scene`: its name, if
+    one scene was scanned. `awaited`: the results of other jobs that it reads.
     """
 
+    files: list[NeededFile] = field(default_factory=list)
+    places: dict[str, str] = field(default_factory=dict)
+    problems: list[Problem] = field(default_factory=list)
     device: DeviceNeed = NO_DEVICE_NEED
     scene: str = ""
     awaited: tuple[AwaitedFiles, ...] = ()
     other_frames: frozenset[str] = frozenset()  # see `AwaitedPaths`
+
+    @property
+    def size_bytes(self) -> int:
+        return sum(file.size for file in self.files)
+
+    @property
+    def blocking_problems(self) -> tuple[Problem, ...]:
+        """The problems that need the artist's consent."""
+        return tuple(problem for problem in self.problems if problem.blocks)
 
 
 class UnreadableBlend(Struct, frozen=True, kw_only=True, tag="no blend"):
@@ -100,7 +105,4 @@ class UnreadableBlend(Struct, frozen=True, kw_only=True, tag="no blend"):
     why: str
 
 
-ScanMessage = NeededFile | CheckoutPlace | ProblemFound | ScanDone | UnreadableBlend
-
-MAX_LINE: Final = 64 * 1024 * 1024  # for a .blend with many edits
-scan_message_decoder: Final = msgspec.json.Decoder[ScanMessage](ScanMessage)
+ScanMessage = NeededFile | CheckoutPlace | ScanResult | UnreadableBlend

@@ -1,4 +1,4 @@
-"""Find scenes that no machine can render, or whose frames would be empty.
+"""What a scene needs of a machine, and why it could not be rendered or would have empty frames.
 
 Blender itself reports this only when it renders: `Cannot render, no camera`.
 """
@@ -20,6 +20,7 @@ from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
 from flamenco_p2p.submit.blend.render_visibility import (
     LAYER_RENDERS,
+    MUTED_NODE,
     USE_COMPOSITING,
     USE_SEQUENCER,
     muted_strips,
@@ -42,11 +43,9 @@ _TEXTURE_CACHE_VERSION: Final = 502
 _USE_TEXTURE_CACHE, _GENERATE_TEXTURE_CACHE = 1 << 22, 1 << 23
 _USE_BORDER: Final = 512
 _SEQUENCE: Final = 2  # source of an image
-_MUTED: Final = 512
 
 
 def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
-    """Yield the problems of the scene at an address."""
     scene = blend.data_blocks[address]
     if scene.is_linked:
         return  # in another file
@@ -218,7 +217,7 @@ def _composed_scenes(blend: Blend, scene: DataBlock) -> list[DataBlock]:
 
 
 def _unmuted(nodes: Sequence[BlendFileBlock], kind: bytes) -> list[BlendFileBlock]:
-    return [node for node in nodes if node[b"idname"] == kind and not node[b"flag"] & _MUTED]
+    return [node for node in nodes if node[b"idname"] == kind and not node[b"flag"] & MUTED_NODE]
 
 
 def _compositor_nodes(blend: Blend, scene: DataBlock) -> list[BlendFileBlock]:
@@ -253,11 +252,11 @@ def absolute_node_folders(blend: Blend, scene: DataBlock) -> Iterator[str]:
     """Yield the absolute paths of a scene's File Output nodes, also in its groups and strips."""
     owners = [scene]
     for owner in (one for one in owners if not one.is_linked):  # grows meanwhile
-        if owner.name.startswith(b"SC"):
+        if owner.kind == b"SC":
             nodes = _compositor_nodes(blend, owner)
             used = [strip[b"scene"] for strip in _rendered_strips(blend, owner)]
         else:
-            nodes, used = [one for one in owner.pieces if blend.structure(one) == b"bNode"], []
+            nodes, used = blend.pieces_of(owner, b"bNode"), []
         used += [node[b"id"] for node in _unmuted(nodes, b"CompositorNodeGroup")]
         owners += [one for one in map(blend.data_blocks.get, used) if one and one not in owners]
         for node in _unmuted(nodes, b"CompositorNodeOutputFile"):

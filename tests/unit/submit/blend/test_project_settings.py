@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.submit.blend.file_finder import project_settings_files
+from flamenco_p2p.submit.blend.paths import project_settings_files
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from flamenco_p2p.submit.blend.data_blocks import DataBlock
 from flamenco_p2p.submit.blend.render_visibility import unrendered_pieces
 
 
@@ -22,6 +23,8 @@ from flamenco_p2p.submit.blend.render_visibility import unrendered_pieces
 def test_textures_outside_of_nodes_are_ignored_as_in_blender(
     name: bytes, structure: bytes, *, renders: bool
 ) -> None:
-    blend: Any = SimpleNamespace(version=279, structure=lambda _: structure)
-    data_block: Any = SimpleNamespace(name=name, pieces=[SimpleNamespace(addr_old=7)])
+    blend: Any = SimpleNamespace(
+        version=279, structure=lambda _: structure, pieces_of=lambda *_: []
+    )
+    data_block = DataBlock(name=name, pieces=[SimpleNamespace(addr_old=7)])
     assert unrendered_pieces(blend, data_block) == (set() if renders else {7})

@@ -1,0 +1,216 @@
+"""Recognize the paths in a scene that lead to results of the jobs that its job waits for.
+
+A job can wait frame by frame only for sequences of which each frame reads just the file with its
+own number. Any use that is not known here may read other files.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from typing import Final, NamedTuple
+
+from blender_asset_tracer.blendfile import BlendFileBlock
+
+from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, AwaitedJob
+from flamenco_p2p.rules.files.checkout_layout import CheckoutLayout
+from flamenco_p2p.rules.files.file_names import frame_name_pattern, split_number, tile_name_pattern
+from flamenco_p2p.submit import problems
+from flamenco_p2p.submit.blend.data_blocks import (
+    Blend,
+    DataBlock,
+    FileReference,
+    ReferenceKind,
+    TextSlot,
+    array_items,
+    text_in,
+)
+from flamenco_p2p.submit.blend.file_finder import names_of_views
+from flamenco_p2p.submit.blend.scan_messages import ANY_JOB
+from flamenco_p2p.wire.jobs.submissions import Problem
+
+_IMAGE, _META, _SCENE, _SPEED = 0, 1, 2, 29  # types of strips
+_SEQUENCE: Final = 2  # the source of an image
+_REVERSED: Final = 1 << 7
+_RETIMING: Final = (b"startstill", b"endstill", b"retiming_keys_num", b"retiming_handle_num")
+_TIMING_PROPERTY: Final = re.compile(r"(frame|cyclic|strobe)\w*$")
+
+
+class _Found(NamedTuple):
+    """`folder`: absolute. `names`: a pattern for paths in it. `first`: one of them, for people."""
+
+    job: AwaitedJob
+    folder: str
+    names: str
+    first: str
+    used_by: str
+
+
+class AwaitedPaths:
+    """`found_by_name`: files that need a place, each with its folder; see `CheckoutLayout`.
+
+    `other_frames`: the jobs of which a frame may read other frames than its own; with `ANY_JOB` if
+    it reads any sequence in that way.
+    """
+
+    def __init__(self, jobs: Sequence[AwaitedJob]) -> None:
+        self._jobs = jobs
+        self._found: dict[_Found, bool] = {}  # whether frames need them
+        self.found_by_name: list[tuple[str, str]] = []
+        self.other_frames: set[str] = set()
+
+    def check_frames(
+        self, named: FileReference, target: str, same_frames: Callable[[], Container[object]]
+    ) -> None:
+        """Note which frames the scene reads of a path in the picture; see `same_frame_paths`."""
+        is_listed = named.kind is ReferenceKind.LISTED
+        folder = target if is_listed else target.rpartition("/")[0]
+        is_sequence = named.kind is ReferenceKind.FRAMES or len(named.names) > 1
+        if named.sure and named.needed and not (is_sequence and named.slot in same_frames()):
+            self.other_frames.update(job.id for job in self._jobs if job.saves_into(folder))
+            self.other_frames.update([ANY_JOB] * is_sequence)
+
+    def add(self, named: FileReference, target: str, used_by: str, *, shown: bool) -> bool:
+        """Note a path in a .blend; return whether one of the jobs has yet to make its files."""
+        if not (self._jobs and named.sure):
+            return False
+        folder, _, name = target.rpartition("/")
+        names = [name]
+        match named.kind:
+            case ReferenceKind.FILE:
+                pattern = re.escape(name)
+            case ReferenceKind.FRAMES:
+                pattern = frame_name_pattern(name).pattern
+            case ReferenceKind.TILES:
+                pattern = tile_name_pattern(name).pattern
+            case ReferenceKind.LISTED if named.names:
+                folder, names = target, [*(one for one, _ in named.names), *names_of_views(named)]
+                pattern = "|".join(sorted({frame_name_pattern(one).pattern for one in names}))
+            case _:
+                return False
+        return self._add(folder, names, pattern, used_by, needed=shown and named.needed)
+
+    def add_setting(self, path: str) -> bool:
+        """Note a path in the job's settings: a file, a folder, or names with `*` or `#`."""
+        folder, _, name = path.rpartition("/")
+        if not os.path.splitext(name)[1] and not re.search("[*#]", name):  # noqa: PTH122
+            return self._add(path, ["*"], ".*", "job", needed=True)
+        pattern = re.sub(r"(\\#)+", "[0-9]+", re.escape(name)).replace(r"\*", "[^/]*")
+        pattern += r"(\.\w+)?"  # Blender adds the extension
+        return self._add(folder, [name], pattern, "job", needed=True)
+
+    def _add(
+        self, folder: str, names: Sequence[str], pattern: str, used_by: str, *, needed: bool
+    ) -> bool:
+        is_text = not re.search("[\ud800-\udfff]", folder + pattern)  # as the paths of results are
+        jobs = [job for job in self._jobs if is_text and job.saves_into(folder)]
+        for job in jobs:
+            found = _Found(job, folder, pattern, names[0], used_by)
+            self._found[found] = (needed and not job.is_delivered) or self._found.get(found, False)
+        self.found_by_name += [(folder, f"{folder}/{name}") for name in names if jobs]
+        return not all(job.is_delivered for job in jobs)
+
+    def files(self, layout: CheckoutLayout) -> Iterator[AwaitedFiles]:
+        """Yield what the checkout lists."""
+        for one, needed in self._found.items():
+            yield AwaitedFiles(
+                job_id=one.job.id, job_name=one.job.name, names=one.names,
+                folder=one.job.among_results(one.folder) or "",
+                place=layout.folder_path(one.folder),
+                needed=f"“{one.folder}/{one.first}”" if needed else "",
+                only_newer=one.job.is_delivered,
+            )  # fmt: skip
+
+    def notes(self, *, lacks_files: bool) -> Iterator[Problem]:
+        """Yield a note for each path that frames need, and that a job has yet to deliver.
+
+        `lacks_files`: the scene does, so a job of which it reads nothing may save elsewhere.
+        """
+        read = {one.job for one in self._found}
+        for job in self._jobs if lacks_files else ():
+            if job not in read:
+                yield problems.saves_elsewhere("/".join((job.path, *job.folders[:1])), job.name)
+        for one, needed in self._found.items():
+            if needed:
+                yield problems.awaited(f"{one.folder}/{one.first}", one.used_by, one.job.name)
+
+
+def same_frame_paths(blend: Blend, visible: Iterable[int]) -> set[TextSlot]:
+    """Return the paths of sequences read frame by frame. `visible`: the rendered data-blocks."""
+    blocks = [blend.data_blocks[address] for address in visible]
+    scenes = [one for one in blocks if one.kind == b"SC"]
+    if not scenes or any(_changes_time(blend, scene) for scene in scenes):
+        return set()
+    first = min(scene.head[(b"r", b"sfra")] for scene in scenes)
+    last = max(scene.head[(b"r", b"efra")] for scene in scenes)
+    strips = {slot for scene in scenes for slot in _strips(blend, scene)}
+    return strips | _images(blend, blocks, first, last)
+
+
+def _changes_time(blend: Blend, scene: DataBlock) -> bool:
+    return (
+        scene.is_linked
+        or scene.head[(b"r", b"framapto")] != scene.head[(b"r", b"images")]
+        or _animates_timing(blend, scene)
+        or any(
+            strip[b"type"] in (_SCENE, _SPEED) or (strip[b"type"] == _META and _is_retimed(strip))
+            for strip in blend.pieces_of(scene, b"Sequence")
+        )
+    )
+
+
+def _is_retimed(strip: BlendFileBlock) -> bool:
+    return bool(
+        strip[b"flag"] & _REVERSED
+        or strip[b"strobe"] > 1
+        or strip[b"speed_factor"] not in (0, 1)
+        or min(strip[b"startofs"], strip[b"endofs"]) < 0  # it holds a picture
+        or any(strip[field] for field in _RETIMING)
+    )
+
+
+def _strips(blend: Blend, scene: DataBlock) -> Iterator[TextSlot]:
+    for strip in blend.pieces_of(scene, b"Sequence"):
+        data = blend.block_at(strip[b"strip"])
+        if data is None or strip[b"type"] != _IMAGE or _is_retimed(strip):
+            continue
+        elements = blend.block_at(data[b"stripdata"])
+        items = () if elements is None else array_items(elements)
+        numbers = (split_number(text_in(one, b"name")).number for one in items)
+        start = strip[b"start"] - strip[b"anim_startofs"]
+        if all(one.isdecimal() and int(one) == start + at for at, one in enumerate(numbers)):
+            yield blend.slot(data, b"dir")
+
+
+def _images(blend: Blend, blocks: Sequence[DataBlock], first: int, last: int) -> set[TextSlot]:
+    heads = (one.head for one in blocks if one.head.code == b"IM")
+    images = {head.addr_old for head in heads if head[b"source"] == _SEQUENCE}
+    for owner in blocks:
+        for piece, targets in blend.links(owner):
+            if targets & images and (
+                not _follows_frames(blend, owner, piece, first, last)
+                or _animates_timing(blend, owner)
+            ):
+                images -= targets
+    return {blend.slot(blend.data_blocks[one].head, b"name") for one in images}
+
+
+def _follows_frames(
+    blend: Blend, owner: DataBlock, node: BlendFileBlock, first: int, last: int
+) -> bool:
+    """Return whether a piece is a node that shows the file of each of these frames."""
+    address = node[b"storage"] if blend.structure(node) == b"bNode" else None
+    # Blender 5 uses the same address in several data-blocks.
+    user = next((one for one in owner.pieces if one.addr_old == address), None)
+    if user is None:
+        return False
+    inside = () if blend.structure(user) == b"ImageUser" else (b"iuser",)
+    if inside and not user.has_field(b"iuser"):
+        return False
+    start, count, offset = (user[(*inside, one)] for one in (b"sfra", b"frames", b"offset"))
+    return bool(offset == start - 1 and start <= first and last < start + count)
+
+
+def _animates_timing(blend: Blend, owner: DataBlock) -> bool:
+    return any(map(_TIMING_PROPERTY.search, blend.animated_paths(owner)))
