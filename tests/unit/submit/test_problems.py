@@ -81,7 +81,7 @@ def read(structure: bytes, fields: dict[bytes, Any], used_by: str) -> Sequence[P
     warnings = [
         one for one in READERS[structure](block, block) if not isinstance(one, FileReference)
     ]
-    return [dependencies._warning_problem(warning, used_by) for warning in warnings]
+    return [dependencies._WARNINGS[warning](used_by) for warning in warnings]
 
 
 def unsaved(_: Shot) -> Sequence[Problem]:
