@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 else:
     _MODULES = {
         "AsyncFarm": "library.async_farm", "AsyncJob": "library.async_job",
-        "Event": "library.events", "Farm": "library.blocking", "FarmError": "farm.errors",
-        "Job": "library.blocking", "Task": "library.records", "Worker": "library.records",
+        "Event": "library.members", "Farm": "library.blocking", "FarmError": "farm.errors",
+        "Job": "library.blocking", "Task": "library.async_job", "Worker": "library.async_job",
     }  # fmt: skip
 
     def __getattr__(name):

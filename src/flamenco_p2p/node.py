@@ -231,7 +231,7 @@ class _Node:
         context = SoftwareContext(
             node=self.id, config=self.config, data_dir=self.folder.path, settings=self.settings,
             cluster=self.cluster.status, live_state=self.manager.live_state,
-            peers=self.transfers.peers, folders=self.transfers.folders, worker=lambda: self.worker,
+            blobs=self.blobs, transfers=self.transfers, worker=lambda: self.worker,
             is_submitting=lambda: self.submissions.is_busy,
         )  # fmt: skip
         self.software = software = SoftwareService(context)
@@ -380,7 +380,7 @@ def _import_optional_parts(config: Config) -> None:
     """Import what only some nodes need. This takes a while, so do it before it is used."""
     import_module("flamenco_p2p.worker.process")  # for the commands of hooks
     if config.discovery and not config.solo:
-        import_module("flamenco_p2p.cluster.discovery.mdns")
+        import_module("flamenco_p2p.cluster.network.discovery")
     if config.worker:
         import_module("flamenco_p2p.worker.service")
 

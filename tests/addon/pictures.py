@@ -20,7 +20,7 @@ from pathlib import Path
 
 from PIL import Image
 
-from flamenco_p2p.distribution.addon_archive import addon_archive
+from flamenco_p2p.distribution.archives import addon_archive
 from tests.integration.terminal import ORRERY, Farm
 
 WIDTH, HEIGHT = 1920, 1800  # the properties have their usual width, and are high enough

@@ -16,7 +16,7 @@ import pytest
 
 from flamenco_p2p.cli.doctor import inspect_machine
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.distribution.own_wheel import wheel_contents
+from flamenco_p2p.distribution.archives import wheel_contents
 from flamenco_p2p.features.software import copies, updates
 from flamenco_p2p.node import RunningNode
 from flamenco_p2p.rules.doctor import run_checks

@@ -9,7 +9,7 @@ from pathlib import Path
 from zeroconf import DNSOutgoing, DNSQuestion
 
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.cluster.discovery.mdns import SERVICE
+from flamenco_p2p.cluster.network.discovery import SERVICE
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.cluster.announcements import Announcement, to_datagram
 from tests.network.lab.machine import PORT

@@ -36,7 +36,7 @@ NODE_ONLY = {"nacl", "sqlite3", "aiohttp.web_app", "flamenco_p2p.config", "flame
         ("flamenco_p2p.library.blocking", SELDOM_NEEDED | {"click", "rich", "flamenco_p2p.cli"}),
         # These come after Blender's start.
         (
-            "flamenco_p2p.cli.early_announcement, flamenco_p2p.presence.person",
+            "flamenco_p2p.cli.early_announcement, flamenco_p2p.system.tools",
             {"msgspec", "logging", "psutil", "tempfile"},
         ),
         ("flamenco_p2p.cli.program", SELDOM_NEEDED | NODE_ONLY | {"aiohttp", "rich"}),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.system.network_cards import is_same_computer, is_unique
+from flamenco_p2p.data_folder import is_same_computer, is_unique
 
 CARD, OTHER, ADAPTER = "d8:bb:c1:00:00:01", "d8:bb:c1:00:00:02", "00:e0:4c:00:00:03"
 

@@ -16,7 +16,7 @@ FILES = (
     "tests/unit/submit/test_problems.py",
     "tests/unit/submit/test_profile_files.py",
     "tests/unit/submit/test_submission_run.py",
-    "tests/unit/test_disk.py",
+    "tests/unit/system/test_disk.py",
     "tests/unit/transfers/test_awaited_results.py",
     "tests/unit/transfers/test_deleted_jobs.py",
     "tests/unit/transfers/test_delivery.py",

@@ -5,7 +5,6 @@ from __future__ import annotations
 import getpass
 import os
 import subprocess
-import sys
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
@@ -20,14 +19,12 @@ from flamenco_p2p.autostart.entries import (
     write_file,
 )
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.system.tools import NO_WINDOW, output_of
+from flamenco_p2p.system.tools import output_of
 from flamenco_p2p.wire.farm_info import Autostart
 
 _RUN_KEY: Final = r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run"
 _APPROVALS: Final = r"HKCU\Software\Microsoft\Windows\CurrentVersion\Explorer\StartupApproved"
 _MAX_RUN_VALUE: Final = 259  # characters; Windows cuts longer commands
-_PYTHON: Final = "python.exe"
-_PYTHON_WITHOUT_CONSOLE: Final = "pythonw.exe"
 
 
 def read_state() -> Autostart:
@@ -46,7 +43,7 @@ def read_state() -> Autostart:
 
 def switch_on(command: Sequence[str], *, at_boot: bool) -> None:
     """Start the node with this command from now on. Raises `Refused` and `OSError`."""
-    without_console = Path(command[0]).with_name(_PYTHON_WITHOUT_CONSOLE)
+    without_console = Path(command[0]).with_name("pythonw.exe")
     if without_console.exists():
         command = (str(without_console), *command[1:])
     if not at_boot and len(subprocess.list2cmdline(command)) > _MAX_RUN_VALUE:
@@ -87,28 +84,3 @@ def _script() -> Path:
 def _approvals() -> tuple[tuple[str, ...], ...]:
     """Return where Windows remembers that people disabled the value, and the batch file."""
     return (rf"{_APPROVALS}\Run", "/v", NAME), (rf"{_APPROVALS}\StartupFolder", "/v", f"{NAME}.cmd")
-
-
-def continue_without_window() -> bool:
-    """Let a Python with an invisible console run this program's command; return whether it does.
-
-    Otherwise either this program or each Blender that it starts would open a window. On other
-    systems, and for a Python with a console, do nothing.
-    """
-    program = Path(sys.executable)
-    if program.name.lower() != _PYTHON_WITHOUT_CONSOLE:
-        return False
-    command = (str(program.with_name(_PYTHON)), *sys.orig_argv[1:])
-    subprocess.Popen(command, creationflags=NO_WINDOW)  # noqa: S603 -- this program
-    return True
-
-
-def has_no_login() -> bool:
-    """Return whether Windows runs this program apart from any login, as it does at its start."""
-    if sys.platform == "win32":
-        import ctypes
-
-        session = ctypes.c_ulong()
-        if ctypes.windll.kernel32.ProcessIdToSessionId(os.getpid(), ctypes.byref(session)):
-            return session.value == 0
-    return False

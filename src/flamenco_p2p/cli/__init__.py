@@ -22,7 +22,7 @@ def main(prog_name: str | None = None) -> None:
             if sys.platform != "win32":  # see `hand_over`
                 signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
             from flamenco_p2p.cli.early_announcement import announce_early, data_dir_in
-            from flamenco_p2p.presence.person import give_home
+            from flamenco_p2p.system.tools import give_home
 
             give_home()
             arguments = sys.argv[1:]

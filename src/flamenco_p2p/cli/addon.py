@@ -15,7 +15,7 @@ import click
 from flamenco_p2p.cli.addon_in_blender import NOT_INSTALLED
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cli.target import target_node
-from flamenco_p2p.distribution.addon_archive import FOLDER, addon_archive
+from flamenco_p2p.distribution.archives import FOLDER, addon_archive
 from flamenco_p2p.farm.errors import InternalError, Refused
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.worker.programs import (

@@ -35,9 +35,8 @@ from flamenco_p2p.cli.tables import coloured, console
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.cluster.discovery.discovery import UDP_PORT
-from flamenco_p2p.cluster.discovery.mdns import SERVICE
-from flamenco_p2p.cluster.membership.upkeep import FULL_MESH_BELOW_NODES
+from flamenco_p2p.cluster.network.discovery import SERVICE, UDP_PORT
+from flamenco_p2p.cluster.upkeep import FULL_MESH_BELOW_NODES
 from flamenco_p2p.config import DEFAULT_PORT, load_config
 from flamenco_p2p.data_folder import read_start_options
 from flamenco_p2p.farm.cluster import Finding

@@ -40,11 +40,7 @@ from flamenco_p2p.cli.output import escape_controls, print_line, print_note
 from flamenco_p2p.cli.target import data_dir_option, target_node
 from flamenco_p2p.config import DEFAULT_PORT, PREFIX, load_config, os_name
 from flamenco_p2p.farm.cluster import Finding
-from flamenco_p2p.farm.errors import (
-    FarmError,
-    InternalError,
-    name_error,
-)
+from flamenco_p2p.farm.errors import FarmError, InternalError, name_error
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.text import count_noun, is_or_has
 from flamenco_p2p.features.software.copy_folder import CopyFolder
@@ -54,12 +50,12 @@ from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.submission import prepare_job, submitted_id
-from flamenco_p2p.presence.person import user_name
 from flamenco_p2p.rules.doctor import run_checks
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.system.hardware import hardware
+from flamenco_p2p.system.tools import user_name
 from flamenco_p2p.wire.jobs.submissions import SubmissionWanted
 from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs, find_programs

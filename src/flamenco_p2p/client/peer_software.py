@@ -10,12 +10,14 @@ from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob, parse_blob
-from flamenco_p2p.features.software.records import MachineSoftware, PortableProgram, UpdateOrder
-from flamenco_p2p.wire.files.peers import (
+from flamenco_p2p.features.software.records import (
     MAX_LISTING_BYTES,
     SOFTWARE_PATH,
+    MachineSoftware,
+    PortableProgram,
     PortablePrograms,
     Storing,
+    UpdateOrder,
 )
 
 T = TypeVar("T")

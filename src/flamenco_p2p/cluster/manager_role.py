@@ -10,8 +10,7 @@ from typing import Protocol
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.lines import lines_of
-from flamenco_p2p.cluster.membership.identity import NodeIdentity
-from flamenco_p2p.cluster.membership.membership import Membership
+from flamenco_p2p.cluster.membership import Membership, NodeIdentity
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.farm.decisions import AddTrustedNetwork, AdmitNode, CreateFarm, RaiseLevel

@@ -11,13 +11,9 @@ from contextlib import asynccontextmanager
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.client.lines import lines_of
-from flamenco_p2p.cluster.discovery.address_book import AddressBook
-from flamenco_p2p.cluster.discovery.discovery import Discovery
 from flamenco_p2p.cluster.manager_role import ClusterMaintenance, ManagerRole, ManagerRoleController
-from flamenco_p2p.cluster.membership.identity import NodeIdentity
-from flamenco_p2p.cluster.membership.membership import Membership
-from flamenco_p2p.cluster.membership.power_events import watch_power
-from flamenco_p2p.cluster.membership.upkeep import LEAVE_TIMEOUT_S, Departure, Upkeep
+from flamenco_p2p.cluster.membership import Membership, NodeIdentity
+from flamenco_p2p.cluster.network.addresses import AddressBook
 from flamenco_p2p.cluster.network.connection import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.persistence.recovery import (
@@ -31,6 +27,7 @@ from flamenco_p2p.cluster.replication.consistency_check import ConsistencyCheck
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.cluster.snapshots import SnapshotSchedule, SnapshotServer, SnapshotStore
 from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.cluster.upkeep import LEAVE_TIMEOUT_S, Departure, Upkeep
 from flamenco_p2p.config import ALL_INTERFACES, Config, parse_host
 from flamenco_p2p.data_folder import DataFolder, Identity
 from flamenco_p2p.event_bus import EventBus
@@ -51,6 +48,7 @@ from flamenco_p2p.store.database import ReaderLock, is_invalid_row
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.snapshots import DamagedDatabase
 from flamenco_p2p.system.background import background
+from flamenco_p2p.system.power import watch_power
 from flamenco_p2p.wire.cluster.announcements import LIFE_BYTES, Announcement
 from flamenco_p2p.wire.cluster.peer_protocol import Address, Greeting
 
@@ -222,6 +220,8 @@ class ClusterService:
         power = watch_power(departure.before_sleep, self._after_sleep, departure.before_shutdown)
         if not config.discovery:
             return [power]
+        from flamenco_p2p.cluster.network.discovery import Discovery  # slow to import
+
         on_sighting = self.membership.on_node_announced
         return [power, Discovery(self._announcement(), on_sighting, host=config.host).run()]
 

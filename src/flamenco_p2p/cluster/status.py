@@ -8,9 +8,9 @@ from contextlib import suppress
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.client.lines import lines_of
-from flamenco_p2p.cluster.membership.membership import Membership
+from flamenco_p2p.cluster.membership import Membership
+from flamenco_p2p.cluster.network.addresses import url_of
 from flamenco_p2p.cluster.network.connection import PeerInfo
-from flamenco_p2p.cluster.network.ip_addresses import url_of
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.farm.cluster import (
     ClusterView,

@@ -21,7 +21,6 @@ from flamenco_p2p.files.blend_file import as_on_disk, check_blend_file, require_
 from flamenco_p2p.library.own_node import expect_submission
 from flamenco_p2p.library.scene_output import existing_frames, skipped_text, without_frames
 from flamenco_p2p.library.target import TargetNode, local_node_token
-from flamenco_p2p.presence.person import user_and_host, user_name
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.frames.overrides import check_against_settings
@@ -36,6 +35,7 @@ from flamenco_p2p.submit.job_settings import (
 )
 from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.system.disk import real_path
+from flamenco_p2p.system.tools import user_and_host, user_name
 from flamenco_p2p.wire.jobs.submissions import BlenderProfile, SceneQuestion, WantedWay
 from flamenco_p2p.wire.older_nodes import if_new
 from flamenco_p2p.worker.programs import (

@@ -12,8 +12,8 @@ from msgspec import Struct
 
 from flamenco_p2p.data_folder import read_node_id
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.presence.person import user_and_host
 from flamenco_p2p.system.node_search import read_address, read_token
+from flamenco_p2p.system.tools import user_and_host
 
 if TYPE_CHECKING:
     from flamenco_p2p.client.farm_client import FarmClient

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import getpass
 import os
 import shutil
+import socket
 import subprocess
 import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, Literal
 
@@ -52,3 +55,69 @@ def text_of(path: str | Path) -> str:
         return Path(path).read_text("utf-8", "replace").strip()
     except OSError:
         return ""
+
+
+def continue_without_window() -> bool:
+    """Let a Python with an invisible console run this program's command; return whether it does.
+
+    Otherwise either this program or each Blender that it starts would open a window. On other
+    systems, and for a Python with a console, do nothing.
+    """
+    program = Path(sys.executable)
+    if program.name.lower() != "pythonw.exe":
+        return False
+    command = (str(program.with_name("python.exe")), *sys.orig_argv[1:])
+    subprocess.Popen(command, creationflags=NO_WINDOW)  # noqa: S603 -- this program
+    return True
+
+
+def has_no_login() -> bool:
+    """Return whether Windows runs this program apart from any login, as it does at its start."""
+    if sys.platform == "win32":
+        import ctypes
+
+        session = ctypes.c_ulong()
+        if ctypes.windll.kernel32.ProcessIdToSessionId(os.getpid(), ctypes.byref(session)):
+            return session.value == 0
+    return False
+
+
+# --- Who uses this machine, as jobs and the journal name people.
+
+
+def user_name() -> str:
+    """Return the name of this user. Blocks briefly."""
+    try:
+        return getpass.getuser()
+    except (OSError, KeyError):  # a user id without a name, as in some containers
+        return "somebody"
+
+
+def give_home() -> None:
+    """Set HOME if this user of Linux or macOS has no home folder, as in some containers.
+
+    Blender, and much of what this program uses, needs one.
+    """
+    if runs_on("win32"):
+        return  # every user has one
+    try:
+        Path.home()
+    except RuntimeError:
+        os.environ["HOME"] = _temporary_home()
+
+
+def _temporary_home() -> str:
+    """Return a folder that stays the same, unless somebody else has taken its place."""
+    import tempfile  # rarely needed, and every command would wait for it
+
+    with suppress(OSError):
+        folder = Path(tempfile.gettempdir(), f"flamenco-p2p-{user_id()}")
+        folder.mkdir(mode=0o700, exist_ok=True)
+        if folder.lstat().st_uid == user_id() and not folder.is_symlink():
+            return str(folder)
+    return tempfile.mkdtemp()
+
+
+def user_and_host() -> str:
+    """Return USER@HOST, as jobs and the journal show it. Blocks briefly."""
+    return f"{user_name()}@{socket.gethostname()}"

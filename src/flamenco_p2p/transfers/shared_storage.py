@@ -18,7 +18,6 @@ from typing import Final, NamedTuple
 import msgspec
 
 from flamenco_p2p import clock
-from flamenco_p2p.autostart.windows import has_no_login
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.client.peer_shared_folders import ask_for_view
 from flamenco_p2p.farm.errors import FarmError
@@ -27,6 +26,7 @@ from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 from flamenco_p2p.rules.files.transfer_mode import folders_in, is_shared, windows_drives_in
 from flamenco_p2p.system.disk import read_json, real_path, write_atomically
 from flamenco_p2p.system.errors import file_error_text
+from flamenco_p2p.system.tools import has_no_login
 from flamenco_p2p.transfers.file_locations import Peer
 
 PROGRAM_FOLDER: Final = Path(__file__).parents[1]

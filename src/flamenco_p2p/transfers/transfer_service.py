@@ -29,7 +29,6 @@ from flamenco_p2p.transfers.delivery import Delivery, ResultRecovery
 from flamenco_p2p.transfers.disk_cache import DiskCache, LocationReporter
 from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.file_locations import Peer
-from flamenco_p2p.transfers.folder_copies import FolderCopies
 from flamenco_p2p.transfers.head_start import HeadStart
 from flamenco_p2p.transfers.local_task_files import LocalTaskFiles
 from flamenco_p2p.transfers.replication import Replicator
@@ -94,7 +93,6 @@ class TransferService:
         self.head_start = HeadStart(blobs, self.downloader, self.disk_cache, self.peers, members)
         report = self.location_reporter.report
         context = TransferContext(node, files, self.downloader, blobs, self.disk_cache, report)
-        self.folders = FolderCopies(context)
         self.shared_storage = SharedStorage(
             node, settings.shared_folders, members, self.peers, settings.folder.parent
         )

@@ -23,11 +23,11 @@ from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.workers import TEMPORARY_MARK, UseSetting
 from flamenco_p2p.features.software.records import NO_MORE_PROGRAMS, MorePrograms
-from flamenco_p2p.presence.person import user_and_host
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.settings.variables import VariableTable
 from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.system.background import background
+from flamenco_p2p.system.tools import user_and_host
 from flamenco_p2p.worker import capacity
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.commands import CommandFailed

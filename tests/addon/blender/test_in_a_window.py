@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from PIL import Image
 
-from flamenco_p2p.distribution.addon_archive import addon_archive
+from flamenco_p2p.distribution.archives import addon_archive
 from tests.integration.terminal import ORRERY, Farm
 from tests.projects.blenders import make, run_script
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import cli
-from flamenco_p2p.distribution.addon_archive import addon_archive
+from flamenco_p2p.distribution.archives import addon_archive
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.conftest import leaving_nothing_behind
 from tests.integration.api.requests import eventually

@@ -14,7 +14,7 @@ from blender_addon.core import find_node
 from blender_addon.core.find_node import Node, data_folders, own_node, recorded_program
 from flamenco_p2p import data_folder
 from flamenco_p2p.data_folder import DataFolder, default_folder
-from flamenco_p2p.distribution.addon_archive import FOLDER, ORIGIN_FILE, addon_archive
+from flamenco_p2p.distribution.archives import FOLDER, ORIGIN_FILE, addon_archive
 from flamenco_p2p.system import node_search
 
 

@@ -22,10 +22,10 @@ from flamenco_p2p.integrations.chat import ChatChannel
 from flamenco_p2p.integrations.notifier import DeliveryState, Notifier
 from flamenco_p2p.rules.notifications import WELCOME_MESSAGE
 from tests.unit.certificates import self_signed
+from tests.unit.features.provider.test_manager import ends_in_its_first_task, with_work
 from tests.unit.integrations.notifying_node import speaking, until
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
-from tests.unit.manager.test_provider import ends_in_its_first_task, with_work
 
 
 class Room:

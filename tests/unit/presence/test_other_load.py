@@ -14,8 +14,8 @@ import psutil
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.presence import other_load
-from flamenco_p2p.presence.other_load import (
+from flamenco_p2p.presence import sensor
+from flamenco_p2p.presence.sensor import (
     OtherLoad,
     Program,
     Sample,
@@ -64,10 +64,10 @@ def test_the_load_of_real_programs_is_measured() -> None:
     busy = "import time\nwhile time.process_time() < 30: pass"
     with subprocess.Popen([sys.executable, "-c", busy]) as program:
         try:
-            before = other_load.sample()
-            while other_load.sample().programs[program.pid].used_s < 0.3:
+            before = sensor.sample()
+            while sensor.sample().programs[program.pid].used_s < 0.3:
                 pass
-            now = other_load.sample()
+            now = sensor.sample()
         finally:
             program.kill()
     all_programs = other_cores(before, now, ())
@@ -84,7 +84,7 @@ def test_processes_are_only_compared_while_the_machine_is_busy(
     moments_s = iter([0.0, 10.0, 20.0, 30.0, 40.0])
     monkeypatch.setattr(psutil, "cpu_times", lambda: SimpleNamespace(system=0.0, user=next(busy_s)))
     monkeypatch.setattr(clock, "steady_s", lambda: next(moments_s))
-    monkeypatch.setattr(other_load, "sample", lambda: next(samples))
+    monkeypatch.setattr(sensor, "sample", lambda: next(samples))
     load = OtherLoad()
     load._cores = 8
     assert [load._is_processor_busy({NODE}) for _ in range(5)] == [False, False, False, True, False]
@@ -107,7 +107,7 @@ class Machine:
         self.graphics_questions = 0
         patch.setattr(clock, "steady_s", lambda: self.now_s)
         patch.setattr(OtherLoad, "_is_processor_busy", lambda *_: self.processor)
-        patch.setattr(other_load, "_is_graphics_card_busy", self._ask_graphics_card)
+        patch.setattr(sensor, "_is_graphics_card_busy", self._ask_graphics_card)
 
     def _ask_graphics_card(self) -> bool:
         self.graphics_questions += 1
@@ -123,7 +123,7 @@ async def test_a_load_is_remembered_through_pauses(machine: Machine) -> None:
     load, machine.processor = OtherLoad(), True
     assert await load.is_high((), 60)
     machine.processor = False
-    machine.now_s += other_load.REMEMBERED_S - 1
+    machine.now_s += sensor.REMEMBERED_S - 1
     assert await load.is_high((), 120)
     machine.now_s += 2
     assert not await load.is_high((), 122)
@@ -149,14 +149,14 @@ async def test_an_idle_graphics_card_is_left_alone_when_nobody_has_been_here(
 def test_a_sleeping_graphics_card_is_not_woken(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(other_load, "_DRIVERS", tmp_path)
+    monkeypatch.setattr(sensor, "_DRIVERS", tmp_path)
     monkeypatch.setattr(hardware, "graphics_load", lambda: (97.0, 10.0))
-    assert not other_load._is_graphics_card_busy()  # there is none
+    assert not sensor._is_graphics_card_busy()  # there is none
     status = tmp_path / "nvidia" / "0000:01:00.0" / "power" / "runtime_status"
     status.parent.mkdir(parents=True)
     for state, is_busy in (("suspended", False), ("active", True), ("unsupported", True)):
         status.write_text(f"{state}\n")
-        assert other_load._is_graphics_card_busy() is is_busy
+        assert sensor._is_graphics_card_busy() is is_busy
 
 
 @pytest.mark.linux
@@ -165,7 +165,7 @@ def test_programs_that_share_a_core_wait_for_the_rest() -> None:
     busy = "import os\nos.sched_setaffinity(0, {0})\nwhile True: pass"
     programs = [subprocess.Popen([sys.executable, "-c", busy]) for _ in range(2)]
     try:
-        while other_load._waited_s([one.pid for one in programs]) < 0.3:
+        while sensor._waited_s([one.pid for one in programs]) < 0.3:
             pass
         assert waiting_cores([one.pid for one in programs]) > 0.5
     finally:
@@ -180,8 +180,8 @@ def test_a_render_that_gets_half_of_two_cores_needs_the_machine(
     samples = iter([sample_of(10, terminal=1), sample_of(20, terminal=11)])
     monkeypatch.setattr(psutil, "cpu_times", lambda: SimpleNamespace(system=0.0, user=next(busy_s)))
     monkeypatch.setattr(clock, "steady_s", lambda: next(moments_s))
-    monkeypatch.setattr(other_load, "sample", lambda: next(samples))
-    monkeypatch.setattr(other_load, "waiting_cores", lambda pids: len(pids) * 1.0)
+    monkeypatch.setattr(sensor, "sample", lambda: next(samples))
+    monkeypatch.setattr(sensor, "waiting_cores", lambda pids: len(pids) * 1.0)
     busy_s, moments_s = iter([0.0, 20.0, 40.0]), iter([0.0, 10.0, 20.0])
     load = OtherLoad()
     load._cores = 2
@@ -200,4 +200,4 @@ def test_idle_time_and_metals_compiler_are_no_other_load(monkeypatch: pytest.Mon
     with monkeypatch.context() as patch:
         patch.setattr(psutil, "process_iter", lambda: processes)
         patch.setattr(sys, "platform", "darwin")
-        assert other_load.sample().programs == {COMPILER: Program(1, 3.0)}
+        assert sensor.sample().programs == {COMPILER: Program(1, 3.0)}

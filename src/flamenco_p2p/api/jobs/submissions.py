@@ -47,7 +47,7 @@ async def ask_about_scene(farm: Farm, body: SceneQuestion) -> SceneReply:
 
 
 async def submit(request: web.Request, farm: Farm, body: SubmissionWanted) -> web.Response:
-    farm.software.add_artists_blender(body.blender_path)
+    farm.software.offers.add_artists_blender(body.blender_path)
     return json_response(farm.submissions.begin(body, format_id(request_id(request))), status=202)
 
 

@@ -17,7 +17,7 @@ from aiohttp.typedefs import Handler
 
 from flamenco_p2p.api.access import is_from_this_machine
 from flamenco_p2p.api.request_context import FARM, REFERENCE_PATH, is_stranger, json_response
-from flamenco_p2p.distribution.addon_archive import Archive, addon_archive
+from flamenco_p2p.distribution.archives import Archive, addon_archive
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.features.lock.wire import LOCKED_NAME
 from flamenco_p2p.wire.cluster import ssdp

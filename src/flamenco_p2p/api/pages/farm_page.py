@@ -22,10 +22,10 @@ from msgspec import Struct
 from flamenco_p2p.api.access import is_from_this_machine
 from flamenco_p2p.api.pages.addon_and_redirects import drag_and_drop_link
 from flamenco_p2p.api.request_context import FARM, Farm, is_stranger
-from flamenco_p2p.distribution.addon_archive import is_installed
+from flamenco_p2p.distribution.archives import is_installed
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.presence.person import user_name
+from flamenco_p2p.system.tools import user_name
 
 FOLDER: Final = Path(__file__).parents[2] / "web"
 INDEX_FILE: Final = "index.html"

@@ -19,8 +19,8 @@ from flamenco_p2p.api.machines import fetch_machines
 from flamenco_p2p.api.pages.farm_page import text_page
 from flamenco_p2p.api.request_context import DOWNLOADS_PATH, FARM, is_stranger
 from flamenco_p2p.api.streaming import FileResponse
+from flamenco_p2p.distribution.archives import build_wheel, wheel_name
 from flamenco_p2p.distribution.installation import setup_files
-from flamenco_p2p.distribution.own_wheel import build_wheel, wheel_name
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system.networks import url_for_others

@@ -19,7 +19,6 @@ import click
 from msgspec.structs import replace
 
 from flamenco_p2p import __version__, clock
-from flamenco_p2p.autostart.windows import continue_without_window
 from flamenco_p2p.cli.errors import EXIT_INTERNAL_ERROR, find_farm_error
 from flamenco_p2p.cli.libraries import use_less_memory
 from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
@@ -56,6 +55,7 @@ from flamenco_p2p.system import disk, networks
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.errors import is_disk_full
 from flamenco_p2p.system.node_search import OWN_FOLDER, read_address
+from flamenco_p2p.system.tools import continue_without_window
 
 if TYPE_CHECKING:
     from flamenco_p2p.node import RunningNode

@@ -13,6 +13,7 @@ import aiohttp
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.cluster.network.addresses import url_of
 from flamenco_p2p.cluster.network.connection import (
     CloseReason,
     Connection,
@@ -23,8 +24,6 @@ from flamenco_p2p.cluster.network.connection import (
     close_socket,
     receive,
 )
-from flamenco_p2p.cluster.network.dial_targets import DialTargets
-from flamenco_p2p.cluster.network.ip_addresses import url_of
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.cluster.peer_protocol import (
     Address,
@@ -32,6 +31,7 @@ from flamenco_p2p.wire.cluster.peer_protocol import (
     FrameKind,
     Greeting,
     Heartbeat,
+    KnownNode,
     decode_greeting,
     encode_greeting,
     encode_heartbeat,
@@ -53,13 +53,13 @@ class PeerAdmission:
         membership: MembershipPolicy,
         listener: TransportListener,
         peers: PeerConnections,
-        targets: DialTargets,
+        gossip_sample: Callable[[list[KnownNode]], tuple[KnownNode, ...]],
     ) -> None:
         self._own = own
         self._membership = membership
         self._listener = listener
         self._peers = peers
-        self._targets = targets
+        self._gossip_sample = gossip_sample
         self.is_member: Callable[[NodeId], bool] = lambda _: False
         self._run_id = secrets.token_bytes(8)
         self._started_s = clock.steady_s()
@@ -147,7 +147,7 @@ class PeerAdmission:
             self._membership.greeting(),
             boot=self._run_id,
             age_ms=int((clock.steady_s() - self._started_s) * 1000),
-            gossip=self._targets.gossip_sample(self._peers.reachable_nodes()),
+            gossip=self._gossip_sample(self._peers.reachable_nodes()),
         )
 
     def _check_peer(self, own: Greeting, peer: Greeting, remote: str) -> None:

@@ -18,7 +18,7 @@ from aiohttp import web
 from msgspec import Struct
 
 from flamenco_p2p import clock
-from flamenco_p2p.cluster.network.ip_addresses import normalize_ip, url_of
+from flamenco_p2p.cluster.network.addresses import normalize_ip, url_of
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import (

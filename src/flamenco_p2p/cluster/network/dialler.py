@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
+import math
+import random
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from http import HTTPStatus
 from typing import Final
 
 import aiohttp
 import msgspec
+from msgspec import Struct, field
 from yarl import URL
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.lines import LockedOut, NotAMember, lines_of
+from flamenco_p2p.cluster.network.addresses import resolve, url_of
 from flamenco_p2p.cluster.network.admission import HANDSHAKE_TIMEOUT_S, PeerAdmission
 from flamenco_p2p.cluster.network.connection import (
     Connection,
@@ -22,16 +26,16 @@ from flamenco_p2p.cluster.network.connection import (
     PeerConnections,
     WebSocket,
 )
-from flamenco_p2p.cluster.network.dial_targets import DialTarget, DialTargets
-from flamenco_p2p.cluster.network.ip_addresses import resolve, url_of
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.cluster.peer_protocol import (
     MAX_FRAME_BYTES,
+    MAX_GOSSIP,
     PATH,
     Address,
     CloseCode,
     Greeting,
+    KnownNode,
 )
 
 log = logging.getLogger(__name__)
@@ -182,3 +186,200 @@ class Refusals:
     def forget(self, at: Address) -> None:
         """Record that an address does not refuse any more."""
         self.sentences.pop(at, None)
+
+
+# --- Which nodes to dial, at which addresses, and when to try again.
+# An address is only a hint: any machine may get it at any time, this one too. So what was found at
+# an address never keeps a node from being dialled there once it is heard there again.
+
+MAX_NODES: Final = 4096
+MAX_ADDRESSES: Final = 8
+FIRST_RETRY_S: Final = 0.3
+URGENT_RETRY_S: Final = 2.0
+NORMAL_RETRY_S: Final = 10.0
+REJECTED_RETRY_S: Final = 30.0
+UNREACHABLE_RETRY_S: Final = 60.0  # it dials this node when it is back
+UNREACHABLE_AFTER_FAILURES: Final = 30
+
+
+class DialTarget(Struct):
+    """A node to dial, or with `node` None an address whose node is not known yet.
+
+    `addresses`: when the node was last heard at each one, in steady seconds; 0.0: never. `reached`:
+    where dialling last succeeded. `host_name`: by which a person has named the node.
+    """
+
+    node: NodeId | None
+    addresses: dict[Address, float] = field(default_factory=dict)
+    reached: Address | None = None
+    host_name: Address | None = None
+    failures: int = 0
+    rejected: bool = False
+    due_s: float = 0.0
+    dialling: bool = False
+
+    def likeliest_first(self) -> list[Address]:
+        """Return the addresses, the one that was heard last first, then the newest."""
+        newest_first = list(reversed(self.addresses))
+        return sorted(newest_first, key=lambda address: -self.addresses[address])
+
+    def attempts(self) -> Iterator[Address]:
+        """Yield each address once. One that is heard meanwhile comes next."""
+        tried: set[Address] = set()
+        while left := [one for one in self.likeliest_first() if one not in tried]:
+            tried.add(left[0])
+            yield left[0]
+        if self.host_name is not None:
+            yield self.host_name
+
+
+class DialTargets:
+    """All dial targets of the node `own`."""
+
+    def __init__(self, own: NodeId, rng: random.Random) -> None:
+        self._own = own
+        self._rng = rng
+        self._nodes: dict[NodeId, DialTarget] = {}
+        self._unidentified: dict[Address, DialTarget] = {}
+        self._own_addresses: set[Address] = set()
+        self._urgent = False
+
+    def add_address(self, node: NodeId, address: Address) -> bool:
+        """Add an address of a node, to be dialled at once; return False if it is known."""
+        if self.has(node, address) or (node == self._own and address in self._own_addresses):
+            return False
+        if (target := self._nodes.get(node)) is None:
+            if len(self._nodes) >= MAX_NODES:
+                return False
+            target = self._nodes[node] = DialTarget(node)
+        if len(target.addresses) >= MAX_ADDRESSES:
+            del target.addresses[target.likeliest_first()[-1]]
+        target.addresses[address] = 0.0
+        target.failures, target.due_s = 0, 0.0
+        return True
+
+    def has(self, node: NodeId, address: Address) -> bool:
+        """Return whether a node may be at an address."""
+        return node in self._nodes and address in self._nodes[node].addresses
+
+    def on_heard(self, node: NodeId, address: Address, now_s: float) -> None:
+        """Dial a node at once where it has announced itself, unless it rejects this one there."""
+        self._own_addresses.discard(address)
+        self.add_address(node, address)
+        if (target := self._nodes.get(node)) is not None:
+            if not target.rejected or target.likeliest_first()[0] != address:
+                target.rejected, target.due_s = False, 0.0
+            target.addresses[address] = now_s
+
+    def on_own_address_lost(self, address: Address) -> None:
+        """Dial this node's former address, as another machine of the farm may have got it."""
+        self._own_addresses.discard(address)
+        self.add_address(self._own, address)
+
+    def add_unidentified(self, address: Address) -> None:
+        """Add an address whose node is not known; the host may be a name."""
+        self._unidentified.setdefault(address, DialTarget(None, {address: 0.0}))
+
+    def forget(self, node: NodeId) -> None:
+        """Do not dial a node any more."""
+        self._nodes.pop(node, None)
+
+    def set_urgent(self, *, urgent: bool) -> None:
+        """Set the pace. When it becomes urgent, dial all nodes at once except rejected ones."""
+        if urgent and not self._urgent:
+            for target in self._all_targets():
+                if not target.rejected:
+                    target.due_s = 0.0
+        self._urgent = urgent
+
+    def retry_rejected(self) -> None:
+        """Dial rejected nodes at once, because the reason may be gone."""
+        for target in self._all_targets():
+            if target.rejected:
+                target.rejected, target.due_s = False, 0.0
+
+    def due(self, now_s: float, wanted: Callable[[NodeId], bool]) -> list[DialTarget]:
+        """Return the targets to dial now, those with the fewest failures first."""
+        found = [target for target in self._waiting(wanted) if now_s >= target.due_s]
+        return sorted(found, key=lambda target: target.failures)
+
+    def next_due_s(self, wanted: Callable[[NodeId], bool]) -> float:
+        """Return when the next target is due; infinity if there is none."""
+        return min((target.due_s for target in self._waiting(wanted)), default=math.inf)
+
+    def _waiting(self, wanted: Callable[[NodeId], bool]) -> Iterator[DialTarget]:
+        """Yield the targets that will be dialled when they are due."""
+        for target in self._all_targets():
+            if (
+                (target.addresses or target.host_name)
+                and not target.dialling
+                and (target.node is None or wanted(target.node))
+            ):
+                yield target
+
+    def on_connected(
+        self, target: DialTarget, node: NodeId, dialled: Address, at: Address, now_s: float
+    ) -> None:
+        """Record that dialling led to this node. `at`: the IP address behind `dialled`."""
+        if target.node != node:
+            self._drop(target, dialled)
+            if dialled == target.host_name:  # the name server may be behind
+                self.on_failed(target, now_s)
+        self.add_address(node, at)
+        if (known := self._nodes.get(node)) is not None:
+            known.addresses[at] = now_s
+            known.reached, known.failures, known.rejected = at, 0, False
+            if dialled != at and target.node is None:
+                known.host_name = dialled
+
+    def on_own_address(self, target: DialTarget, dialled: Address, at: Address) -> None:
+        """Record that dialling led to this node itself."""
+        self._own_addresses.add(at)
+        self._drop(target, dialled)
+
+    def _drop(self, target: DialTarget, address: Address) -> None:
+        target.addresses.pop(address, None)
+        self._unidentified.pop(address, None)
+        if target.reached == address:
+            target.reached = None
+
+    def on_failed(self, target: DialTarget, now_s: float, *, rejected: bool = False) -> None:
+        """Record that no address worked, and try again later."""
+        target.failures += 1
+        target.rejected = rejected
+        if rejected:
+            pause_s = REJECTED_RETRY_S
+        elif target.failures > UNREACHABLE_AFTER_FAILURES:
+            pause_s = UNREACHABLE_RETRY_S
+        else:
+            most_s = URGENT_RETRY_S if self._urgent else NORMAL_RETRY_S
+            pause_s = min(FIRST_RETRY_S * 1.6 ** min(target.failures - 1, 10), most_s)
+        target.due_s = now_s + pause_s * self._rng.uniform(0.7, 1.0)
+
+    def on_disconnected(
+        self, node: NodeId, at: Address, heard_s: float, now_s: float, *, at_once: bool
+    ) -> None:
+        """Plan the next dialling after the last connection with a node has ended."""
+        if (target := self._nodes.get(node)) is None:
+            return
+        if at in target.addresses:
+            target.addresses[at] = max(target.addresses[at], heard_s)
+        if target.reached != at:
+            target.reached = None
+        if at_once:
+            target.failures, target.due_s = 0, 0.0
+        else:
+            self.on_failed(target, now_s)
+
+    def gossip_sample(self, first: Iterable[KnownNode]) -> tuple[KnownNode, ...]:
+        """Return some nodes to tell a new peer of: `first`, then others that were reached."""
+        chosen = {known.node: known for known in first}
+        for target in self._nodes.values():
+            if target.node is not None and target.reached is not None:
+                chosen.setdefault(target.node, KnownNode(target.node, *target.reached))
+        everybody = list(chosen.values())
+        return tuple(self._rng.sample(everybody, min(len(everybody), MAX_GOSSIP)))
+
+    def _all_targets(self) -> Iterator[DialTarget]:
+        yield from self._nodes.values()
+        yield from self._unidentified.values()

@@ -19,13 +19,13 @@ import aiohttp
 from yarl import URL
 
 from flamenco_p2p.client.lines import lines_of
+from flamenco_p2p.cluster.network.addresses import url_of
 from flamenco_p2p.cluster.network.connection import (
     PeerConnections,
     WebSocket,
     close_socket,
     receive,
 )
-from flamenco_p2p.cluster.network.ip_addresses import url_of
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.system.sockets import between_connections
 from flamenco_p2p.wire.cluster.peer_protocol import (

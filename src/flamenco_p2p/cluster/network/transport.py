@@ -15,6 +15,7 @@ from yarl import URL
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.lines import lines_of
+from flamenco_p2p.cluster.network.addresses import is_lost, normalize_ip, url_of
 from flamenco_p2p.cluster.network.admission import PeerAdmission
 from flamenco_p2p.cluster.network.connection import (
     Connection,
@@ -24,9 +25,7 @@ from flamenco_p2p.cluster.network.connection import (
     WebSocket,
     close_socket,
 )
-from flamenco_p2p.cluster.network.dial_targets import DialTarget, DialTargets
-from flamenco_p2p.cluster.network.dialler import Dialler
-from flamenco_p2p.cluster.network.ip_addresses import is_lost, normalize_ip, url_of
+from flamenco_p2p.cluster.network.dialler import Dialler, DialTarget, DialTargets
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
@@ -83,7 +82,9 @@ class Transport:
         self._targets = DialTargets(node, rng)
         self._peers = PeerConnections(node, listener)
         self.connected, self.peer = self._peers.nodes, self._peers.info
-        self.admission = PeerAdmission(node, membership, listener, self._peers, self._targets)
+        self.admission = PeerAdmission(
+            node, membership, listener, self._peers, self._targets.gossip_sample
+        )
         self._wanted: frozenset[NodeId] | None = None
         self._new_addresses: dict[NodeId, KnownNode] = {}
         self._wake = asyncio.Event()

@@ -23,12 +23,14 @@ from flamenco_p2p.cluster.persistence.writer import (
     WriteResult,
     disk_full,
 )
-from flamenco_p2p.cluster.replication.applied_tables import AppliedTables, CatchUp, SnapshotFetcher
 from flamenco_p2p.cluster.replication.pending import (
+    AppliedTables,
+    CatchUp,
     PendingMessages,
     PendingReads,
     Proposals,
     RaftMessageSender,
+    SnapshotFetcher,
 )
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.decisions import AnyDecision, Applied

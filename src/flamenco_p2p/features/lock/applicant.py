@@ -21,9 +21,8 @@ from flamenco_p2p.client.connection import Connection
 from flamenco_p2p.client.errors import FarmUnreachable
 from flamenco_p2p.client.lines import probe
 from flamenco_p2p.client.node_key import sign_with_link
-from flamenco_p2p.cluster.membership.identity import NodeIdentity
-from flamenco_p2p.cluster.membership.membership import Membership
-from flamenco_p2p.cluster.network.ip_addresses import resolve, url_of
+from flamenco_p2p.cluster.membership import Membership, NodeIdentity
+from flamenco_p2p.cluster.network.addresses import resolve, url_of
 from flamenco_p2p.farm.errors import Conflict, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.features.lock.rules import (

@@ -15,7 +15,6 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.client.lines import Lines
-from flamenco_p2p.cluster.discovery.problem_log import ProblemLog
 from flamenco_p2p.farm.events import SettingsChanged
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.features.lock.records import ACCESS_PREFIX, Access
@@ -29,6 +28,7 @@ from flamenco_p2p.features.lock.rules import (
     valid_access,
 )
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.system.background import ProblemLog
 from flamenco_p2p.system.disk import read_json, write_atomically
 
 log = logging.getLogger(__name__)

@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.cluster.status import ClusterStatus
-from flamenco_p2p.config import Config
+from flamenco_p2p.config import Config, os_name
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.workers import Worker
+from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.transfers.folder_copies import FolderCopies
+from flamenco_p2p.transfers.transfer_service import TransferService
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
@@ -31,8 +32,8 @@ class SoftwareContext(Struct, frozen=True, kw_only=True):
     cluster: ClusterStatus
     live_state: LiveState
     settings: Settings
-    peers: PeerSession
-    folders: FolderCopies
+    blobs: BlobStore
+    transfers: TransferService
     worker: Callable[[], WorkerService | None]
     is_submitting: Callable[[], bool]
 
@@ -43,3 +44,8 @@ class SoftwareContext(Struct, frozen=True, kw_only=True):
     def own_workers(self) -> list[Worker]:
         """Return this machine's worker as the farm knows it, if it does."""
         return [one for one in self.live_state.workers.values() if one.node == self.node]
+
+    def named_blender(self) -> str:
+        """Return the variable `{blender}` for this system, if it is a path; or ""."""
+        path = self.settings.variables.expand("{blender}", platform=os_name())
+        return path if os.path.isabs(path) else ""  # noqa: PTH117 -- as people have written it

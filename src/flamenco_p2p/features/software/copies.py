@@ -14,7 +14,6 @@ from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.peer_software import ask_for_listing, ask_for_programs
-from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.farm.events import JobChanged, SettingsChanged, WorkerChanged
@@ -24,8 +23,8 @@ from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import UseSetting, Worker
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.copy_folder import CopyFolder, LocalProgram, this_system
-from flamenco_p2p.features.software.offers import Offers
-from flamenco_p2p.features.software.records import MorePrograms, PortableProgram
+from flamenco_p2p.features.software.offers import FolderCopies, Offers
+from flamenco_p2p.features.software.records import MorePrograms, PortableProgram, is_inside
 from flamenco_p2p.features.software.rules import (
     NOEXEC_REMEDY,
     best_offer,
@@ -35,7 +34,6 @@ from flamenco_p2p.features.software.rules import (
 )
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.system.errors import forbids_programs
-from flamenco_p2p.wire.files.peers import is_inside
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
@@ -105,7 +103,7 @@ class Copies:
             self._checked_s = float("-inf")
             self._wake.set()
             return "A program that this machine had copied was damaged or deleted."
-        path = named_blender(self._context)
+        path = self._context.named_blender()
         if not (path and path in why and self._context.settings.now.copy_programs):
             return ""
         if await asyncio.to_thread(os.path.exists, path):
@@ -207,7 +205,7 @@ class Copies:
 
     async def _missing_named_blender(self) -> str:
         """Return the path in the variable `{blender}` if this machine has nothing there."""
-        path = named_blender(self._context)
+        path = self._context.named_blender()
         if not path or any(one.program.origin == path for one in self._copies):
             return ""
         return "" if await asyncio.to_thread(os.path.exists, path) else path
@@ -243,7 +241,7 @@ class Copies:
 
         async def ask(node: NodeView) -> None:
             with suppress(FarmError):  # also an older node, which does not know the question
-                for one in await ask_for_programs(self._context.peers, node.url):
+                for one in await ask_for_programs(self._context.transfers.peers, node.url):
                     has_failed = self._has_failed(one.id, node.id)
                     if one.system == this_system() and is_inside(one.start) and not has_failed:
                         offered.setdefault(one, node)
@@ -297,8 +295,10 @@ class Copies:
             )
         log.info("copying %s from %s", title, source.name)
         show(0)
-        listed = await ask_for_listing(context.peers, source.url, copy.program.id)
-        listing = await context.folders.fetch(listed, copy.folder, as_links=True, on_progress=show)
+        listed = await ask_for_listing(context.transfers.peers, source.url, copy.program.id)
+        listing = await FolderCopies(context).fetch(
+            listed, copy.folder, as_links=True, on_progress=show
+        )
         await asyncio.to_thread(self._folder.save_listing, copy, listing)
         if why := await why_not_working(copy.program.kind, copy.path):
             raise DoesNotRun(
@@ -329,9 +329,3 @@ class Copies:
 
 def _series(worker: Worker) -> set[tuple[int, int]]:
     return {(one.major, one.minor) for one in worker.blenders}
-
-
-def named_blender(context: SoftwareContext) -> str:
-    """Return the program in the variable `{blender}` for this system, if that is a path; or ""."""
-    path = context.settings.variables.expand("{blender}", platform=os_name())
-    return path if os.path.isabs(path) else ""  # noqa: PTH117 -- as people have written it

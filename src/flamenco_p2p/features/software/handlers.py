@@ -11,10 +11,11 @@ from flamenco_p2p.api.streaming import cached_json_response
 from flamenco_p2p.features.software.records import (
     FarmUpdate,
     MachineSoftware,
+    PortablePrograms,
+    Storing,
     UpdateOrder,
     UpdateRequest,
 )
-from flamenco_p2p.wire.files.peers import PortablePrograms, Storing
 from flamenco_p2p.wire.json import encode
 
 CACHE_TTL_S: Final = 0.5

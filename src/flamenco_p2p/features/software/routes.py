@@ -5,11 +5,7 @@ from __future__ import annotations
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.features.software import records
 from flamenco_p2p.wire.files import peers
-from flamenco_p2p.wire.route import (
-    Only,
-    Route,
-    Routing,
-)
+from flamenco_p2p.wire.route import Only, Route, Routing
 
 # fmt: off
 FETCH_UPDATE = Route[None, records.FarmUpdate](

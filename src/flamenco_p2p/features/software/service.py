@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from pathlib import PurePath
 from typing import Final
 
 from msgspec.structs import replace
@@ -13,9 +12,9 @@ from flamenco_p2p import __version__
 from flamenco_p2p.farm.errors import NODE_LOG
 from flamenco_p2p.farm.ids import WorkerId, format_id
 from flamenco_p2p.farm.job_reports import Code, Reason, WorkerCode, WorkerEligibility
-from flamenco_p2p.features.software import offers as own_build
+from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.context import SoftwareContext
-from flamenco_p2p.features.software.copies import Copies, named_blender
+from flamenco_p2p.features.software.copies import Copies
 from flamenco_p2p.features.software.copy_folder import CopyFolder
 from flamenco_p2p.features.software.offers import Offers
 from flamenco_p2p.features.software.records import MachineSoftware
@@ -29,11 +28,8 @@ class SoftwareService:
 
     def __init__(self, context: SoftwareContext) -> None:
         self._context = context
-        self._artists_blenders: dict[str, None] = {}
         folder = CopyFolder(context.data_dir)
-        self.offers = Offers(
-            context.folders, folder, self._named, lambda: context.settings.now.copy_programs
-        )
+        self.offers = Offers(context, folder)
         self.copies = Copies(context, folder, self.offers)
         self.updater = Updater(context)
         self.coordinator = Coordinator(context, self.updater, self.own_software)
@@ -44,21 +40,16 @@ class SoftwareService:
             for part in (self.offers, self.copies, self.updater, self.coordinator):
                 group.create_task(part.run())
 
-    def add_artists_blender(self, path: str) -> None:
-        """Offer the Blender from which this machine's user submits, wherever it lies."""
-        if path.isprintable() and PurePath(path).is_absolute():
-            self._artists_blenders[path] = None
-
     async def own_software(self) -> MachineSoftware:
         """Return this machine's version and programs."""
         config, neighbours = self._context.config, self._context.neighbours()
         newest = max(neighbours, key=lambda one: numbers(one.version), default=None)
         url = "http://MACHINE:8080" if newest is None else newest.url.rstrip("/")
-        build = await asyncio.to_thread(own_build.running_build)
-        by_hand = await asyncio.to_thread(own_build.how_to_update, config, url)
+        build = await asyncio.to_thread(updates.running_build)
+        by_hand = await asyncio.to_thread(updates.how_to_update, config, url)
         return MachineSoftware(
             node=format_id(self._context.node), name=config.name, version=__version__, build=build,
-            by_hand=own_build.RESTART if build is None else by_hand, step=self.updater.step,
+            by_hand=updates.RESTART if build is None else by_hand, step=self.updater.step,
             failure=self.updater.failure, copies=self.copies.titles, notes=self.copies.notes,
             why_no_worker=self._why_no_worker(), why_no_tasks=self._why_no_tasks(),
         )  # fmt: skip
@@ -88,10 +79,6 @@ class SoftwareService:
             else "the setting `copy_programs` is off"
         )
         return " ".join((f"{config.name} has no working Blender; {copying}.", *found.missing))
-
-    def _named(self) -> list[str]:
-        named = named_blender(self._context)
-        return [*filter(None, [named]), *self._context.config.blenders, *self._artists_blenders]
 
 
 # --- Add to the reasons of a waiting job what only the machines know: why they lack a program.

@@ -22,10 +22,10 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict, FarmError, Unknown
 from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.features.software import offers as own_build
 from flamenco_p2p.features.software import rules as rollout
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.context import SoftwareContext
+from flamenco_p2p.features.software.offers import FolderCopies
 from flamenco_p2p.features.software.records import (
     Build,
     FarmUpdate,
@@ -102,19 +102,19 @@ class Updater:
         source = next((n for n in context.neighbours() if format_id(n.id) == order.source), None)
         if source is None:
             raise Conflict("It is not connected to the machine with the new version.")
-        running = await asyncio.to_thread(own_build.running_build)
-        if why := await asyncio.to_thread(own_build.how_to_update, context.config, source.url):
+        running = await asyncio.to_thread(updates.running_build)
+        if why := await asyncio.to_thread(updates.how_to_update, context.config, source.url):
             raise Conflict(why)
         if running is None or running.id == order.build.id:
-            raise Conflict(own_build.RESTART if running is None else "It has this version.")
-        by_hand = await asyncio.to_thread(own_build.install_by_hand, source.url)
+            raise Conflict(updates.RESTART if running is None else "It has this version.")
+        by_hand = await asyncio.to_thread(updates.install_by_hand, source.url)
         if running.formats != order.build.formats:
             raise Conflict("The new version converts the data, with no way back.", remedy=by_hand)
         folder = updates.build_folder(context.data_dir, order.build)
         if updates.is_running(order.build):
             raise Conflict("Its program was changed by hand.", remedy=by_hand)
-        listing = await ask_for_listing(context.peers, source.url, order.build.id)
-        await context.folders.fetch(listing, folder, as_links=False)
+        listing = await ask_for_listing(context.transfers.peers, source.url, order.build.id)
+        await FolderCopies(context).fetch(listing, folder, as_links=False)
         if lacking := await asyncio.to_thread(_lacking_libraries, folder):
             raise Conflict(f"The new version needs {', '.join(lacking)}.", remedy=by_hand)
         if why := await _why_not_starting(folder):
@@ -326,7 +326,7 @@ class Coordinator:
             self._updater.begin(order)
         for node in self._members():
             if format_id(node.id) == machine.node:
-                await order_update(self._context.peers, node.url, order)
+                await order_update(self._context.transfers.peers, node.url, order)
 
     def _members(self) -> list[NodeView]:
         """Return the connected machines; temporary ones keep the version of their image."""
@@ -360,7 +360,7 @@ class Coordinator:
         with suppress(FarmError, TimeoutError):
             try:
                 async with asyncio.timeout(within_s):
-                    return await ask_for_software(self._context.peers, node.url)
+                    return await ask_for_software(self._context.transfers.peers, node.url)
             except FarmSaid as error:
                 if error.answered == Unknown.status:
                     return MachineSoftware(

@@ -10,6 +10,7 @@ Every later version reads and writes this file for the installed one: only add f
 from __future__ import annotations
 
 import functools
+import hashlib
 import os
 import shutil
 import subprocess
@@ -17,15 +18,22 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from threading import Lock
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 from msgspec import Struct
 
 from flamenco_p2p import __version__
+from flamenco_p2p.bundled_files import standalone_folder, was_replaced
+from flamenco_p2p.data_folder import FORMAT
+from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.features.software.records import Build, UpdateFailure, UpdateOrder
-from flamenco_p2p.features.software.rules import numbers, rank
+from flamenco_p2p.features.software.rules import numbers, package_name, rank
 from flamenco_p2p.system.disk import read_json, write_atomically
+
+if TYPE_CHECKING:
+    from flamenco_p2p.config import Config
 
 FOLDER: Final = "updates"
 STATE_FILE: Final = "state.json"
@@ -34,6 +42,12 @@ INSTALLED_VARIABLE: Final = "_FLAMENCO_P2P_INSTALLED"
 """The package of the installed program, once it has handed over."""
 
 PACKAGE: Final = Path(__file__).parents[2]
+
+_INSTALLERS: Final = frozenset(("pip", "setuptools", "wheel"))
+_MARKS_OF_TOOLS: Final = ("pipx_metadata.json", "uv-receipt.toml")
+_NOT_OF_THE_BUILD: Final = ("/_version.py", f"/{COMMITTED_FILE}")
+_READING: Final = Lock()  # else each repeated question would read all files, and slow the first
+RESTART: Final = "Its program was replaced: restart flamenco-p2p there."
 
 
 class Trial(Struct, frozen=True, kw_only=True):
@@ -161,3 +175,119 @@ def command_for(folder: Path | None, arguments: Sequence[str]) -> tuple[list[str
     """Return the command and the environment that run the version in a folder; see `python_for`."""
     python, variables = python_for(folder)
     return [*python, "-m", f"{PACKAGE.name}.cli", *arguments], variables
+
+
+def running_build() -> Build | None:
+    """Return the version that runs; None if its files are no longer there."""
+    try:
+        with _READING:
+            return None if was_replaced() else _first_build()
+    except (OSError, ModuleNotFoundError):  # the latter: the package was never installed
+        return None
+
+
+@functools.cache
+def _first_build() -> Build:
+    from flamenco_p2p.store.database import local_formats  # commands do not need it
+
+    return Build(
+        id=_id_of(_files()), version=__version__,
+        committed_s=committed_s(), formats=f"{FORMAT} {local_formats()}",
+    )  # fmt: skip
+
+
+def contents() -> dict[str, bytes]:
+    """Return the files of the running version by their paths. Raises `Conflict`, `OSError`."""
+    files, build = _files(), _first_build()
+    if _id_of(files) != build.id:
+        raise Conflict("Its program has changed while it ran.", remedy="Restart its node.")
+    committed = f"{PACKAGE.name}/{COMMITTED_FILE}"
+    return files | {committed: str(build.committed_s).encode()}
+
+
+def _files() -> dict[str, bytes]:
+    from flamenco_p2p.distribution.archives import wheel_contents
+
+    return wheel_contents()
+
+
+def _id_of(files: dict[str, bytes]) -> str:
+    """Return the same id for a version, however it was installed."""
+    digest = hashlib.sha256(__version__.encode())
+    for path, content in sorted(files.items()):
+        if path.startswith(f"{PACKAGE.name}/") and not path.endswith(_NOT_OF_THE_BUILD):
+            digest.update(f"{path}\0{len(content)}\0".encode() + content)
+    return digest.hexdigest()[:16]
+
+
+def how_to_update(config: Config, url: str) -> str:
+    """Return how a person updates this machine; "" if the farm does it.
+
+    `url`: of a machine with the new version.
+    """
+    if config.once or config.temporary:
+        return "It stays only for a short time."
+    if config.updates == "never":
+        return f'Its settings say `updates = "never"`. {install_by_hand(url)}'
+    if config.updates == "always" or not (reason := _who_looks_after()):
+        return ""
+    return f"{reason} {install_by_hand(url)}"
+
+
+def install_by_hand(url: str) -> str:
+    """Return what installs a new version in this machine's way."""
+    package = installed_package()
+    if not (package / "jobtypes").is_dir():
+        return f"Run `git pull` in {package.parents[1]}, and restart it."
+    if standalone_folder() is not None:
+        return f"Install the new version from {url}/get, and restart it."
+    if _installer() not in ("pip", "uv"):
+        return "Update it with the system's package manager, and restart it."
+    if "pipx" in Path(sys.prefix).parts:
+        command = "pipx install --force"
+    elif _installer() == "uv":
+        command = f"uv pip install --python {sys.executable} --reinstall-package flamenco-p2p"
+    else:
+        command = f"{sys.executable} -m pip install --force-reinstall"
+    return f"Run `{command} WHEEL` with the program from {url}/get, and restart it."
+
+
+@functools.cache
+def _who_looks_after() -> str:
+    """Return why somebody else is in charge of the installation; "" if nobody is."""
+    package = installed_package()
+    if not (package / "jobtypes").is_dir():
+        return "It runs from a checkout."
+    if sys.platform != "win32" and package.stat().st_uid != os.geteuid():
+        return "Another user has installed it."
+    if standalone_folder() is not None:
+        return ""
+    if sys.prefix == sys.base_prefix:
+        return "It is installed in a shared Python."
+    has_own_folder = any((Path(sys.prefix) / one).exists() for one in _MARKS_OF_TOOLS)
+    if not has_own_folder and _has_other_packages(package.parent):
+        return "It shares its Python environment."
+    return ""
+
+
+def _has_other_packages(folder: Path) -> bool:
+    """Return whether a folder has packages that this program does not use, not even optionally."""
+    from importlib import metadata
+
+    needs = {
+        package_name(str(one.name)): [package_name(each) for each in one.requires or ()]
+        for one in metadata.distributions(path=[str(folder)])
+    }
+    used = ["flamenco-p2p", *_INSTALLERS]
+    while used:
+        used += needs.pop(used.pop(), ())
+    return bool(needs)
+
+
+@functools.cache
+def _installer() -> str:
+    from importlib import metadata
+
+    path = [str(installed_package().parent)]
+    found = metadata.distributions(name="flamenco-p2p", path=path)
+    return next(((one.read_text("INSTALLER") or "").strip() for one in found), "")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from flamenco_p2p.cli.node.decommissioning import is_own
-from flamenco_p2p.cluster.membership.identity import LEFT_FARMS
+from flamenco_p2p.cluster.membership import LEFT_FARMS
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
 from flamenco_p2p.features.hooks.executables import command_file
 from flamenco_p2p.features.hooks.records import PROVIDER

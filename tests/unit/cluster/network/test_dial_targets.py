@@ -7,7 +7,7 @@ import random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.cluster.network.dial_targets import (
+from flamenco_p2p.cluster.network.dialler import (
     MAX_ADDRESSES,
     NORMAL_RETRY_S,
     REJECTED_RETRY_S,

@@ -11,7 +11,7 @@ from aiohttp import WSMsgType
 from msgspec import structs
 
 import flamenco_p2p.cluster.network.transport as transport_module
-from flamenco_p2p.cluster.network.dial_targets import DialTargets
+from flamenco_p2p.cluster.network.dialler import DialTargets
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.wire.cluster.peer_protocol import (

@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.cluster import snapshots
-from flamenco_p2p.cluster.persistence.state_hasher import StateHasher
+from flamenco_p2p.cluster.persistence.writer import StateHasher
 from flamenco_p2p.cluster.replication import consistency_check
 from flamenco_p2p.cluster.replication.consistency_check import reference_hash
 from flamenco_p2p.cluster.snapshots import SnapshotStore

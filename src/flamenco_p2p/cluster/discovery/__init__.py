@@ -1,1 +1,0 @@
-"""Discovery of other nodes: mDNS, broadcasts, remembered addresses."""

@@ -1,1 +1,0 @@
-"""Joining and leaving the farm, and machines that go to sleep."""

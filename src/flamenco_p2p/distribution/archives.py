@@ -1,0 +1,199 @@
+"""Blender's add-on as a zip file for every Blender since 3.1.
+
+Older versions of Blender accept a zip with one folder that has `bl_info`. Newer ones also accept an
+extension's manifest in this folder. So there is only one file, and nobody can choose the wrong one.
+"""
+
+from __future__ import annotations
+
+import base64
+import csv
+import hashlib
+import io
+import json
+import os
+import re
+import tomllib
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path
+from typing import Any, Final
+
+from msgspec import Struct
+
+from flamenco_p2p import __version__
+from flamenco_p2p.bundled_files import bundled_folder
+
+FOLDER: Final = "flamenco_p2p_addon"
+"""The add-on's name in older Blenders. The program's own package may be installed beside `bpy`."""
+
+ORIGIN_FILE: Final = "core/origin.json"
+_PROGRAM_IMPORT: Final = r"(?m)^from flamenco_p2p\.([\w.]+) import (\w+)"
+_MANIFEST: Final = "blender_manifest.toml"
+_SOURCE_VERSION_PLACEHOLDER: Final = "0.1.0"
+"""The version in the source. The archive gets the program's, so that Blender offers updates."""
+_DATE: Final = (2026, 1, 1, 0, 0, 0)  # for all files, so that the same source makes the same bytes
+
+
+class Archive(Struct, frozen=True):
+    """The zip file and its manifest."""
+
+    name: str
+    content: bytes
+    manifest: dict[str, Any]
+
+    @property
+    def oldest_extension(self) -> str:
+        """The first Blender that accepts it as an extension."""
+        return str(self.manifest["blender_version_min"])
+
+    def repository_index(self) -> dict[str, Any]:
+        """Return the listing of a repository with only this add-on. `archive_url` is relative."""
+        entry = {
+            **self.manifest,
+            "archive_url": f"./{self.name}",
+            "archive_size": len(self.content),
+            "archive_hash": f"sha256:{hashlib.sha256(self.content).hexdigest()}",
+        }
+        return {"version": "v1", "blocklist": [], "data": [entry]}
+
+
+@lru_cache(maxsize=8)
+def addon_archive(data_dir: str = "", url: str = "") -> Archive:
+    """Return the add-on of this program. Blocks briefly at the first call.
+
+    `data_dir`, `url`: of the node from which people get it, so that the add-on finds that one.
+    """
+    import zipfile
+
+    source = bundled_folder("blender_addon")
+    manifest = tomllib.loads(_with_version(source / _MANIFEST))
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, text in sorted(_files(source).items()):
+            entry = zipfile.ZipInfo(f"{FOLDER}/{name}", _DATE)
+            entry.compress_type = zipfile.ZIP_DEFLATED
+            entry.external_attr = 0o644 << 16
+            archive.writestr(entry, text)
+        if data_dir or url:
+            entry = zipfile.ZipInfo(f"{FOLDER}/{ORIGIN_FILE}", _DATE)
+            entry.external_attr = 0o644 << 16
+            archive.writestr(entry, json.dumps({"data_dir": data_dir, "url": url}))
+    name = f"{manifest['id']}-{manifest['version']}.zip"
+    return Archive(name, buffer.getvalue(), manifest)
+
+
+def is_installed() -> bool:
+    """Return whether one of this user's Blenders has the add-on in a usual place. Blocks."""
+    home = Path(os.path.expanduser("~"))  # noqa: PTH111 -- there may be no home folder
+    folders = (
+        Path(os.environ.get("XDG_CONFIG_HOME") or home / ".config", "blender"),
+        home / ".var/app/org.blender.Blender/config/blender",
+        home / "Library/Application Support/Blender",
+        Path(os.environ.get("APPDATA") or home, "Blender Foundation/Blender"),
+    )
+    places = (f"*/scripts/addons/{FOLDER}", "*/extensions/*/flamenco_p2p")
+    with suppress(OSError):
+        return any(any(folder.glob(place)) for folder in folders for place in places)
+    return False
+
+
+def _with_version(path: Path) -> str:
+    text = path.read_text(encoding="utf-8").replace(
+        f'"{_SOURCE_VERSION_PLACEHOLDER}"', f'"{__version__}"'
+    )
+    old, new = (
+        f"({', '.join(one.split('.'))})" for one in (_SOURCE_VERSION_PLACEHOLDER, __version__)
+    )
+    return text.replace(old, new)
+
+
+def _files(source: Path) -> dict[str, str]:
+    """Return the texts of the add-on's files, by path.
+
+    Blender does not have this program, so a module of it is copied beside each file that imports
+    it. Such a module must import nothing else of the program.
+    """
+    files, program = {}, Path(__file__).parents[1]
+    for path in (*source.rglob("*.py"), source / _MANIFEST):
+        name, text = path.relative_to(source), _with_version(path)
+        for dotted, first in re.findall(_PROGRAM_IMPORT, text):
+            place = program.joinpath(*dotted.split("."))
+            module, relative = (place / first, "") if place.is_dir() else (place, place.name)
+            module = module.with_suffix(".py")
+            files[name.with_name(module.name).as_posix()] = module.read_text(encoding="utf-8")
+            text = text.replace(f"from flamenco_p2p.{dotted} ", f"from .{relative} ")
+        files[name.as_posix()] = text
+    return files
+
+
+# --- Pack the running program as a wheel again, so that other machines can install it with pip.
+
+_PACKAGE: Final = Path(__file__).parents[1]
+_DISTRIBUTION: Final = "flamenco-p2p"
+_METADATA_FILES: Final = ("METADATA", "WHEEL", "entry_points.txt", "licenses/LICENSE")
+
+
+def wheel_name() -> str | None:
+    """Return the name of the wheel's file; None if the program was never installed. Blocks."""
+    from importlib import metadata
+
+    try:
+        return f"{_PACKAGE.name}-{metadata.version(_DISTRIBUTION)}-py3-none-any.whl"
+    except metadata.PackageNotFoundError:
+        return None
+
+
+def wheel_contents() -> dict[str, bytes]:
+    """Return the files of the wheel by their paths. Blocks; raises `OSError`."""
+    from importlib import metadata
+
+    distribution = metadata.distribution(_DISTRIBUTION)
+    info = f"{_PACKAGE.name}-{distribution.version}.dist-info"
+    contents = {name: path.read_bytes() for name, path in _wheel_files()}
+    for name in _METADATA_FILES:
+        if (text := distribution.read_text(name)) is not None:
+            contents[f"{info}/{name}"] = text.encode()
+    record = io.StringIO()
+    rows = [(name, _digest(content), len(content)) for name, content in contents.items()]
+    csv.writer(record, lineterminator="\n").writerows([*rows, (f"{info}/RECORD", "", "")])
+    contents[f"{info}/RECORD"] = record.getvalue().encode()
+    return contents
+
+
+def build_wheel() -> bytes:
+    """Return the wheel that `wheel_name` names. Blocks; raises `OSError`."""
+    return _zipped(wheel_contents())
+
+
+def _zipped(contents: Mapping[str, str | bytes]) -> bytes:
+    import zipfile
+
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as archive:
+        for name, content in contents.items():
+            entry = zipfile.ZipInfo(name, _DATE)
+            entry.external_attr = 0o100644 << 16
+            archive.writestr(entry, content, zipfile.ZIP_DEFLATED)
+    return buffer.getvalue()
+
+
+def _wheel_files() -> Iterator[tuple[str, Path]]:
+    """Yield the program's files with their names in the wheel."""
+    sources = {_PACKAGE: _PACKAGE.name}
+    if not (_PACKAGE / "jobtypes").is_dir():  # a checkout has some of them beside the package
+        checkout = _PACKAGE.parents[1]
+        project = tomllib.loads((checkout / "pyproject.toml").read_text("utf-8"))
+        included = project["tool"]["hatch"]["build"]["targets"]["wheel"]["force-include"]
+        sources |= {checkout / path: name for path, name in included.items()}
+    for source, name in sources.items():
+        for path in sorted(source.rglob("*")) if source.is_dir() else [source]:
+            below = path.relative_to(source).parts
+            if path.is_file() and not any(part.startswith((".", "__pycache__")) for part in below):
+                yield "/".join((name, *below)), path
+
+
+def _digest(content: bytes) -> str:
+    digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest())
+    return f"sha256={digest.rstrip(b'=').decode()}"

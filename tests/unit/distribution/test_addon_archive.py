@@ -1,0 +1,71 @@
+"""The zip file of Blender's add-on."""
+
+from __future__ import annotations
+
+import ast
+import io
+import sys
+import tomllib
+import zipfile
+
+import pytest
+
+from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.distribution.archives import FOLDER, addon_archive
+
+SOURCE = bundled_folder("blender_addon")
+FILES_WITH_VERSION = ("blender_manifest.toml", "__init__.py", "core/__init__.py")
+
+
+def test_old_and_new_metadata_agree_and_contain_the_programs_version(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("flamenco_p2p.distribution.archives.__version__", "0.1.2345")
+    addon_archive.cache_clear()
+    archive = addon_archive()
+    addon_archive.cache_clear()
+    assert archive.name == "flamenco_p2p-0.1.2345.zip"
+    with zipfile.ZipFile(io.BytesIO(archive.content)) as zipped:
+        texts = [zipped.read(f"{FOLDER}/{name}").decode() for name in FILES_WITH_VERSION]
+    manifest = tomllib.loads(texts[0])
+    (bl_info,) = (
+        ast.literal_eval(one.value)
+        for one in ast.parse(texts[1]).body
+        if isinstance(one, ast.Assign)
+    )
+    assert manifest == archive.manifest
+    assert manifest["version"] == "0.1.2345"
+    assert bl_info["version"] == (0, 1, 2345)
+    assert 'VERSION = "0.1.2345"' in texts[2]
+    assert (manifest["name"], manifest["tagline"]) == (bl_info["name"], bl_info["description"])
+
+
+def test_the_archive_has_one_folder_and_is_always_the_same() -> None:
+    archive = addon_archive()
+    with zipfile.ZipFile(io.BytesIO(archive.content)) as zipped:
+        names = set(zipped.namelist())
+    assert {f"{FOLDER}/__init__.py", f"{FOLDER}/blender_manifest.toml"} <= names
+    shared = (
+        "core/frame_grammar", "core/new_job", "core/node_search", "core/output_mark",
+        "core/windows_names", "ui/new_job", "ui/range_merging",
+    )  # fmt: skip
+    assert names - {f"{FOLDER}/{name}.py" for name in shared} == {
+        f"{FOLDER}/{path.relative_to(SOURCE).as_posix()}"
+        for pattern in ("*.py", "*.toml")
+        for path in SOURCE.rglob(pattern)
+    }
+    addon_archive.cache_clear()
+    assert addon_archive().content == archive.content
+
+
+def test_the_core_imports_only_the_standard_library() -> None:
+    imported = set()
+    with zipfile.ZipFile(io.BytesIO(addon_archive().content)) as zipped:
+        texts = [zipped.read(name) for name in zipped.namelist() if "/core/" in name]
+    for text in texts:
+        for node in ast.walk(ast.parse(text, feature_version=(3, 10))):
+            if isinstance(node, ast.Import):
+                imported |= {alias.name.partition(".")[0] for alias in node.names}
+            elif isinstance(node, ast.ImportFrom) and not node.level:
+                imported.add(str(node.module).partition(".")[0])
+    assert imported <= sys.stdlib_module_names

@@ -1,1 +1,0 @@
-"""Rules of a locked farm."""

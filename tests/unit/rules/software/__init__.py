@@ -1,1 +1,0 @@
-"""Tests of the rules for programs from other machines."""
