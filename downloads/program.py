@@ -8,9 +8,11 @@ from email.message import Message
 from email.parser import HeaderParser
 from pathlib import Path
 
+from downloads import lit_html
 from downloads.tools import run
 
 HERE = Path(__file__).parent
+IN_THE_PAGE = (f"lit-html {lit_html.VERSION}: BSD-3-Clause", "Atkinson Hyperlegible Next: OFL-1.1")
 
 
 def build_wheel(folder: Path) -> Path:
@@ -41,7 +43,7 @@ def _remove_build_traces(folder: Path) -> None:
 
 def list_contents(packages: Path, others: Iterable[str]) -> str:
     """Return a list of the packages and `others`, with versions and licences."""
-    lines = [*others]
+    lines = [*others, *IN_THE_PAGE]
     for path in sorted(
         packages.glob("*.dist-info/METADATA"), key=lambda one: one.parent.name.lower()
     ):

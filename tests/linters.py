@@ -22,6 +22,7 @@ SCRIPTS = (
     "src/flamenco_p2p/web/elements/frames/zoom-canvas.js",
     "src/flamenco_p2p/web/lib/browser/stream-slots.js",
     "src/flamenco_p2p/web/lib/jobs/full-picture.js",
+    "src/flamenco_p2p/web/vendor/lit-html.d.ts",
 )
 """Add each new module here."""
 TYPES = ("--noEmit", "--allowJs", "--strict", "--target", "esnext", "--module", "preserve")

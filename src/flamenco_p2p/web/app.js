@@ -16,7 +16,7 @@ import './pages/machines/machines.js';
 import './pages/settings/settings.js';
 import { hasQuit, quitButton, quitView } from './pages/quit.js';
 import { farm } from './lib/farm/farm.js';
-import { html } from './lib/html.js';
+import { html, nothing } from './vendor/lit-html.js';
 import { summaryOf, titleOf } from './lib/jobs/summary.js';
 import { me } from './lib/browser/me.js';
 import { Component } from './lib/component.js';
@@ -56,7 +56,7 @@ class FarmApp extends Component {
         <nav aria-label="Views">
           ${VIEWS.map(
             ({ view, name }) =>
-              html`<a href=${`/${view}`} aria-current=${view === here.view ? 'page' : null}>${name}</a>`,
+              html`<a href=${`/${view}`} aria-current=${view === here.view ? 'page' : nothing}>${name}</a>`,
           )}
           <a href=${helpFor(route)} title="Help for this view">Help</a>
         </nav>

@@ -1,7 +1,7 @@
 // @ts-check
 /** Searches the help while people type; without this script, the form opens a page with the results. */
 
-import { html, render } from './lib/html.js';
+import { html, render } from './vendor/lit-html.js';
 
 const PAUSE_MS = 120;
 const field = /** @type {HTMLInputElement} */ (document.querySelector('input[type=search][name=q]'));

@@ -3,7 +3,7 @@
 
 import './lib/browser/theme.js';
 import './help-search.js';
-import { html, render } from './lib/html.js';
+import { html, render } from './vendor/lit-html.js';
 
 const MAX_SHOWN = 100_000; // characters of an answer
 

@@ -52,7 +52,7 @@ def test_the_page_is_served_at_each_of_its_addresses(farm: Farm, path: str) -> N
     answer = farm.ask("GET", path).says(200)
     assert answer.headers["Content-Type"] == "text/html; charset=utf-8"
     targets = links(answer.body).targets
-    assert any(target.endswith("/lib/html.js") for target in targets)
+    assert any(target.endswith("/vendor/lit-html.js") for target in targets)
     for target in targets:
         assert "immutable" in farm.ask("GET", target).says(200).headers["Cache-Control"]
 

@@ -45,7 +45,7 @@ _CONTENT_SECURITY_POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; "
     "img-src 'self' data: blob:; media-src 'self' blob:; connect-src 'self' {others}; "
     "manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
-    "require-trusted-types-for 'script'; trusted-types template"
+    "require-trusted-types-for 'script'; trusted-types lit-html"
 )
 
 
@@ -179,7 +179,7 @@ _STYLES: Final = ("tokens", "base", "controls", "shell", "text-page")
 _TEXT_PAGE_POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; "
     "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; "
-    "require-trusted-types-for 'script'; trusted-types template"
+    "require-trusted-types-for 'script'; trusted-types lit-html"
 )
 
 

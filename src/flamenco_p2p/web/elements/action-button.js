@@ -7,7 +7,7 @@
  * under the pointer.
  */
 
-import { each, html, render } from '../lib/html.js';
+import { html, nothing, render, repeat } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 
 /**
@@ -34,7 +34,7 @@ class ConfirmButton extends Component {
   draw() {
     const { name, title, disabled } = this.#options;
     const asks = this.#question.endsWith('?'); // others name the action and its price, as a button does
-    return html`<button type="button" title=${title || null} ?disabled=${disabled} @click=${() => this.#onClick()}>${name}</button>
+    return html`<button type="button" title=${title || nothing} ?disabled=${disabled} @click=${() => this.#onClick()}>${name}</button>
       <div popover="manual" class="question">${asks ? html`<span>${this.#question}</span>` : ''}<button type="button" class="destructive" @click=${() => {
         this.#popover.hidePopover();
         this.#confirm();
@@ -83,7 +83,7 @@ export function actionButton({ name, title = '', confirm, act, destructive = fal
   const disabled = !things.length;
   return confirm
     ? html`<confirm-button .options=${{ name: name + suffix, title, disabled, question: () => confirm(things) }} @confirm=${() => act(things)}></confirm-button>`
-    : html`<button type="button" class=${destructive ? 'destructive' : null} title=${title || null} ?disabled=${disabled} @click=${() => act(things)}>${name}${suffix}</button>`;
+    : html`<button type="button" class=${destructive ? 'destructive' : nothing} title=${title || nothing} ?disabled=${disabled} @click=${() => act(things)}>${name}${suffix}</button>`;
 }
 
 /**
@@ -92,7 +92,7 @@ export function actionButton({ name, title = '', confirm, act, destructive = fal
  * @param {Action<T>[]} actions @param {T[]} things
  */
 export const actionButtons = (actions, things) =>
-  each(actions, ({ name }) => name, (action) => {
+  repeat(actions, ({ name }) => name, (action) => {
     const fitting = things.filter(action.fits);
     return actionButton(action, fitting, fitting.length && fitting.length < things.length ? ` ${fitting.length}` : '');
   });
@@ -103,7 +103,7 @@ export const actionButtons = (actions, things) =>
  * @param {Action<T>[][]} places @param {T} thing @param {string} id @param {string[]} [elsewhere] actions that have a button elsewhere on the page
  */
 export const buttonsFor = (places, thing, id, elsewhere = []) =>
-  each(places, ([{ name }]) => `${id} ${name}`, (place) => {
+  repeat(places, ([{ name }]) => `${id} ${name}`, (place) => {
     const action = place.find(({ fits }) => fits(thing)) ?? place[0];
     return elsewhere.includes(action.name) ? html`<span class="blank button" aria-hidden="true">${action.name}</span>` : actionButton({ ...action, name: action.label?.(thing) ?? action.name }, action.fits(thing) ? [thing] : []);
   });

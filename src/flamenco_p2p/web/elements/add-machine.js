@@ -5,7 +5,8 @@ import { openMenuBelow } from './menu.js';
 import { isOnNodesMachine } from '../lib/browser/route.js';
 import { cachedGet } from '../lib/farm/cached-get.js';
 import { farm } from '../lib/farm/farm.js';
-import { html, withCode } from '../lib/html.js';
+import { html } from '../vendor/lit-html.js';
+import { withCode } from '../lib/component.js';
 
 const NETWORKS_MS = 30_000; // a cable may be plugged in meanwhile
 

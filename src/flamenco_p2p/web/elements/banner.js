@@ -9,7 +9,7 @@
 import { followedStatuses } from '../lib/jobs/job-notifications.js';
 import { linkPrefix } from '../lib/farm/access.js';
 import { farm, hasNoManager } from '../lib/farm/farm.js';
-import { html } from '../lib/html.js';
+import { html } from '../vendor/lit-html.js';
 import { handOffHash } from '../lib/browser/hand-off.js';
 import { Component } from '../lib/component.js';
 import { hasUnsavedInput, otherNodes } from '../lib/browser/page-reload.js';

@@ -2,8 +2,8 @@
 /** A button that runs a machine's doctor, and the problems found, each with its remedy. */
 
 import { request } from '../lib/farm/api.js';
-import { html, withCode } from '../lib/html.js';
-import { Component } from '../lib/component.js';
+import { html } from '../vendor/lit-html.js';
+import { Component, withCode } from '../lib/component.js';
 import { counted } from '../lib/format.js';
 import { chip } from './status.js';
 

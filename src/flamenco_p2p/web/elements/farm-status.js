@@ -2,7 +2,7 @@
 /** The farm's status in the bar: stuck tasks, online machines, and the node that serves this page. */
 
 import { farm } from '../lib/farm/farm.js';
-import { html } from '../lib/html.js';
+import { html } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 import { runningTasks } from '../lib/jobs/running-tasks.js';
 import { connection } from '../lib/farm/stream.js';

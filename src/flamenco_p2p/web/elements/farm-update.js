@@ -6,8 +6,8 @@ import { runAction } from '../lib/farm/actions.js';
 import { request } from '../lib/farm/api.js';
 import { cachedGet, knownAnswer, refetch } from '../lib/farm/cached-get.js';
 import { farm } from '../lib/farm/farm.js';
-import { each, html, withCode } from '../lib/html.js';
-import { Component } from '../lib/component.js';
+import { html, repeat } from '../vendor/lit-html.js';
+import { Component, withCode } from '../lib/component.js';
 
 /** @typedef {{node: string, name: string, version: string, state: string, text: string, notes: string[]}} MachineUpdate */
 
@@ -45,8 +45,8 @@ class FarmUpdate extends Component {
     if (this.hidden) return '';
     return html`<section aria-label="Programs of the machines">
       ${isDue ? html`<h2>Update</h2><p>${update.headline}</p>` : html`<h2>Programs</h2>`}
-      <ul>${each(listed.slice(0, MAX_SHOWN), ({ node }) => node, ({ name, state, text }) => html`<li class="small">${chip(LISTED[state], '')}<p>${name} <span class="dim">${withCode(text)}</span></p></li>`)}
-        ${each(notes.slice(0, MAX_SHOWN), (_, at) => at, (note) => html`<li class="small dim">${note}</li>`)}</ul>
+      <ul>${repeat(listed.slice(0, MAX_SHOWN), ({ node }) => node, ({ name, state, text }) => html`<li class="small">${chip(LISTED[state], '')}<p>${name} <span class="dim">${withCode(text)}</span></p></li>`)}
+        ${repeat(notes.slice(0, MAX_SHOWN), (_, at) => at, (note) => html`<li class="small dim">${note}</li>`)}</ul>
       ${listed.length > MAX_SHOWN ? html`<p class="small dim">and ${listed.length - MAX_SHOWN} more</p>` : ''}
       ${isDue && !farm.readOnly ? button(update) : ''}
     </section>`;

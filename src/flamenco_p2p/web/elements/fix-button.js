@@ -2,7 +2,7 @@
 /** The one button that helps a failed job: it removes the cause, or else tries again what failed. */
 
 import { actionButton } from './action-button.js';
-import { html } from '../lib/html.js';
+import { html, nothing } from '../vendor/lit-html.js';
 import { REPAIR, RETRY } from '../lib/jobs/jobs.js';
 
 /** @typedef {import('../lib/farm/farm.js').Job} Job */
@@ -19,7 +19,7 @@ export function fixButton(job) {
 /** Return the same for a row of a list, where only a pointer reaches it: the row's menu has it, too. @param {Job} job */
 export function fixInRow(job) {
   const fix = fixOf(job);
-  return fix ? html`<span class="button small fix" title=${fix.title ?? null} @click=${(/** @type {MouseEvent} */ event) => {
+  return fix ? html`<span class="button small fix" title=${fix.title ?? nothing} @click=${(/** @type {MouseEvent} */ event) => {
     event.stopPropagation(); // it would open the job
     if (event.detail === 1) void fix.act([job]);
   }}>${fix.label?.(job) ?? fix.name}</span>` : '';

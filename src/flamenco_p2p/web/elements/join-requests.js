@@ -3,7 +3,7 @@
 
 import { changeAccess, currentAccess } from '../lib/farm/access.js';
 import { farm } from '../lib/farm/farm.js';
-import { each, html } from '../lib/html.js';
+import { html, repeat } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 
 const SHOWN = 5;
@@ -19,7 +19,7 @@ class JoinRequests extends Component {
     if (!farm.cluster?.locked || !this.#mayAdmit || document.hidden) return null;
     const access = currentAccess();
     if (access?.locked && access.role !== 'everything') this.#mayAdmit = false;
-    return each((access?.requests ?? []).slice(0, SHOWN), (/** @type {any} */ one) => one.id, (/** @type {any} */ one) => html`<p>
+    return repeat((access?.requests ?? []).slice(0, SHOWN), (/** @type {any} */ one) => one.id, (/** @type {any} */ one) => html`<p>
       <span role="status"><strong>${one.name}</strong> asks to join</span>
       <span class="dim">${one.kind === 'worker' ? 'Flamenco’s worker' : html`<code title="The machine shows the same fingerprint">${one.fingerprint}</code>`}, ${one.address}</span>
       ${access.machines.some((/** @type {any} */ old) => old.name === one.name) ? html`<span>A machine of this name is let in already.</span>` : ''}

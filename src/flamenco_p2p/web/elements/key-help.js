@@ -1,7 +1,7 @@
 // @ts-check
 /** The list of keyboard shortcuts, opened with `?`. */
 
-import { html } from '../lib/html.js';
+import { html } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 
 /** @type {[string[], string][]} */

@@ -11,7 +11,7 @@
  */
 
 import { Selection } from '../lib/browser/selection.js';
-import { each, html } from '../lib/html.js';
+import { html, repeat } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 
 const OVERSCAN_ROWS = 6; // rows drawn above and below the visible ones
@@ -101,8 +101,8 @@ export class ListBox extends Component {
     const last = Math.ceil((this.#scrolled + (this.#viewHeight || innerHeight)) / this.#height) + OVERSCAN_ROWS;
     const visible = this.#items.slice(first, last).map((item, at) => ({ item, at: first + at }));
     const { active, selected } = this.selection;
-    return html`<div class="all" role="presentation" style:height=${`${this.#items.length * this.#height}px`}>
-      ${each(
+    return html`<div class="all" role="presentation" .style="height: ${this.#items.length * this.#height}px">
+      ${repeat(
         visible,
         ({ item }) => this.key(item),
         ({ item, at }) => {
@@ -110,7 +110,7 @@ export class ListBox extends Component {
           return html`<div class="line" role="option" id=${`row-${key}`} data-key=${key}
             aria-selected=${String(selected.has(key) || (!selected.size && key === active))}
             aria-setsize=${this.#items.length} aria-posinset=${at + 1}
-            ?data-active=${key === active} style:transform=${`translateY(${at * this.#height}px)`}>${this.row(item)}</div>`;
+            ?data-active=${key === active} .style="transform: translateY(${at * this.#height}px)">${this.row(item)}</div>`;
         },
       )}</div>`;
   }

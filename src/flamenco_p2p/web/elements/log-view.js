@@ -11,7 +11,7 @@
  */
 
 import { getPart } from '../lib/farm/api.js';
-import { each, html, render } from '../lib/html.js';
+import { html, render, repeat } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 import { taskId } from '../lib/jobs/tasks.js';
 import { subscribe } from '../lib/farm/topics.js';
@@ -167,7 +167,7 @@ class LogView extends Component {
         @click=${(/** @type {any} */ { target }) => String(getSelection()) || !target.dataset.at || this.#goToLine(Number(target.dataset.at))}
         @scroll=${(/** @type {any} */ { target }) => this.#scrolled(target.scrollTop + target.clientHeight > target.scrollHeight - 24)}>${
           lines[0]?.at ? html`<span class="dim">Download the log to see earlier lines.</span>` : ''
-        }${each(this.#blocks, (block) => block, ({ element }) => element)}</pre>
+        }${repeat(this.#blocks, (block) => block, ({ element }) => element)}</pre>
       <p class="dim small" ?hidden=${lines.length || this.#isReading}>The log is empty.</p>`;
   }
 

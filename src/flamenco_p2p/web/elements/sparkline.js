@@ -1,7 +1,7 @@
 // @ts-check
 /** How busy a machine was in the last minutes, as small lines of percentages. */
 
-import { html } from '../lib/html.js';
+import { html } from '../vendor/lit-html.js';
 
 const MAX_VALUES = 80; // values that fit
 

@@ -4,7 +4,7 @@
 import { runAction } from '../lib/farm/actions.js';
 import { request } from '../lib/farm/api.js';
 import { cachedGet, refetch } from '../lib/farm/cached-get.js';
-import { html } from '../lib/html.js';
+import { html, nothing } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 
 const PATH = '/api/p2p/v1/node/autostart';
@@ -12,7 +12,7 @@ const PATH = '/api/p2p/v1/node/autostart';
 class StartAtLogin extends Component {
   draw() {
     const { data } = cachedGet(PATH);
-    return data ? html`<label title=${data.started_by || null}><input type="checkbox" .checked=${data.is_on}
+    return data ? html`<label title=${data.started_by || nothing}><input type="checkbox" .checked=${data.is_on}
       @change=${(/** @type {any} */ event) => this.#change(event.target, data)}> Start when I log in</label>` : '';
   }
 

@@ -1,7 +1,7 @@
 // @ts-check
 /** The icon, word and colour of each status of jobs, tasks and workers. */
 
-import { html } from '../lib/html.js';
+import { html } from '../vendor/lit-html.js';
 
 /** @typedef {{tone: string, word?: string, mark: unknown}} StatusStyle */
 

@@ -2,7 +2,7 @@
 /** A time relative to now, kept up to date, with the exact time as tooltip: <time-ago at="2026-…">. */
 
 import { Component } from '../lib/component.js';
-import { timeAgo, formatDateTime } from '../lib/format.js';
+import { formatDateTime, timeAgo } from '../lib/format.js';
 
 class TimeAgo extends Component {
   static observedAttributes = ['at'];

@@ -6,7 +6,7 @@
  * line: it was off; empty: it was idle. Pointing at the bar shows details, a click opens the job.
  */
 
-import { html } from '../lib/html.js';
+import { html } from '../vendor/lit-html.js';
 import { colour, fitCanvas } from '../lib/browser/canvas.js';
 import { Component } from '../lib/component.js';
 import { navigate } from '../lib/browser/route.js';
@@ -26,6 +26,7 @@ class TimeBar extends Component {
 
   /** @param {History | undefined} history */
   set history(history) {
+    if (history === this.#history) return;
     this.#history = history;
     this.redraw();
   }

@@ -2,8 +2,8 @@
 /** Messages about finished actions, also read by screen readers. */
 
 import { dismissToast, toasts } from '../lib/farm/actions.js';
-import { each, html, withCode } from '../lib/html.js';
-import { Component } from '../lib/component.js';
+import { html, repeat } from '../vendor/lit-html.js';
+import { Component, withCode } from '../lib/component.js';
 
 class ToastStack extends Component {
   get topics() {
@@ -12,7 +12,7 @@ class ToastStack extends Component {
 
   draw() {
     return html`<div role="status" aria-atomic="false">
-      ${each(
+      ${repeat(
         toasts,
         (toast) => toast.id,
         (toast) => html`<p ?data-bad=${toast.isError}>

@@ -2,12 +2,12 @@
 /** "Save" and "Cancel" below forms, and the dialog when people leave a form with unsaved changes. */
 
 import { setLeaveDialog, unsavedDrafts } from '../lib/browser/drafts.js';
-import { html } from '../lib/html.js';
+import { html, nothing } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 
 /** The end of a form. Both buttons are always there, so that nothing moves. A `disabled` Save button would keep Enter from saving. @param {import('../lib/browser/drafts.js').Draft} draft @param {string} [cancelLabel] */
 export const saveBar = (draft, cancelLabel = 'Cancel') => html`<p class="save" ?data-unsaved=${!draft.isEmpty}>
-  <button class="primary" aria-disabled=${draft.isEmpty ? 'true' : null}>Save</button>
+  <button class="primary" aria-disabled=${draft.isEmpty ? 'true' : nothing}>Save</button>
   <button type="button" ?disabled=${draft.isEmpty} @click=${() => draft.clear()}>${cancelLabel}</button>
   <span class="small dim">${draft.isEmpty ? '' : 'Unsaved changes'}</span></p>`;
 

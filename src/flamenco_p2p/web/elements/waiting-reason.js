@@ -10,7 +10,7 @@ import { cachedGet, refetch } from '../lib/farm/cached-get.js';
 import { request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { pauseFarm } from '../lib/farm/pause.js';
-import { each, html } from '../lib/html.js';
+import { html, repeat } from '../vendor/lit-html.js';
 import { continueAnyway } from '../lib/jobs/conditions.js';
 import { allowCpu, repairJob, runJobAction, setPriority, setTag } from '../lib/jobs/jobs.js';
 import { summaryOf } from '../lib/jobs/summary.js';
@@ -85,7 +85,7 @@ export function waitingReason(job, hasButtons = false) {
   if (isRendered && reason.workers.length && !byObstacle.size) return '';
   const isSaidAlready = reason.code === 'busy' || (byObstacle.size === 1 && byObstacle.has(reason.code.replace('no-', '')));
   const parts = [...byObstacle].map(([code, workers], at) => html`${at ? ', ' : ''}${describeMachines(code, workers, reason.workers.length, job)}`);
-  const fixes = each(fixesFor(job, reason, hasButtons), ({ name }) => `${job.id} ${name}`, ({ name, title, run }) => html` <button title=${title}
+  const fixes = repeat(fixesFor(job, reason, hasButtons), ({ name }) => `${job.id} ${name}`, ({ name, title, run }) => html` <button title=${title}
     @click=${() => run()?.then(() => refetch(pathOf(job)))}>${name}</button>`);
   return html`<span class="why" title=${reason.remedy ?? ''}>${reason.sentence}${parts.length && job.tally.ready && !isSaidAlready ? html` <span class="dim">${parts}.</span>` : ''}${fixes}</span>`;
 }

@@ -9,7 +9,7 @@
 import { saveBar, saveOnSubmit } from './unsaved.js';
 import { request } from '../lib/farm/api.js';
 import { Draft } from '../lib/browser/drafts.js';
-import { each, html } from '../lib/html.js';
+import { html, repeat } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 
 const DAYS = ['mo', 'tu', 'we', 'th', 'fr', 'sa', 'su'];
@@ -78,7 +78,7 @@ class WeekGrid extends Component {
         aria-pressed=${String(isLike(schedule, sleeps))} @click=${() => this.#set({ ...sleeps, is_lazy: true })}>${name}</button>`)}</div>
       <div class="week" aria-hidden="true" @pointerdown=${(/** @type {any} */ event) => this.#startDrag(event)}
         @pointermove=${(/** @type {any} */ event) => this.#drag(event)} @pointerup=${() => this.#endDrag()} @pointercancel=${() => this.#endDrag()}>
-        ${each(NAMES, (name) => name, (name) => {
+        ${repeat(NAMES, (name) => name, (name) => {
           const day = NAMES.indexOf(name);
           return html`<span class="day">${name.slice(0, 2)}</span>${Array.from({ length: 24 }, (_, hour) =>
             html`<i data-day=${day} data-hour=${hour} ?data-sleeps=${sleeps(day, hour)}></i>`)}`;

@@ -2,11 +2,11 @@
 /**
  * Base class of all elements of the page: draws itself again when one of its topics changes.
  *
- * `topics` lists what it shows, and `draw` returns a template. Requests made while drawing
+ * `topics` lists what it shows, and `draw` returns a lit-html template. Requests made while drawing
  * (cached-get.js) are followed, too.
  */
 
-import { render } from './html.js';
+import { html, render } from '../vendor/lit-html.js';
 import { onNextFrame, subscribe } from './farm/topics.js';
 
 /** The topics of the component that is being drawn. @type {Set<string> | null} */
@@ -91,3 +91,7 @@ export class Component extends HTMLElement {
     onNextFrame(this.#update);
   }
 }
+
+/** Return a sentence of the farm, with what stands between backticks as code; other values as they are. @param {unknown} text */
+export const withCode = (text) =>
+  typeof text !== 'string' ? text : text.split(/`([^`]+)`/).map((part, at) => (at % 2 ? html`<code>${part}</code>` : part));

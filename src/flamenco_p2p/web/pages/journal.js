@@ -5,7 +5,7 @@ import '../elements/time-ago.js';
 import { get } from '../lib/farm/api.js';
 import { cachedGet } from '../lib/farm/cached-get.js';
 import { farm } from '../lib/farm/farm.js';
-import { each, html } from '../lib/html.js';
+import { html, repeat } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 import { navigate, route, withQuery } from '../lib/browser/route.js';
 import { subscribe } from '../lib/farm/topics.js';
@@ -46,8 +46,8 @@ class FarmJournal extends Component {
     return html`<search>
         <input type="search" aria-label="Find in the journal" placeholder="Search by name, action or job" .value=${search}
           @input=${(/** @type {any} */ event) => navigate(withQuery({ q: event.target.value }), { replace: true })}>
-        <select aria-label="About" .value=${topic} @change=${(/** @type {any} */ event) => navigate(withQuery({ topic: event.target.value }), { replace: true })}>
-          ${Object.entries(TOPICS).map(([value, name]) => html`<option value=${value}>${name}</option>`)}
+        <select aria-label="About" @change=${(/** @type {any} */ event) => navigate(withQuery({ topic: event.target.value }), { replace: true })}>
+          ${Object.entries(TOPICS).map(([value, name]) => html`<option value=${value} .selected=${value === topic}>${name}</option>`)}
         </select>
         <input type="date" aria-label="Up to this day" title="Up to this day" .value=${day}
           @change=${(/** @type {any} */ event) => navigate(withQuery({ day: event.target.value }), { replace: true })}>
@@ -55,7 +55,7 @@ class FarmJournal extends Component {
         <a href=${`${PATH}.csv?${filter}`} download="journal.csv">Download as CSV</a>
       </search>
       ${error ? html`<p role="alert">${error}</p>` : ''}
-      <ol class="journal">${each(lines, (line) => line.id, row)}</ol>
+      <ol class="journal">${repeat(lines, (line) => line.id, row)}</ol>
       ${data && !lines.length ? html`<p class="dim">No matching lines.</p>` : ''}
       <button ?hidden=${this.#isComplete} @click=${() => this.#loadOlder(filter)}>Show older</button>`;
   }

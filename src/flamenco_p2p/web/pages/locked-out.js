@@ -3,7 +3,7 @@
 
 import { showToast } from '../lib/farm/actions.js';
 import { linkPrefix } from '../lib/farm/access.js';
-import { html } from '../lib/html.js';
+import { html } from '../vendor/lit-html.js';
 
 export const lockedOutView = () => html`<main id="main" class="locked-out"><section class="section">
     <h1>This farm is locked</h1>

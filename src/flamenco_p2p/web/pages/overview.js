@@ -17,13 +17,13 @@ import { thumbnail } from '../elements/frames/thumbnail.js';
 import { isNextInLine, waitingReason, waitingSentence } from '../elements/waiting-reason.js';
 import { farm, now } from '../lib/farm/farm.js';
 import { isFarmPaused, pauseFarm } from '../lib/farm/pause.js';
-import { each, html } from '../lib/html.js';
+import { html, repeat } from '../vendor/lit-html.js';
 import { awaitsApproval, kindOf, lastActive, needsAttention, progressText, shortProgressText, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
-import { USE_AGAIN, managerMark, activityText, isGone, presenceText, listMachines, stateOf, statusOf } from '../lib/machines/machines.js';
+import { USE_AGAIN, activityText, isGone, listMachines, managerMark, presenceText, stateOf, statusOf } from '../lib/machines/machines.js';
 import { Component } from '../lib/component.js';
 import { route, withQuery } from '../lib/browser/route.js';
 import { taskLabel } from '../lib/jobs/tasks.js';
-import { taskLogUrl, runningTasks, tryOtherMachine } from '../lib/jobs/running-tasks.js';
+import { runningTasks, taskLogUrl, tryOtherMachine } from '../lib/jobs/running-tasks.js';
 import { failureText } from '../lib/jobs/failures.js';
 import { estimateOf, finishRange, finishTime, forecast } from '../lib/jobs/estimates.js';
 import { firstSteps } from '../lib/first-steps.js';
@@ -90,18 +90,18 @@ class FarmOverview extends Component {
     return html`<header class="headline"><div>${headline(recent)}</div>
         <button ?hidden=${farm.readOnly} title=${isFarmPaused() ? 'Render again' : 'Finish running frames, and start no others'} @click=${() => pauseFarm(!isFarmPaused())}>${isFarmPaused() ? 'Resume farm' : 'Pause farm'}</button></header>
       <div class="overview">
-        <section class="wall" ?data-few=${tiles.length <= FEW_TILES} aria-label="Newest frames">${each(tiles, (job) => job.id, tile)}
+        <section class="wall" ?data-few=${tiles.length <= FEW_TILES} aria-label="Newest frames">${repeat(tiles, (job) => job.id, tile)}
           <a class="more small" ?hidden=${working.length <= MAX_TILES} href="/jobs?show=works">${counted(working.length - MAX_TILES, 'more', 'more')}</a>
           <a class="versions small" ?hidden=${!earlier.size} href=${withQuery({ versions: isUnfolded ? '' : 'all' })}>${isUnfolded ? 'Hide' : 'Show'} earlier versions</a></section>
         <div class="side">
           ${remainingSteps()}
-          ${attention.length ? html`<section class="attention"><h2>Needs attention</h2><ul>${each(attention, ({ key }) => key, ({ text }) => text)}</ul></section>` : ''}
+          ${attention.length ? html`<section class="attention"><h2>Needs attention</h2><ul>${repeat(attention, ({ key }) => key, ({ text }) => text)}</ul></section>` : ''}
           <farm-update></farm-update>
-          ${withoutTile ? html`<section><h2>Waiting</h2><ul class="waiting">${each(reasons, ({ job }) => job.id, ({ job, text }) => html`<li>
+          ${withoutTile ? html`<section><h2>Waiting</h2><ul class="waiting">${repeat(reasons, ({ job }) => job.id, ({ job, text }) => html`<li>
               <a href=${`/jobs/${job.id}`}>${titleOf(job)}</a><p class="small dim">${text}</p></li>`)}</ul>
             <a class="small" ?hidden=${withoutTile <= reasons.length} href="/jobs?show=waits">${counted(withoutTile - reasons.length, 'more', 'more')}${
               inLine.length ? ' in the queue' : ''}</a></section>` : ''}
-          <section><h2><a href="/machines">Machines</a></h2><ul class="machine-list">${each(listMachines(), ({ id }) => id, machineRow)}</ul></section>
+          <section><h2><a href="/machines">Machines</a></h2><ul class="machine-list">${repeat(listMachines(), ({ id }) => id, machineRow)}</ul></section>
         </div>
       </div>`;
   }

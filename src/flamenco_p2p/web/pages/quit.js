@@ -8,7 +8,7 @@ import { request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { connection } from '../lib/farm/stream.js';
 import { publish, subscribe } from '../lib/farm/topics.js';
-import { html } from '../lib/html.js';
+import { html } from '../vendor/lit-html.js';
 
 /** @type {'running' | 'stopping' | 'stopped'} */
 let state = 'running';

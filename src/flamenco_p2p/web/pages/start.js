@@ -9,7 +9,7 @@ import { chip } from '../elements/status.js';
 import { request } from '../lib/farm/api.js';
 import { cachedGet } from '../lib/farm/cached-get.js';
 import { farm } from '../lib/farm/farm.js';
-import { each, html } from '../lib/html.js';
+import { html, repeat } from '../vendor/lit-html.js';
 import { hardwareText, statusOf } from '../lib/machines/machines.js';
 import { isOnNodesMachine } from '../lib/browser/route.js';
 import { Component } from '../lib/component.js';
@@ -62,7 +62,7 @@ class FirstSteps extends Component {
         ${addMachineHint()}
         <p><button ?disabled=${busy || !ready.length} @click=${() => this.#testAll(ready)}>
           ${busy ? 'Rendering…' : successes ? 'Render the test frame again' : `Render a test frame on ${ready.length > 1 ? 'every machine' : 'this machine'}`}</button></p>
-        <ul class="tests">${each(workers, (worker) => worker.id, (worker) => testResult(worker, machines.find((/** @type {any} */ one) => one.node === worker.node)?.hardware))}</ul>
+        <ul class="tests">${repeat(workers, (worker) => worker.id, (worker) => testResult(worker, machines.find((/** @type {any} */ one) => one.node === worker.node)?.hardware))}</ul>
         ${isOnNodesMachine ? html`<p><start-at-login></start-at-login></p>` : ''}
         ${workers.length ? '' : html`<p>No machine renders yet: this one was started with <code>--no-worker</code>, or is still searching for Blender.</p>`}
       </section>`;

@@ -1,7 +1,7 @@
 // @ts-check
 /** A field that selects frames by their numbers, and shows which ones are selected. */
 
-import { html } from '../../lib/html.js';
+import { html, nothing } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { readFrames, selectedFrames } from '../../lib/jobs/frame-selection.js';
 import { showSelection } from '../../lib/jobs/shown-frame.js';
@@ -17,7 +17,7 @@ class FrameChoice extends Component {
 
   draw() {
     const isWrong = this.#typed !== null && !readFrames(this.#typed);
-    return html`<label>Select frames <input autocomplete="off" spellcheck="false" placeholder="12, 40-45" aria-invalid=${isWrong ? 'true' : null}
+    return html`<label>Select frames <input autocomplete="off" spellcheck="false" placeholder="12, 40-45" aria-invalid=${isWrong ? 'true' : nothing}
       .value=${this.#typed ?? rangesText(selectedFrames())}
       @input=${(/** @type {any} */ { target }) => this.#type(target.value)} @blur=${() => ((this.#typed = null), this.redraw())}></label>`;
   }

@@ -8,7 +8,7 @@
 
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html, nothing } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { withQuery } from '../../lib/browser/route.js';
 import { framesLabel, selectedFrames } from '../../lib/jobs/frame-selection.js';
@@ -57,11 +57,11 @@ class FrameMenu extends Component {
     const thumbnail = tasks.thumbnails.get(frame);
     const file = outputs.find((/** @type {any} */ one) => one.frame === frame)?.url ?? (thumbnail && thumbnailUrl(tasks.job, frame, thumbnail));
     const close = () => /** @type {HTMLElement} */ (this.firstElementChild).hidePopover();
-    return html`<div popover class="menu" aria-label=${`Frame ${frame}`} style:left=${`${this.#position.x}px`} style:top=${`${this.#position.y}px`}
+    return html`<div popover class="menu" aria-label=${`Frame ${frame}`} .style="left: ${this.#position.x}px; top: ${this.#position.y}px"
       @click=${close} @toggle=${(/** @type {any} */ { newState }) => newState === 'closed' && ((this.#frame = null), this.redraw())}>
       <button autofocus @click=${() => this.rerender(rangesText(frames))}>Re-render ${framesLabel(frames)}</button>
       <a class="button" href=${withQuery({ tab: 'log', task: String(task), frame: null, attempt: null, line: null })}>Open log</a>
-      <a class="button" ?hidden=${!file} href=${file} target="_blank" rel="noopener">Open picture</a>
+      <a class="button" ?hidden=${!file} href=${file ?? nothing} target="_blank" rel="noopener">Open picture</a>
     </div>`;
   }
 

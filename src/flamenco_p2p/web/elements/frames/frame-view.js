@@ -10,12 +10,12 @@ import './full-frame.js';
 import './job-video.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { otherVersions } from '../../lib/jobs/jobs.js';
 import { frameText, runningWork, workOn } from '../../lib/machines/machines.js';
 import { Component } from '../../lib/component.js';
 import { route } from '../../lib/browser/route.js';
-import { stepWithKeys, shownFrame, showFrame, showTask } from '../../lib/jobs/shown-frame.js';
+import { showFrame, showTask, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
 import { NAME, NO, STATUS, taskId } from '../../lib/jobs/tasks.js';
 import { titleOf } from '../../lib/jobs/summary.js';
 import { formatTime } from '../../lib/format.js';
@@ -69,7 +69,7 @@ class FrameView extends Component {
       ${other && opens ? html`<label class="small">left: <select aria-label="Compare with" @change=${(/** @type {any} */ event) => ((this.#comparedWith = event.target.value), this.redraw())}>
         ${versions.map((one) => html`<option value=${one.id} .selected=${one === other}>${titleOf(one)}, ${formatTime(Date.parse(one.created))}</option>`)}</select></label>` : ''}`;
     this.#fullFrame?.update({ name: job ? titleOf(job) : '', frame, own, other: source, note: own ? note : whyNoPicture(frame), comparison });
-    return html`<figure ?data-empty=${!url} ?data-opens=${opens} tabindex="0" aria-label="Frame: arrow keys step, Space plays, Enter shows the full size" style:--wiped=${`${this.#split}%`}
+    return html`<figure ?data-empty=${!url} ?data-opens=${opens} tabindex="0" aria-label="Frame: arrow keys step, Space plays, Enter shows the full size" .style="--wiped: ${this.#split}%"
         @keydown=${(/** @type {KeyboardEvent} */ event) => this.#videoAt || this.#onKey(event)}
         @click=${(/** @type {MouseEvent} */ event) => opens && this.#open(pointIn(event))}
         @pointermove=${(/** @type {PointerEvent} */ event) => source && this.#moveSplit(event)}>

@@ -4,7 +4,7 @@
 import './zoom-canvas.js';
 import { route } from '../../lib/browser/route.js';
 import { Component } from '../../lib/component.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { FullPicture, kindOf, shortName } from '../../lib/jobs/full-picture.js';
 import { showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
 
@@ -82,7 +82,7 @@ export class FullFrame extends Component {
     const facts = [name, file && `${bitmap?.width} × ${bitmap?.height}`, file?.name.split('.').at(-1)?.toUpperCase(), view];
     return html`<dialog class="full-frame" aria-label="Frame in full size" aria-busy=${String(isLoading)} @close=${() => this.#openedAt && history.back()}
         @keydown=${(/** @type {KeyboardEvent} */ event) => this.#onKey(event)}>
-      <div class="viewport" style:--wiped=${`${this.#split}%`}>
+      <div class="viewport" .style="--wiped: ${this.#split}%">
         <zoom-canvas role="img" tabindex="0" aria-label=${`Frame ${frame}: + and - zoom, arrow keys step, and pan with Shift`} @zoom=${() => this.redraw()}></zoom-canvas>
         ${other ? html`<input class="wipe" type="range" step="any" aria-label="Border between the jobs" .value=${String(this.#split)}
           @input=${(/** @type {Input} */ { target }) => this.#moveSplit(target.valueAsNumber)}>

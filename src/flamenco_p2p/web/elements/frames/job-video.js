@@ -5,7 +5,7 @@ import { Component } from '../../lib/component.js';
 import { getFile } from '../../lib/farm/api.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 
 class JobVideo extends Component {
   #openedAt = Date.now();

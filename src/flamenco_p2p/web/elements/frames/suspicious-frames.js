@@ -3,7 +3,7 @@
 
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { route } from '../../lib/browser/route.js';
 import { framesLabel } from '../../lib/jobs/frame-selection.js';

@@ -1,7 +1,7 @@
 // @ts-check
 /** A small picture of a frame, in a box that has its size before the picture is loaded. */
 
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 
 /** @param {string} job @param {number} frame @param {number} at when the picture was made */
 export const thumbnailUrl = (job, frame, at) => `/api/p2p/v1/jobs/${job}/stills/${frame}?at=${at}`;

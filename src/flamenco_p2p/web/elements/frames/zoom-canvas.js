@@ -6,7 +6,7 @@
  */
 
 import { Component } from '../../lib/component.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 
 const MAX_ZOOM = 64;
 const WHEEL_PER_DOUBLING = 300;

@@ -9,7 +9,7 @@
 
 import { get } from './api.js';
 import { hasSlot, releaseSlot, takeFreeSlot, takeSlot } from '../browser/stream-slots.js';
-import { farm, applyUpdate, setThumbnails } from './farm.js';
+import { applyUpdate, farm, setThumbnails } from './farm.js';
 import { taskId } from '../jobs/tasks.js';
 import { publish, subscribe } from './topics.js';
 

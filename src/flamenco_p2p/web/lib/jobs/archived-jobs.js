@@ -5,7 +5,7 @@
  */
 
 import { get } from '../farm/api.js';
-import { farm, addArchivedJobs } from '../farm/farm.js';
+import { addArchivedJobs, farm } from '../farm/farm.js';
 import { jobFilter, parseQuery, queryValue, readDate } from './job-search.js';
 import { publish } from '../farm/topics.js';
 

@@ -11,7 +11,7 @@ import { showToast, toasts } from '../farm/actions.js';
 import { get } from '../farm/api.js';
 import { farm } from '../farm/farm.js';
 import { jobFilter } from './job-search.js';
-import { html } from '../html.js';
+import { html } from '../../vendor/lit-html.js';
 import { mayHaveFolder, openFolder } from './jobs.js';
 import { progressText, summaryOf, titleOf } from './summary.js';
 import { me, saveMe } from '../browser/me.js';

@@ -9,9 +9,9 @@ import { runAction } from '../farm/actions.js';
 import { cachedGet } from '../farm/cached-get.js';
 import { request } from '../farm/api.js';
 import { farm, now } from '../farm/farm.js';
-import { html } from '../html.js';
+import { html } from '../../vendor/lit-html.js';
 import { taskLabel } from '../jobs/tasks.js';
-import { counted, compareNames, formatDuration, formatSize, formatTime } from '../format.js';
+import { compareNames, counted, formatDuration, formatSize, formatTime } from '../format.js';
 
 /** @typedef {import('../farm/farm.js').Worker} Worker */
 /** `id`: that of the worker, if it has one, else of the node. @typedef {{id: string, name: string, worker?: Worker, node?: import('../farm/farm.js').FarmNode}} Machine */

@@ -1,7 +1,7 @@
 // @ts-check
 /** The finder, opened with Ctrl K: type a few letters, press Enter, and it opens or does what was found. */
 
-import { html } from '../../lib/html.js';
+import { html, nothing } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { farmSettings } from '../../lib/farm/settings.js';
 import { findResults } from './results.js';
@@ -38,7 +38,7 @@ class FarmFinder extends Component {
       : this.#results;
     return html`<dialog class="finder-dialog" aria-label="Find and do" @click=${(/** @type {any} */ { target }) => target.localName === 'dialog' && target.close()}>
       <input type="text" data-quick role="combobox" aria-label="Find a job, frame, machine, setting or action" placeholder="Job, frame, machine, setting or action" autocomplete="off" spellcheck="false"
-        aria-expanded="true" aria-controls="found" aria-activedescendant=${options.length ? `found-${this.#chosen}` : null} .value=${this.#text}
+        aria-expanded="true" aria-controls="found" aria-activedescendant=${options.length ? `found-${this.#chosen}` : nothing} .value=${this.#text}
         @input=${(/** @type {any} */ { target }) => this.#find(target.value)} @keydown=${(/** @type {KeyboardEvent} */ event) => this.#press(event, options.length)}>
       <ul id="found" role="listbox" aria-label="Found">${options.map((one, at) => html`<li role="option" id=${`found-${at}`} aria-selected=${String(at === this.#chosen)}
         @click=${() => this.#run(at)}><span class="ellipsis">${one.name}</span> <span class="small dim ellipsis">${one.detail ?? ''}</span> <span class="small dim">${one.kind}</span></li>`)}</ul>

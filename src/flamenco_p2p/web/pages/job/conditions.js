@@ -5,7 +5,7 @@ import { saveBar, saveOnSubmit } from '../../elements/unsaved.js';
 import { Draft } from '../../lib/browser/drafts.js';
 import { Component } from '../../lib/component.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, nothing, repeat } from '../../vendor/lit-html.js';
 import { linksOf, setConditions, waitingFor } from '../../lib/jobs/conditions.js';
 import { afterMenu } from '../jobs/actions.js';
 
@@ -50,10 +50,10 @@ class JobConditions extends Component {
   draw() {
     const job = this.#job;
     if (!job) return '';
-    return html`${each(linksOf(job), (link) => link.job_id, (link) => linkRow(job, link))}
+    return html`${repeat(linksOf(job), (link) => link.job_id, (link) => linkRow(job, link))}
       <form class="save" @submit=${saveOnSubmit(this.#draft)}>${FIELDS.map(({ key, name, type, hint, show }) => {
         const saved = show(job.conditions?.[key]);
-        return html`<label>${name} <input type=${type} min=${type === 'number' ? 0 : null} placeholder=${hint} .value=${this.#draft.get(key, saved)}
+        return html`<label>${name} <input type=${type} min=${type === 'number' ? 0 : nothing} placeholder=${hint} .value=${this.#draft.get(key, saved)}
           @input=${(/** @type {any} */ event) => this.#draft.set(key, event.target.value, saved)}></label>`;
       })}${saveBar(this.#draft)}</form>
       <p>${afterMenu([job])}</p>`;

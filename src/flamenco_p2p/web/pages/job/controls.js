@@ -4,7 +4,7 @@
 import { navigate } from '../../lib/browser/route.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 import { finishRange, finishTime } from '../../lib/jobs/estimates.js';
 import { setPriority, setTag } from '../../lib/jobs/jobs.js';
 
@@ -16,12 +16,13 @@ const NEW_TAG = 'new';
 
 /** @param {Job} job */
 export const jobControls = (job) => html`<span class="controls">
-  <select aria-label="Priority" title="Jobs with a higher priority are rendered first" .value=${String(job.priority)}
+  <select aria-label="Priority" title="Jobs with a higher priority are rendered first"
     @change=${async (/** @type {any} */ { target }) => (await setPriority([job], Number(target.value))).length || (target.value = job.priority)}>
-    ${[...new Set([...PRIORITIES, job.priority])].sort((a, b) => b - a).map((one) => html`<option value=${one}>Priority ${one}</option>`)}</select>
-  <select aria-label="Machines" title="Which machines render this job" .value=${job.worker_tag ?? ''} @change=${(/** @type {any} */ { target }) => chooseMachines(job, target)}>
-    <option value="">All machines</option>
-    ${farm.tags.map((tag) => html`<option value=${tag.id}>Only “${tag.name}”</option>`)}
+    ${repeat([...new Set([...PRIORITIES, job.priority])].sort((a, b) => b - a), (one) => one, (one) => html`<option value=${one} .selected=${one === job.priority}>Priority ${one}</option>`)}</select>
+  <select aria-label="Machines" title="Which machines render this job" @change=${(/** @type {any} */ { target }) => chooseMachines(job, target)}>
+    <option value="" .selected=${!job.worker_tag}>All machines</option>
+    ${job.worker_tag && !farm.tags.some(({ id }) => id === job.worker_tag) ? html`<option value=${job.worker_tag} selected hidden></option>` : ''}
+    ${repeat(farm.tags, ({ id }) => id, (tag) => html`<option value=${tag.id} .selected=${tag.id === job.worker_tag}>Only “${tag.name}”</option>`)}
     <option value=${NEW_TAG}>Choose machines…</option></select></span>`;
 
 /** Return what the next higher priority would do, if other jobs would be later for it. @param {Job} job */

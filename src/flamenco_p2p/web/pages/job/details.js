@@ -1,16 +1,16 @@
 // @ts-check
 /** The details of a job: submission, settings, metadata; priority and tag can be changed. */
 
+import './conditions.js';
+import './overrides.js';
 import { saveBar, saveOnSubmit } from '../../elements/unsaved.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
-import { hasPowerSettings, costText } from '../../lib/machines/costs.js';
+import { costText, hasPowerSettings } from '../../lib/machines/costs.js';
 import { Draft } from '../../lib/browser/drafts.js';
-import { each, html } from '../../lib/html.js';
+import { html, keyed } from '../../vendor/lit-html.js';
 import { allowCpu, setPriority } from '../../lib/jobs/jobs.js';
 import { Component } from '../../lib/component.js';
 import { formatDateTime, formatSize, titleCase } from '../../lib/format.js';
-import './conditions.js';
-import './overrides.js';
 import { renderFrames } from './task.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -21,8 +21,8 @@ export function jobDetails(job) {
   const time = cachedGet(`/api/p2p/v1/jobs/${job.id}/machine-time`, job.tally.done, 10_000).data;
   return html`<div class="details">
     <section><h2>Job</h2><dl>
-      ${row('Exact priority', each([job], ({ id }) => id, () => html`<job-priority .job=${job}></job-priority>`))}
-      ${job.status === 'completed' ? '' : row('Conditions', each([job], ({ id }) => id, () => html`<job-conditions .job=${job}></job-conditions>`))}
+      ${row('Exact priority', keyed(job.id, html`<job-priority .job=${job}></job-priority>`))}
+      ${job.status === 'completed' ? '' : row('Conditions', keyed(job.id, html`<job-conditions .job=${job}></job-conditions>`))}
       ${row('Submitted', formatDateTime(Date.parse(job.created)))}
       ${row('Submitted by', job.submitter || '–')}
       ${job.comment ? row('Comment', job.comment) : ''}

@@ -3,11 +3,11 @@
 
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html, withCode } from '../../lib/html.js';
-import { Component } from '../../lib/component.js';
+import { html } from '../../vendor/lit-html.js';
+import { Component, withCode } from '../../lib/component.js';
 import { route } from '../../lib/browser/route.js';
 import { filesOf } from '../../lib/jobs/job-files.js';
-import { counted, joinNames, formatNumber, formatSize } from '../../lib/format.js';
+import { counted, formatNumber, formatSize, joinNames } from '../../lib/format.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 /** @typedef {{id: string, name: string, online: boolean}} Holder */

@@ -3,7 +3,7 @@
 
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { filesOf } from '../../lib/jobs/job-files.js';
 import { openFolder } from '../../lib/jobs/jobs.js';
 import { copyText } from '../../lib/browser/clipboard.js';

@@ -5,10 +5,10 @@ import { statusStyle, statusText } from '../../elements/status.js';
 import { suspiciousFrames } from '../../elements/frames/suspicious-frames.js';
 import { thumbnailUrl } from '../../elements/frames/thumbnail.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, nothing, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { selectedFrames } from '../../lib/jobs/frame-selection.js';
-import { selectionBy, shownFrame, showFrame } from '../../lib/jobs/shown-frame.js';
+import { selectionBy, showFrame, shownFrame } from '../../lib/jobs/shown-frame.js';
 import { NO, taskId } from '../../lib/jobs/tasks.js';
 import { frameProgress, workOn } from '../../lib/machines/machines.js';
 
@@ -65,8 +65,8 @@ class JobFrames extends Component {
     const chosen = new Set(selectedFrames());
     const suspicious = suspiciousFrames();
     return html`<div class="sheet" role="group" aria-label="All frames" @pointerdown=${this.#startRange} @pointerover=${this.#extendRange}
-      style:height=${`${Math.ceil(frames.length / columns) * high}px`}>
-      ${each(
+      .style="height: ${Math.ceil(frames.length / columns) * high}px">
+      ${repeat(
         visible,
         ({ frame }) => frame,
         ({ frame, at }) => {
@@ -75,11 +75,11 @@ class JobFrames extends Component {
           const style = statusStyle(status);
           const why = suspicious.get(frame);
           return html`<button class=${`frame ${style.tone}`} data-status=${status} data-frame=${frame} ?data-suspicious=${why}
-            aria-pressed=${String(frame === here || chosen.has(frame))} title=${why ? `Suspicious: ${why}` : null}
+            aria-pressed=${String(frame === here || chosen.has(frame))} title=${why ? `Suspicious: ${why}` : nothing}
             aria-label=${`Frame ${frame}, ${statusText(status)}${why ? `, suspicious: ${why}` : ''}`} @click=${(/** @type {MouseEvent} */ event) => showFrame(frame, selectionBy(event))}
-            style:width=${`${wide}px`} style:height=${`${high - GAP}px`}
-            style:transform=${`translate(${(at % columns) * (wide + GAP)}px, ${Math.floor(at / columns) * high}px)`}>
-            <span class="picture" style:--rendered=${status === 'active' ? `${100 * (doneOf(tasks, at) ?? 0)}%` : null}>${thumbnail ? html`<img src=${thumbnailUrl(tasks.job, frame, thumbnail)} alt="" loading="lazy" decoding="async" draggable="false">` : style.mark}</span>
+            .style="width: ${wide}px; height: ${high - GAP}px;
+            transform: translate(${(at % columns) * (wide + GAP)}px, ${Math.floor(at / columns) * high}px)">
+            <span class="picture" .style="--rendered: ${status === 'active' ? 100 * (doneOf(tasks, at) ?? 0) : 0}%">${thumbnail ? html`<img src=${thumbnailUrl(tasks.job, frame, thumbnail)} alt="" loading="lazy" decoding="async" draggable="false">` : style.mark}</span>
             <span class="caption">${frame}</span></button>`;
         },
       )}

@@ -3,11 +3,11 @@
 
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { route } from '../../lib/browser/route.js';
 import { STATUS, spansOf } from '../../lib/jobs/tasks.js';
-import { counted, joinNames, formatNumber } from '../../lib/format.js';
+import { counted, formatNumber, joinNames } from '../../lib/format.js';
 
 /** @typedef {{name: string, type: string, tasks: string, after: number[], level: number}} Group */
 
@@ -44,7 +44,7 @@ function box(group, all, tasks) {
   const plain = group.after.every((before) => all[before].level === group.level - 1) && all.filter(({ level }) => level === group.level - 1).length === group.after.length;
   return html`<li><strong class="ellipsis">${group.name}</strong>
     <span class="small dim">${done === total ? counted(total, 'task') : `${formatNumber(done)} of ${counted(total, 'task')}`}</span>
-    <span class="progress"><i class="done" style:width=${part(done)}></i><i class="works" style:width=${part(active)}></i><i class="fails" style:width=${part(failed)}></i></span>
+    <span class="progress"><i class="done" .style="width: ${part(done)}"></i><i class="works" .style="width: ${part(active)}"></i><i class="fails" .style="width: ${part(failed)}"></i></span>
     ${group.after.length && !plain ? html`<span class="small dim">after ${joinNames(group.after.map((before) => all[before].name))}</span>` : ''}</li>`;
 }
 

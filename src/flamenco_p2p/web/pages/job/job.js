@@ -27,18 +27,18 @@ import { renderFrames } from './task.js';
 import { fixButton } from '../../elements/fix-button.js';
 import { chip } from '../../elements/status.js';
 import { hasStrandedWork, waitingReason } from '../../elements/waiting-reason.js';
-import { buttonsFor, actionButtons } from '../../elements/action-button.js';
+import { actionButtons, buttonsFor } from '../../elements/action-button.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { isFollowed, toggleFollow } from '../../lib/jobs/job-notifications.js';
 import { farm, followTasks } from '../../lib/farm/farm.js';
-import { each, html, withCode } from '../../lib/html.js';
+import { html, keyed, nothing } from '../../vendor/lit-html.js';
 import { failureText } from '../../lib/jobs/failures.js';
 import { deliveryProblem } from '../../lib/jobs/job-files.js';
 import { newRemarks } from '../../lib/jobs/remarks.js';
 import { DELETED_JOB_ACTIONS, JOB_BUTTONS, REPAIR, RETRY } from '../../lib/jobs/jobs.js';
 import { ENDED_KINDS, awaitsApproval, lastActive, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { findArchivedJob } from '../../lib/jobs/archived-jobs.js';
-import { Component } from '../../lib/component.js';
+import { Component, withCode } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
 import { framesLabel, selectFrames, selectedFrames } from '../../lib/jobs/frame-selection.js';
 import { queryForOtherJob, shownFrame } from '../../lib/jobs/shown-frame.js';
@@ -56,7 +56,7 @@ const TABS = [
   { tab: 'problems', name: 'Problems', render: () => html`<job-problems></job-problems>` },
   { tab: 'files', name: 'Files', render: () => html`<job-files></job-files>` },
   { tab: 'details', name: 'Details', render: jobDetails },
-  { tab: 'tasks', name: 'Advanced', picture: 'small', render: (job) => html`<job-groups></job-groups>${each([job], ({ id }) => id, () => html`<job-tasks></job-tasks>`)}` },
+  { tab: 'tasks', name: 'Advanced', picture: 'small', render: (job) => html`<job-groups></job-groups>${keyed(job.id, html`<job-tasks></job-tasks>`)}` },
 ];
 
 /** Re-render frames of the open job. @param {string} frames */
@@ -100,12 +100,12 @@ class JobView extends Component {
           ${buttonsFor(JOB_BUTTONS, job, job.id, needsApproval ? ['Resume', 'Cancel'] : needlessButtons(job))}
         </div>
         <job-summary class="lead"></job-summary>
-        <p class="place"><job-folder></job-folder>${priorityOutlook(job)}${each([job], ({ id }) => id, jobControls)}</p>
+        <p class="place"><job-folder></job-folder>${priorityOutlook(job)}${keyed(job.id, jobControls(job))}</p>
       </header>
       <nav class="tabs" aria-label="Job">
         ${TABS.map((one) => {
           const failed = one.tab === 'problems' ? job.tally.failed || errorsSoFar(job).length : 0;
-          return html`<a href=${withQuery({ tab: one.tab })} aria-current=${one === tab ? 'true' : null}>${one.name}${
+          return html`<a href=${withQuery({ tab: one.tab })} aria-current=${one === tab ? 'true' : nothing}>${one.name}${
             failed ? html` <span class="chip fails">${formatNumber(failed)}</span>` : ''
           }</a>`;
         })}

@@ -10,7 +10,7 @@ import '../../elements/log-view.js';
 import { chip } from '../../elements/status.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html, nothing } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route, withQuery } from '../../lib/browser/route.js';
 import { shownFrame } from '../../lib/jobs/shown-frame.js';
@@ -46,12 +46,12 @@ class JobLog extends Component {
         <label class="small" ?hidden=${!shown.followsNewest || !job.tally.active}><input type="checkbox" .checked=${this.#followsRunning}
           @change=${(/** @type {any} */ event) => ((this.#followsRunning = event.target.checked), this.redraw())}>Follow what is rendered</label></p>
       <nav class="kinds" aria-label="Attempts" ?hidden=${attempts.length < 2 && !attempt}>
-        <a href=${attemptUrl(null)} aria-current=${attempt ? null : 'true'}>All</a>
+        <a href=${attemptUrl(null)} aria-current=${attempt ? nothing : 'true'}>All</a>
         ${attempts.map((/** @type {any} */ one, /** @type {number} */ at) => html`<a href=${attemptUrl(one.id)}
-          aria-current=${one.id === attempt ? 'true' : null}>${at + 1}. ${one.worker.name} <span class="dim">${one.outcome}</span></a>`)}
+          aria-current=${one.id === attempt ? 'true' : nothing}>${at + 1}. ${one.worker.name} <span class="dim">${one.outcome}</span></a>`)}
       </nav>
       ${this.#search ? this.#searchResults(job) : ''}
-      <log-view job=${job.id} task=${task} attempt=${attempt || null} line=${route.query.get('line')} name=${`${job.name}, ${cell[NAME]}`}
+      <log-view job=${job.id} task=${task} attempt=${attempt || nothing} line=${route.query.get('line') ?? nothing} name=${`${job.name}, ${cell[NAME]}`}
         @line=${(/** @type {CustomEvent} */ { detail }) => navigate(withQuery({ task: String(task), frame: null, line: detail }), { replace: true })}
         @search-all=${(/** @type {CustomEvent} */ { detail }) => (([this.#search, this.#pages] = [detail, []]), this.redraw())}></log-view>`;
   }

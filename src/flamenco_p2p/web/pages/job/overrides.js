@@ -3,7 +3,7 @@
 
 import { saveBar, saveOnSubmit } from '../../elements/unsaved.js';
 import { Draft } from '../../lib/browser/drafts.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { setOverrides } from '../../lib/jobs/jobs.js';
 import { Component } from '../../lib/component.js';
 

@@ -5,8 +5,8 @@ import { runAction } from '../../lib/farm/actions.js';
 import { request } from '../../lib/farm/api.js';
 import { cachedGet, refetch } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html, withCode } from '../../lib/html.js';
-import { Component } from '../../lib/component.js';
+import { html, repeat } from '../../vendor/lit-html.js';
+import { Component, withCode } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
 import { FRAMES, NO, STATUS, WORKER, spansOf, spansText, taskId } from '../../lib/jobs/tasks.js';
 import { counted, joinNames } from '../../lib/format.js';
@@ -45,12 +45,12 @@ function problems(job) {
   if (!data || (!details && !data.errors.length)) return html`<p class="dim">Loading…</p>`;
   const undelivered = deliveryProblem(job);
   if (!undelivered && ![data.errors, blocked, warnings, remarks].some(({ length }) => length)) return html`<p class="nothing">No problems in this job.</p>`;
-  return html`<ul class="problems">${undelivered ? deliveryItem(undelivered) : ''}${each(data.errors, stableKeys(job.id), (/** @type {any} */ one) => problem(job, one))}</ul>
+  return html`<ul class="problems">${undelivered ? deliveryItem(undelivered) : ''}${repeat(data.errors, stableKeys(job.id), (/** @type {any} */ one) => problem(job, one))}</ul>
     ${warnings.length ? html`<h2>Known when it was submitted</h2><ul class="warnings">${warnings.map((/** @type {string} */ warning) => html`<li>${withCode(warning)}</li>`)}</ul>` : ''}
     ${remarks.length ? html`<h2>Noticed while rendering</h2><ul class="warnings">${remarks.map((remark) => html`<li>${remark}</li>`)}</ul>` : ''}
     ${blocked.length
       ? html`<h2>Machines blocked from this job</h2>
-          <ul class="blocked">${each(blocked, (/** @type {any} */ one) => `${job.id} ${one.worker_id} ${one.task_type}`, (/** @type {any} */ one) => html`<li>${one.worker_name} <span class="dim">${one.task_type}</span>
+          <ul class="blocked">${repeat(blocked, (/** @type {any} */ one) => `${job.id} ${one.worker_id} ${one.task_type}`, (/** @type {any} */ one) => html`<li>${one.worker_name} <span class="dim">${one.task_type}</span>
             <button @click=${() => void unblock(job, one).then(() => refetch(`/api/p2p/v1/jobs/${job.id}`))}>Unblock</button></li>`)}</ul>`
       : ''}`;
 }

@@ -1,7 +1,7 @@
 // @ts-check
 /** What Cycles' Persistent Data gains in a job, with the button that uses it for the rest. */
 
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { setOverrides } from '../../lib/jobs/jobs.js';
 import { ENDED_KINDS, summaryOf } from '../../lib/jobs/summary.js';
 

@@ -7,10 +7,10 @@ import { actionButton } from '../../elements/action-button.js';
 import { runAction } from '../../lib/farm/actions.js';
 import { request } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
-import { shownFrame, showTask } from '../../lib/jobs/shown-frame.js';
-import { TOTAL_STEPS, NAME, NO, SECONDS, STATUS, STEPS, TYPE, WORKER } from '../../lib/jobs/tasks.js';
+import { showTask, shownFrame } from '../../lib/jobs/shown-frame.js';
+import { NAME, NO, SECONDS, STATUS, STEPS, TOTAL_STEPS, TYPE, WORKER } from '../../lib/jobs/tasks.js';
 import { counted, formatDuration, formatNumber } from '../../lib/format.js';
 import { lossIfCanceled } from './task.js';
 
@@ -41,7 +41,7 @@ class JobTasks extends Component {
           this.#query = event.target.value;
           this.redraw();
         }}>
-        ${each([...(tasks?.counts ?? [])], ([status]) => status, ([status, count]) => html`<button class="quiet" aria-pressed=${String(status === this.#status)}
+        ${repeat([...(tasks?.counts ?? [])], ([status]) => status, ([status, count]) => html`<button class="quiet" aria-pressed=${String(status === this.#status)}
           ?hidden=${!count && status !== this.#status} @click=${() => {
             this.#status = this.#status === status ? '' : status;
             this.redraw();

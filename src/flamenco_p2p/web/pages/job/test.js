@@ -4,7 +4,7 @@
 import { thumbnailUrl } from '../../elements/frames/thumbnail.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 import { runJobAction } from '../../lib/jobs/jobs.js';
 import { Component } from '../../lib/component.js';
 import { route } from '../../lib/browser/route.js';
@@ -25,7 +25,7 @@ class JobTest extends Component {
     const frames = before.flatMap((row) => spansOf(row[FRAMES]).map(([first]) => first)).sort((a, b) => a - b);
     const settings = cachedGet('/api/p2p/v1/settings').data?.settings ?? [];
     const limit = settings.find((/** @type {any} */ one) => one.key === 'pause_limit')?.value ?? '0s';
-    return html`<div class="sample">${each(frames, (frame) => frame, (frame) => {
+    return html`<div class="sample">${repeat(frames, (frame) => frame, (frame) => {
         const at = tasks.thumbnails.get(frame);
         return html`<button class="frame" @click=${() => showFrame(frame)}>
           ${at ? html`<img src=${thumbnailUrl(tasks.job, frame, at)} alt="" draggable="false">` : html`<span class="dim">no picture</span>`}

@@ -7,10 +7,10 @@
 import { thumbnail } from '../../elements/frames/thumbnail.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { colour, fitCanvas } from '../../lib/browser/canvas.js';
 import { Component } from '../../lib/component.js';
-import { stepWithKeys, shownFrame, showFrame } from '../../lib/jobs/shown-frame.js';
+import { showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
 import { NO, STATUS, WORKER, taskId } from '../../lib/jobs/tasks.js';
 import { counted, formatDuration, formatSize } from '../../lib/format.js';
 
@@ -70,7 +70,7 @@ class JobTimes extends Component {
         @keydown=${stepWithKeys} @pointermove=${(/** @type {MouseEvent} */ event) => this.#hover(this.#indexAt(event))} @pointerleave=${() => this.#hover(-1)}
         @click=${(/** @type {MouseEvent} */ event) => showFrame(frames[this.#indexAt(event)])}></canvas>
       <ul class="frame-cards small">${here < 0 ? '' : this.#hovered < 0 ? frameCard('Selected', here, shownFrame().settled) : frameCard('Pointed at', here, !this.#moveTimer)}${frameCard('Fastest', quickest)}${frameCard('Slowest', slowest)}</ul>
-      <ul class="legend small">${[...machines].slice(0, MAX_MACHINES).map(([tail, { hue, times }]) => html`<li><i style:background=${hue}></i>${names.get(tail) ?? 'a removed machine'}
+      <ul class="legend small">${[...machines].slice(0, MAX_MACHINES).map(([tail, { hue, times }]) => html`<li><i .style="background: ${hue}"></i>${names.get(tail) ?? 'a removed machine'}
         <span class="dim">${formatDuration(median(times))} a frame, ${counted(times.length, 'frame')}</span></li>`)}
         ${machines.size > MAX_MACHINES ? html`<li class="dim">and ${counted(machines.size - MAX_MACHINES, 'more machine')}</li>` : ''}</ul>`;
   }

@@ -3,7 +3,7 @@
 
 import { actionButtons } from '../../elements/action-button.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 import { awaitableJobs, startAfter } from '../../lib/jobs/conditions.js';
 import { DELETED_JOB_ACTIONS, JOB_ACTIONS, setPriority, setTag } from '../../lib/jobs/jobs.js';
 import { titleOf } from '../../lib/jobs/summary.js';
@@ -21,7 +21,7 @@ export const bulkActions = (jobs, areDeleted) => html`<div class="bulk-actions" 
 </div>`;
 
 /** Return the menus for priority and tag. @param {Job[]} jobs */
-export const bulkMenus = (jobs) => html`<select aria-label="Priority" .value=${''} @change=${(/** @type {any} */ event) => {
+export const bulkMenus = (jobs) => html`<select aria-label="Priority" @change=${(/** @type {any} */ event) => {
     void setPriority(jobs, Number(event.target.value));
     event.target.value = '';
   }}><option value="">Priority</option>${PRIORITIES.map((each) => html`<option>${each}</option>`)}</select>
@@ -40,5 +40,5 @@ export function afterMenu(jobs) {
   return others.length ? html`<select class="after" aria-label="Start after" title="Wait until another job is completed" @change=${(/** @type {any} */ event) => {
     void startAfter(jobs, event.target.value);
     event.target.value = '';
-  }}><option value="">Start after…</option>${each(others, ({ id }) => id, (job) => html`<option value=${job.id}>${titleOf(job)}</option>`)}</select>` : '';
+  }}><option value="">Start after…</option>${repeat(others, ({ id }) => id, (job) => html`<option value=${job.id}>${titleOf(job)}</option>`)}</select>` : '';
 }

@@ -7,7 +7,7 @@ import { progress } from '../../elements/progress.js';
 import { chip } from '../../elements/status.js';
 import { thumbnail } from '../../elements/frames/thumbnail.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { estimateOf, finishRange, finishTime } from '../../lib/jobs/estimates.js';
 import { projectOf, submitterOf } from '../../lib/jobs/job-search.js';
 import { KINDS, kindOf, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';

@@ -3,11 +3,11 @@
 
 import { openMenuBelow } from '../../elements/menu.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
+import { html, nothing } from '../../vendor/lit-html.js';
 import { me, saveMe } from '../../lib/browser/me.js';
 import { navigate, route, withQuery } from '../../lib/browser/route.js';
 import { jobFilter, projectOf, queryValue, submitterOf, withQueryValue } from '../../lib/jobs/job-search.js';
-import { savedSearches, searchLabel, saveSearch, removeSearch } from '../../lib/jobs/saved-searches.js';
+import { removeSearch, saveSearch, savedSearches, searchLabel } from '../../lib/jobs/saved-searches.js';
 import { KINDS, kindOf } from '../../lib/jobs/summary.js';
 import { compareNames, formatNumber } from '../../lib/format.js';
 
@@ -42,8 +42,8 @@ export function kindLinks(found, kind) {
   const counts = { '': found.length + (route.query.get('q') ? 0 : farm.archivedCount) };
   for (const job of found) counts[kindOf(job)] = (counts[kindOf(job)] ?? 0) + 1;
   return html`${[{ kind: '', name: 'All' }, ...KINDS].map((each) => html`<a href=${withQuery({ show: each.kind })} ?hidden=${!counts[each.kind] && each.kind && each.kind !== kind}
-      aria-current=${each.kind === kind ? 'true' : null}>${each.name} <span class="dim">${formatNumber(counts[each.kind] ?? 0)}</span></a>`)}
-    <a href=${withQuery({ show: 'bin' })} aria-current=${kind === 'bin' ? 'true' : null}>Deleted</a>
+      aria-current=${each.kind === kind ? 'true' : nothing}>${each.name} <span class="dim">${formatNumber(counts[each.kind] ?? 0)}</span></a>`)}
+    <a href=${withQuery({ show: 'bin' })} aria-current=${kind === 'bin' ? 'true' : nothing}>Deleted</a>
     ${savedLinks()}`;
 }
 
@@ -51,7 +51,7 @@ export function kindLinks(found, kind) {
 function ownJobs(query, mine) {
   const people = valuesOf([...farm.jobs.values()], submitterOf);
   const isKnown = me.name && (!people.length || [...farm.jobs.values()].some(jobFilter(mine)));
-  if (isKnown || !people.length) return html`<a href=${withQuery({ q: query === mine ? '' : mine })} ?hidden=${!me.name} aria-current=${query === mine ? 'true' : null}>Mine</a>`;
+  if (isKnown || !people.length) return html`<a href=${withQuery({ q: query === mine ? '' : mine })} ?hidden=${!me.name} aria-current=${query === mine ? 'true' : nothing}>Mine</a>`;
   return html`<button class="quiet" @click=${openMenuBelow}>Mine</button><div popover class="menu" aria-label="Who are you?"><p class="small dim">Who are you?</p>${people.map(([name]) => html`<button @click=${() => {
     saveMe({ name });
     navigate(withQuery({ q: `user:"${name}"` }));
@@ -65,7 +65,7 @@ function savedLinks() {
   const [query, mine] = [route.query.get('q') ?? '', `user:"${me.name}"`];
   const isSaved = saved.find((each) => each.query === here);
   return html`${ownJobs(query, mine)}
-    ${saved.map((each) => html`<a href=${`/jobs?${each.query}`} aria-current=${each.query === here ? 'true' : null}>${each.name || searchLabel(each.query, KINDS)}</a>`)}
+    ${saved.map((each) => html`<a href=${`/jobs?${each.query}`} aria-current=${each.query === here ? 'true' : nothing}>${each.name || searchLabel(each.query, KINDS)}</a>`)}
     ${isSaved ? html`<button class="quiet" @click=${() => removeSearch(isSaved)}>Remove saved search</button>`
       : html`<button class="quiet" ?hidden=${!here || query === mine} @click=${openMenuBelow}>Save search</button>
         <form popover class="menu" @submit=${(/** @type {any} */ event) => {

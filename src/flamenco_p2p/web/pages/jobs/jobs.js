@@ -14,10 +14,10 @@ import { chip } from '../../elements/status.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
 import { jobFilter, projectOf, submitterOf } from '../../lib/jobs/job-search.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { DELETED_JOBS } from '../../lib/jobs/jobs.js';
 import { ENDED_KINDS, kindOf, lastActive, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
-import { loadArchivedJobs, isSearchingArchive } from '../../lib/jobs/archived-jobs.js';
+import { isSearchingArchive, loadArchivedJobs } from '../../lib/jobs/archived-jobs.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route, withQuery } from '../../lib/browser/route.js';
 import { queryForOtherJob } from '../../lib/jobs/shown-frame.js';
@@ -69,7 +69,7 @@ class JobsView extends Component {
       @activate=${(/** @type {any} */ event) => navigate(`/jobs/${event.detail}${queryForOtherJob()}`, { replace: event.target.byKeyboard && route.id !== '' })}
       @end-reached=${loadOlder} @contextmenu=${(/** @type {any} */ event) => this.#openMenu(event, shown, showsDeleted)}
       @selection=${(/** @type {any} */ event) => this.#select(event.detail)}></list-box>`;
-    return html`<section class="finder" aria-label="Jobs" ?data-table=${this.#isTable} style:--columns=${columnWidths()}>
+    return html`<section class="finder" aria-label="Jobs" ?data-table=${this.#isTable} .style="--columns: ${columnWidths()}">
         <search>
           <input type="search" aria-label="Find jobs" placeholder="Find jobs" .value=${query}
             title="Searches name, submitter and metadata. Also: user:ana, tag:gpu, type:…, status:…, project:…, since:2026-12-01, until:…"
@@ -109,9 +109,9 @@ class JobsView extends Component {
 }
 
 /** @param {string} sort */
-const orderMenu = (sort) => html`<select aria-label="Order" .value=${readOrder(sort).column.id}
+const orderMenu = (sort) => html`<select aria-label="Order"
   @change=${(/** @type {any} */ event) => navigate(withQuery({ sort: event.target.value }), { replace: true })}>
-  ${COLUMNS.map(({ id, order }) => html`<option value=${id}>${order}</option>`)}</select>`;
+  ${COLUMNS.map(({ id, order }) => html`<option value=${id} .selected=${id === readOrder(sort).column.id}>${order}</option>`)}</select>`;
 
 /** Return the function that draws a job in two lines. @param {string} sort */
 const listRow = (sort) => (/** @type {Job} */ job) => {

@@ -4,7 +4,7 @@
 import { fixButton } from '../../elements/fix-button.js';
 import { actionButton } from '../../elements/action-button.js';
 import { openMenuAt } from '../../elements/menu.js';
-import { each, html } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { isFollowed, toggleFollow } from '../../lib/jobs/job-notifications.js';
 import { DELETED_JOB_ACTIONS, JOB_ACTIONS, mayHaveFolder, openFolder } from '../../lib/jobs/jobs.js';
@@ -40,7 +40,7 @@ class JobMenu extends Component {
       ${one && !this.#areDeleted ? html`<a class="button" href=${`/jobs/${job.id}`}>Open</a><a class="button" href=${`/jobs/${job.id}`} target="_blank">Open in a new tab</a>
         <button ?hidden=${job.status in ENDED_KINDS} @click=${() => toggleFollow(job)}>${isFollowed(job) ? 'Do not notify me' : 'Notify me'}</button>` : ''}
       ${one && !this.#areDeleted ? html`${fixButton(job)}<button ?hidden=${!mayHaveFolder(job)} @click=${() => openFolder(job)}>Open folder</button>` : ''}
-      ${each(actions.filter(({ fits }) => this.#jobs.some(fits)), ({ name }) => name, (action) => {
+      ${repeat(actions.filter(({ fits }) => this.#jobs.some(fits)), ({ name }) => name, (action) => {
         const fitting = this.#jobs.filter(action.fits);
         return actionButton(action, fitting, fitting.length < this.#jobs.length ? ` ${fitting.length}` : '');
       })}

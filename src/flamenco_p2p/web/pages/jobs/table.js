@@ -2,7 +2,7 @@
 /** The table of jobs: its head, with which people sort, size and choose columns, and its rows. */
 
 import { openMenuBelow } from '../../elements/menu.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route, withQuery } from '../../lib/browser/route.js';
 import { chooseColumns, chosenColumns } from '../../lib/jobs/column-choice.js';

@@ -6,8 +6,8 @@ import '../../elements/time-ago.js';
 import { sparklines } from '../../elements/sparkline.js';
 import { chip } from '../../elements/status.js';
 import { thumbnail } from '../../elements/frames/thumbnail.js';
-import { each, html } from '../../lib/html.js';
-import { managerMark, activityText, hardwareText, recentLoads, taskDuration, stateOf } from '../../lib/machines/machines.js';
+import { html, repeat } from '../../vendor/lit-html.js';
+import { activityText, hardwareText, managerMark, recentLoads, stateOf, taskDuration } from '../../lib/machines/machines.js';
 import { busyText, historyOf } from '../../lib/machines/machine-history.js';
 import { counted, formatSize } from '../../lib/format.js';
 
@@ -16,7 +16,7 @@ import { counted, formatSize } from '../../lib/format.js';
 /** @param {Machine[]} machines @param {any} timeline @param {any} details */
 export function machineCards(machines, timeline, details) {
   const loads = recentLoads();
-  return html`<ul class="cards" aria-label="Machines">${each(machines, ({ id }) => id, (machine) => {
+  return html`<ul class="cards" aria-label="Machines">${repeat(machines, ({ id }) => id, (machine) => {
     const { worker, node } = machine;
     const isOwn = (/** @type {any} */ one) => one.node === node?.id;
     const found = details?.machines.find(isOwn);

@@ -2,10 +2,10 @@
 /** Long-running tasks, and who used how much of the farm's time; shown below the list of machines. */
 
 import { agreedShares, costText } from '../../lib/machines/costs.js';
-import { each, html } from '../../lib/html.js';
+import { html, nothing, repeat } from '../../vendor/lit-html.js';
 import { route, withQuery } from '../../lib/browser/route.js';
 import { taskLabel } from '../../lib/jobs/tasks.js';
-import { taskLogUrl, runningTasks, tryOtherMachine } from '../../lib/jobs/running-tasks.js';
+import { runningTasks, taskLogUrl, tryOtherMachine } from '../../lib/jobs/running-tasks.js';
 import { formatDuration } from '../../lib/format.js';
 
 const MAX_RUNNING = 6;
@@ -16,7 +16,7 @@ const MAX_SHARES = 8;
 export function longestTasks() {
   const total = runningTasks().filter((task) => task.stuck || task.ran_s >= LONG_S);
   if (!total.length) return '';
-  return html`<section class="usage"><h2>Longest running</h2><ul class="running">${each(total.slice(0, MAX_RUNNING), (task) => task.task_id, (task) => html`<li>
+  return html`<section class="usage"><h2>Longest running</h2><ul class="running">${repeat(total.slice(0, MAX_RUNNING), (task) => task.task_id, (task) => html`<li>
     <span class="ellipsis">${task.worker_name}</span><a class="ellipsis" href=${taskLogUrl(task)}>${task.job_name} · ${taskLabel(task.name)}</a>
     <span class="small">${formatDuration(task.ran_s)}${task.usual_s ? html` <span class="dim">usually ${formatDuration(task.usual_s)}</span>` : ''}</span>
     <span class=${task.stuck ? 'small fails' : 'small dim'}>${task.stuck || `no progress for ${formatDuration(task.silent_s)}`}</span>
@@ -43,7 +43,7 @@ export function usage(timeline) {
   const shown = [...parts].sort((a, b) => sum(b[1]) - sum(a[1])).slice(0, MAX_SHARES);
   return html`<section class="usage"><h2>Used by
       <span class="hours" role="group" aria-label="By">${[['', 'people'], ['project', 'projects']].map(
-        ([by, name]) => html`<a href=${withQuery({ by })} aria-current=${(by === 'project') === byProject ? 'true' : null}>${name}</a>`,
+        ([by, name]) => html`<a href=${withQuery({ by })} aria-current=${(by === 'project') === byProject ? 'true' : nothing}>${name}</a>`,
       )}</span></h2>
     <ul>${shown.map(([who, part]) => {
       const share = shares.get(who);
@@ -51,7 +51,7 @@ export function usage(timeline) {
       const words = share === undefined ? `${percent} %` : `${percent} % of the time; agreed share: ${share} %`;
       return html`<li><span class="ellipsis">${who}</span>
         <span class="part" role="img" aria-label=${words} title=${words} ?data-over=${share !== undefined && percent > share}>
-          <i style:width=${`${percent}%`}></i>${share === undefined ? '' : html`<b style:left=${`${share}%`}></b>`}</span>
+          <i .style="width: ${percent}%"></i>${share === undefined ? '' : html`<b .style="left: ${share}%"></b>`}</span>
         <span class="small">${costText(part)}</span></li>`;
     })}</ul></section>`;
 }

@@ -4,7 +4,7 @@
 import { runAction } from '../../lib/farm/actions.js';
 import { request } from '../../lib/farm/api.js';
 import { publish } from '../../lib/farm/topics.js';
-import { each, html } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 
 /** @typedef {{use: string, away_after: string, render_on_battery: boolean}} Use */
 
@@ -34,7 +34,7 @@ export function machineUse(name, machine) {
     void runAction([name], send(values), () => text, send(before));
   };
   return html`<section><h2>Renders for others</h2>
-    <div class="tags" role="group" aria-label="Renders for others">${each(CHOICES, ([id]) => `${machine.node} ${id}`, ([id, word, title, text]) => html`<button title=${title}
+    <div class="tags" role="group" aria-label="Renders for others">${repeat(CHOICES, ([id]) => `${machine.node} ${id}`, ([id, word, title, text]) => html`<button title=${title}
       aria-pressed=${String(id === present)} @click=${() => set({ use: id }, `${name} ${text}.`)}>${word}</button>`)}</div>
     ${present === 'idle' ? html`<p><label>Nobody has touched it for <select aria-label="Nobody has touched it for"
       @change=${(/** @type {any} */ event) => set({ away_after: event.target.value }, `${name} counts as unused after ${event.target.selectedOptions[0].text}.`)}>

@@ -12,17 +12,17 @@ import { pendingActions } from './machines-pending.js';
 import { sparklines } from '../../elements/sparkline.js';
 import { chip, statusText } from '../../elements/status.js';
 import { thumbnail } from '../../elements/frames/thumbnail.js';
-import { actionButton, buttonsFor, actionButtons } from '../../elements/action-button.js';
+import { actionButton, actionButtons, buttonsFor } from '../../elements/action-button.js';
 import { runAction } from '../../lib/farm/actions.js';
 import { request } from '../../lib/farm/api.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
-import { USE_AGAIN, OFFLINE_ACTIONS, MACHINE_BUTTONS, ROLES, managerMark, activityText, frameText, isPending, machineDetails, lostWork, listMachines, recentLoads, taskDuration, taskNames, stateOf, workOf } from '../../lib/machines/machines.js';
-import { historyOf, fetchTimeline } from '../../lib/machines/machine-history.js';
+import { guard, html, keyed, repeat } from '../../vendor/lit-html.js';
+import { MACHINE_BUTTONS, OFFLINE_ACTIONS, ROLES, USE_AGAIN, activityText, frameText, isPending, listMachines, lostWork, machineDetails, managerMark, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../../lib/machines/machines.js';
+import { fetchTimeline, historyOf } from '../../lib/machines/machine-history.js';
 import { Component } from '../../lib/component.js';
 import { isOnNodesMachine, route } from '../../lib/browser/route.js';
-import { timeAgo, counted, formatDuration, formatSize } from '../../lib/format.js';
+import { counted, formatDuration, formatSize, timeAgo } from '../../lib/format.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Worker} Worker */
 
@@ -84,7 +84,7 @@ const workerDetails = (worker) => html`<section><h2>Rendering</h2><dl>
     ${row('Address', worker.ip_address)}
   </dl></section>
   <section><h2>Tags</h2>${tags(worker)}</section>
-  <section><h2>Sleep schedule</h2>${each([worker], ({ id }) => id, () => html`<week-grid .schedule=${worker.sleep_schedule}
+  <section><h2>Sleep schedule</h2>${keyed(worker.id, html`<week-grid .schedule=${guard([worker.sleep_schedule], () => worker.sleep_schedule)}
     .lostWork=${() => lostWork(workOf(worker.id))}
     .save=${(/** @type {any} */ schedule) => saveSchedule(worker, schedule)}></week-grid>`)}</section>`;
 
@@ -151,7 +151,7 @@ function tags(worker) {
     const set = (/** @type {string[]} */ ids) => () => request('POST', `/api/v3/worker-mgt/workers/${worker.id}/settags`, { tag_ids: ids });
     void runAction([worker], set(wanted), () => `${worker.name} has new tags.`, set(before));
   };
-  return html`<div class="tags">${each(farm.tags, ({ id }) => `${worker.id} ${id}`, (tag) => html`<button aria-pressed=${String(isOwn.has(tag.id))} title=${tag.description ?? ''}
+  return html`<div class="tags">${repeat(farm.tags, ({ id }) => `${worker.id} ${id}`, (tag) => html`<button aria-pressed=${String(isOwn.has(tag.id))} title=${tag.description ?? ''}
     @click=${() => toggle(tag.id)}>${tag.name}</button>`)}</div>`;
 }
 
@@ -170,6 +170,6 @@ const row = (name, value) => html`<dt>${name}</dt><dd>${value}</dd>`;
 const freeOf = (all, free) => html`${formatSize(free)} free of ${formatSize(all)} ${gauge(1 - free / all, `${Math.round(100 - (100 * free) / all)} % used`)}`;
 
 /** `most`: a fuller gauge is shown in red. @param {number} full @param {string} words */
-const gauge = (full, words, most = 0.92) => html`<span class="gauge" role="img" aria-label=${words} title=${words} ?data-full=${full > most}><i style:width=${`${100 * full}%`}></i></span>`;
+const gauge = (full, words, most = 0.92) => html`<span class="gauge" role="img" aria-label=${words} title=${words} ?data-full=${full > most}><i .style="width: ${100 * full}%"></i></span>`;
 
 customElements.define('machine-view', MachineView);

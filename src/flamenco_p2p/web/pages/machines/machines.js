@@ -13,12 +13,12 @@ import { chip, statusText } from '../../elements/status.js';
 import { actionButtons } from '../../elements/action-button.js';
 import { addMachineButton } from '../../elements/add-machine.js';
 import { farm } from '../../lib/farm/farm.js';
-import { html } from '../../lib/html.js';
-import { MACHINE_ACTIONS, managerMark, activityText, isPending, machineDetails, hardwareText, listMachines, taskDuration, stateOf, statusOf } from '../../lib/machines/machines.js';
-import { busyText, historyOf, fetchTimeline } from '../../lib/machines/machine-history.js';
+import { html, nothing } from '../../vendor/lit-html.js';
+import { MACHINE_ACTIONS, activityText, hardwareText, isPending, listMachines, machineDetails, managerMark, stateOf, statusOf, taskDuration } from '../../lib/machines/machines.js';
+import { busyText, fetchTimeline, historyOf } from '../../lib/machines/machine-history.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route, withQuery } from '../../lib/browser/route.js';
-import { timeAgo, capitalize, counted, countInWords, joinNames } from '../../lib/format.js';
+import { capitalize, countInWords, counted, joinNames, timeAgo } from '../../lib/format.js';
 
 /** @typedef {import('../../lib/machines/machines.js').Machine} Machine */
 
@@ -48,9 +48,9 @@ class MachinesView extends Component {
           <input type="search" placeholder="Find machines" aria-label="Find machines by name, address or tag" title="Separate several with commas" .value=${query}
             @input=${(/** @type {any} */ event) => navigate(withQuery({ q: event.target.value }), { replace: true })}>
           <span class="hours" role="group" aria-label="Shown as">${LAYOUTS.map(([as, name]) => html`<a href=${withQuery({ as })}
-            aria-current=${as === layout ? 'true' : null}>${name}</a>`)}</span>
+            aria-current=${as === layout ? 'true' : nothing}>${name}</a>`)}</span>
           <span class="hours" role="group" aria-label="Time shown">${SPANS.map(([each, name]) => html`<a href=${withQuery({ hours: String(each) })}
-            aria-current=${each === hours ? 'true' : null}>${name}</a>`)}</span>
+            aria-current=${each === hours ? 'true' : nothing}>${name}</a>`)}</span>
         </search>
         ${layout === 'cards' ? machineCards(shown, timeline, details) : html`<list-box aria-label="Machines" .items=${shown} .active=${route.id}
           .row=${(/** @type {Machine} */ machine) => row(machine, timeline, details)}

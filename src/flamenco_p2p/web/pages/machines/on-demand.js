@@ -6,8 +6,9 @@ import { request } from '../../lib/farm/api.js';
 import { showToast } from '../../lib/farm/actions.js';
 import { cachedGet, refetch } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html, withCode } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 import { counted } from '../../lib/format.js';
+import { withCode } from '../../lib/component.js';
 
 const PATH = '/api/p2p/v1/provider';
 const INTERVAL_MS = 3000;
@@ -21,7 +22,7 @@ export function onDemand() {
   return html`<section class="usage on-demand"><h2>On demand <a class="small" href="/settings/on-demand">Limits</a></h2>
     <p class="small">${counted(status.running, 'temporary machine')} of at most ${status.max_machines}. ${hoursText(status)} ${status.summary}</p>
     ${status.trouble ? html`<p class="small"><span class="fails">${withCode(status.trouble)}</span> ${status.can_resume === false ? '' : html`<button @click=${resume}>Resume requests</button>`}</p>` : ''}
-    <ul>${each(status.requests.slice(0, MAX_REQUESTS), (/** @type {any} */ one) => one.id, (one) => html`<li class="small">
+    <ul>${repeat(status.requests.slice(0, MAX_REQUESTS), (/** @type {any} */ one) => one.id, (one) => html`<li class="small">
       <time-ago class="dim" at=${one.time}></time-ago><span>${counted(one.machines, 'machine')} requested. ${one.outcome} <span class="dim">${one.reason}</span></span></li>`)}</ul></section>`;
 }
 

@@ -8,7 +8,7 @@ import { runAction } from '../../lib/farm/actions.js';
 import { request } from '../../lib/farm/api.js';
 import { refetch } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { formatDuration } from '../../lib/format.js';
 
@@ -62,7 +62,7 @@ class FarmAccess extends Component {
           <code>flamenco-p2p join ${this.#code.code} ${this.#code.address}</code></p></div>` : ''}
       <h2>Links</h2>
       <p class="dim">A link is the farm’s address for a browser, a script or Blender on any other computer.</p>
-      <ul class="rows">${each(access.links, (/** @type {any} */ one) => one.id, (/** @type {any} */ one) => html`<li>
+      <ul class="rows">${repeat(access.links, (/** @type {any} */ one) => one.id, (/** @type {any} */ one) => html`<li>
         <span><strong>${one.name}</strong> <span class="dim">${one.role}, ${lastUse(one.used)}</span></span>${actionButton(revoke, [one])}</li>`)}</ul>
       <form class="line" @submit=${(/** @type {SubmitEvent} */ event) => this.#makeLink(event)}>
         <input name="name" aria-label="For whom" placeholder="For whom" required maxlength="80" autocomplete="off">
@@ -92,11 +92,11 @@ class FarmAccess extends Component {
 
 /** @param {any} access */
 const machineList = ({ locked, machines, workers }) => html`<ul class="rows" aria-label="Machines that are let in">
-  ${each(machines, (/** @type {any} */ one) => one.node + one.id, (/** @type {any} */ one) => html`<li>
+  ${repeat(machines, (/** @type {any} */ one) => one.node + one.id, (/** @type {any} */ one) => html`<li>
     <span><strong>${one.name}</strong> <span class="dim"><code>${one.fingerprint}</code> ${one.online ? '' : 'not connected'} ${one.outside ? 'outside' : ''} ${one.temporary ? 'temporary' : ''} ${one.replaced ? '(replaced: the next lock leaves it out)' : ''}</span>
       ${one.outdated ? html`<span class="fails">must be updated first</span>` : ''}</span>
     ${one.node === farm.node ? html`<p class="dim">serves this page</p>` : locked ? actionButton(removeMachine, [one]) : ''}</li>`)}
-  ${each(workers, (/** @type {any} */ one) => one.id, (/** @type {any} */ one) => html`<li>
+  ${repeat(workers, (/** @type {any} */ one) => one.id, (/** @type {any} */ one) => html`<li>
     <span><strong>${one.name}</strong> <span class="dim">Flamenco’s worker, ${one.address}</span></span>${actionButton(removeWorker, [one])}</li>`)}</ul>`;
 
 /** @param {string | null} used */

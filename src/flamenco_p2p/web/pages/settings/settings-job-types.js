@@ -7,7 +7,7 @@
 import { request } from '../../lib/farm/api.js';
 import { cachedGet, refetch } from '../../lib/farm/cached-get.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { counted } from '../../lib/format.js';
 
@@ -27,7 +27,7 @@ class FarmJobTypes extends Component {
     const { data, error } = cachedGet(PATH);
     return html`<p class="dim">The scripts are in the folder <code>job-types</code> of the data folder, on each machine that can become the manager. They are read anew at every use.</p>
       ${error ? html`<p role="alert">${error}</p>` : ''}
-      <ul class="rows">${each(data?.job_types ?? [], (/** @type {any} */ one) => one.name, (/** @type {any} */ one) => html`<li>
+      <ul class="rows">${repeat(data?.job_types ?? [], (/** @type {any} */ one) => one.name, (/** @type {any} */ one) => html`<li>
         <span><strong>${one.label || one.name}</strong> <span class="small dim">${one.description ?? ''}</span>
           ${one.problem ? html`<p class="fails small">${one.problem}</p>` : ''}</span>
         <button ?hidden=${Boolean(one.problem)} aria-expanded=${String(one.name === this.#open)} @click=${() => {

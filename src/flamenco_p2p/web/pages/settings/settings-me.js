@@ -4,7 +4,7 @@
 import { saveBar, saveOnSubmit } from '../../elements/unsaved.js';
 import { askToNotify } from '../../lib/jobs/job-notifications.js';
 import { Draft } from '../../lib/browser/drafts.js';
-import { html } from '../../lib/html.js';
+import { html } from '../../vendor/lit-html.js';
 import { me, saveMe } from '../../lib/browser/me.js';
 import { Component } from '../../lib/component.js';
 

@@ -7,7 +7,7 @@ import { runAction } from '../../lib/farm/actions.js';
 import { request } from '../../lib/farm/api.js';
 import { Draft } from '../../lib/browser/drafts.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { counted, joinNames } from '../../lib/format.js';
 
@@ -23,7 +23,7 @@ class FarmTags extends Component {
 
   draw() {
     return html`<p class="dim">A job with a tag is rendered only by machines that have the tag. Jobs without a tag are rendered by all machines.</p>
-      <form @submit=${saveOnSubmit(this.#draft)}><ul class="rows">${each(farm.tags, (tag) => tag.id, (tag) => {
+      <form @submit=${saveOnSubmit(this.#draft)}><ul class="rows">${repeat(farm.tags, (tag) => tag.id, (tag) => {
         const count = [...farm.workers.values()].filter((worker) => worker.tags?.some(({ id }) => id === tag.id)).length;
         return html`<li>
           <input aria-label="Name" required .value=${this.#draft.get(`${tag.id} name`, tag.name)} @input=${this.#write(tag, 'name')}>

@@ -11,7 +11,7 @@ import { request } from '../../lib/farm/api.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { Draft } from '../../lib/browser/drafts.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, keyed, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { onNextFrame } from '../../lib/farm/topics.js';
 
@@ -40,12 +40,12 @@ class FarmVariables extends Component {
     this.#path ||= String(newest?.settings.blendfile ?? '');
     return html`<h2>Variables</h2>
       <p class="dim">For folders with a different path on each platform, and for programs with their options.</p>
-      <ul class="rows">${each(data?.variables ?? [], (/** @type {Variable} */ one) => one.name, (/** @type {Variable} */ one) => html`<li>
+      <ul class="rows">${repeat(data?.variables ?? [], (/** @type {Variable} */ one) => one.name, (/** @type {Variable} */ one) => html`<li>
         <code>{${one.name}}</code>
         <span class="small dim ellipsis">${PLATFORMS.map(([platform]) => valueOn(one, platform)).filter((text, at, all) => text && all.indexOf(text) === at).join(' · ')}</span>
         <button @click=${() => this.#edit(one)}>Edit</button></li>`)}</ul>
       <button @click=${() => this.#edit({ name: '', is_twoway: true, is_set: false, values: [] })}>New variable</button>
-      ${each(this.#open ? [this.#open] : [], (one) => one.name, (one) => this.#form(one))}`;
+      ${this.#open && keyed(this.#open.name, this.#form(this.#open))}`;
   }
 
   #close() {

@@ -14,7 +14,7 @@ import { request } from '../../lib/farm/api.js';
 import { cachedGet } from '../../lib/farm/cached-get.js';
 import { Draft } from '../../lib/browser/drafts.js';
 import { farm } from '../../lib/farm/farm.js';
-import { each, html } from '../../lib/html.js';
+import { html, keyed, nothing, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route } from '../../lib/browser/route.js';
 import { durationText, readDuration } from '../../lib/durations.js';
@@ -53,11 +53,11 @@ class SettingsView extends Component {
         const setting = data?.settings.find((/** @type {Setting} */ one) => one.key === key);
         return setting && this.#isShown(key, data.settings) ? { setting, name } : [];
       });
-      return each(found, ({ setting }) => setting.key, ({ setting, name }) => this.#setting(setting, name));
+      return repeat(found, ({ setting }) => setting.key, ({ setting, name }) => this.#setting(setting, name));
     };
     const changed = (data?.settings ?? []).filter((/** @type {Setting} */ { key, is_set }) => is_set && key in (section.advanced ?? {})).length;
     return html`<nav class="sections" aria-label="Settings">
-        ${SECTIONS.map((each) => html`<a href=${sectionUrl(each)} aria-current=${each === section ? 'page' : null}>${each.name}</a>`)}
+        ${SECTIONS.map((each) => html`<a href=${sectionUrl(each)} aria-current=${each === section ? 'page' : nothing}>${each.name}</a>`)}
       </nav>
       <section class="section">
         <h1>${section.name}</h1>
@@ -65,7 +65,7 @@ class SettingsView extends Component {
         ${error ? html`<p role="alert">${error}</p>` : ''}
         ${data && section.settings ? html`<form class="settings" @submit=${saveOnSubmit(this.#draft)}>
           ${fields(section.settings)}
-          ${section.advanced ? each([section], ({ id }) => id, () => html`<details class="settings"><summary>Advanced${changed ? `, ${changed} changed` : ''}</summary>${fields(section.advanced)}</details>`) : ''}
+          ${section.advanced ? keyed(section.id, html`<details class="settings"><summary>Advanced${changed ? `, ${changed} changed` : ''}</summary>${fields(section.advanced)}</details>`) : ''}
           ${saveBar(this.#draft)}</form>` : ''}
         ${CONTENTS[section.id]?.() ?? ''}
       </section>`;
@@ -210,11 +210,11 @@ class FarmNetworks extends Component {
     const strangers = farm.cluster?.strangers ?? [];
     if (farm.cluster?.locked) return null;
     const { data } = cachedGet('/api/p2p/v1/node/networks');
-    return html`${strangers.length ? html`<h2>Other farms nearby</h2><ul class="rows">${each(strangers, ({ farm }) => farm, (one) => html`<li>
+    return html`${strangers.length ? html`<h2>Other farms nearby</h2><ul class="rows">${repeat(strangers, ({ farm }) => farm, (one) => html`<li>
         <span><strong>${one.name}</strong> <span class="dim">on ${one.node_name}</span></span>
         ${actionButton(acceptFarm, [one])}</li>`)}</ul>` : ''}
       ${data?.networks.length ? html`<h2>Trusted networks</h2><p class="dim">On a trusted network, new machines join this farm by themselves.</p>
-        <ul class="rows">${each(data.networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}</span></span>
+        <ul class="rows">${repeat(data.networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}</span></span>
           <button @click=${() => trustNetwork(one)}>Trust this network</button></li>`)}</ul>` : ''}`;
   }
 }
