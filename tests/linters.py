@@ -19,9 +19,7 @@ SCRIPTS = (
     "src/flamenco_p2p/web/elements/add-machine.js",
     "src/flamenco_p2p/web/elements/frames/full-frame.js",
     "src/flamenco_p2p/web/elements/frames/job-video.js",
-    "src/flamenco_p2p/web/elements/frames/zoom-canvas.js",
     "src/flamenco_p2p/web/lib/browser/stream-slots.js",
-    "src/flamenco_p2p/web/lib/jobs/full-picture.js",
     "src/flamenco_p2p/web/vendor/lit-html.d.ts",
 )
 """Add each new module here."""

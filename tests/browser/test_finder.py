@@ -90,7 +90,7 @@ def test_the_finder_and_the_help_know_the_same_forms_of_words(
     page.goto(node.url)
     stems = page.evaluate(
         """async (words) => {
-          const { href } = document.querySelector('link[href$="/lib/stems.js"]');
+          const { href } = document.querySelector('link[href$="/pages/finder.js"]');
           const { stem } = await import(href);
           return words.map(stem);
         }""",

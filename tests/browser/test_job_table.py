@@ -166,3 +166,14 @@ def test_one_button_pauses_the_whole_farm(page: Page, farm: Farm) -> None:
         page.goto(farm.url)
         page.get_by_role("button", name="Resume farm").click()
     eventually(lambda: farm.job(job)["status"] == "completed")
+
+
+def test_removed_rows_leave_no_nodes_behind(page: Page, farm: Farm, ponds: dict[str, str]) -> None:
+    page.goto(f"{farm.url}/jobs?q=pond")
+    counts = set()
+    for _ in range(2):
+        for search, found in (("pond user:bo", 1), ("pond", 3)):
+            page.get_by_label("Find jobs").fill(search)
+            expect(rows(page)).to_have_count(found)
+        counts.add(page.locator("list-box .all").evaluate("list => list.childNodes.length"))
+    assert len(counts) == 1

@@ -215,3 +215,15 @@ def test_an_edited_priority_is_saved_only_when_complete(page: Page, farm: Farm) 
     page.get_by_role("button", name="Save changes").click()
     expect(priority).to_have_count(0)
     assert farm.job(job)["priority"] == 70
+
+
+def test_the_menu_follows_a_priority_that_it_does_not_offer(page: Page, farm: Farm) -> None:
+    job = paused(farm, "oddly urgent")
+    page.goto(f"{farm.url}/jobs/{job}")
+    menu = page.locator("job-view > header").get_by_label("Priority")
+    for priority in (55, 95):
+        farm.ask("POST", f"/api/v3/jobs/{job}/setpriority", {"priority": priority})
+        expect(menu).to_have_value(str(priority))
+        menu.select_option("50")
+        expect(menu.locator("option")).to_have_count(5)
+        expect(menu).to_have_value("50")

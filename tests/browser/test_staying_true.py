@@ -256,7 +256,7 @@ def test_nodes_without_an_address_do_not_reload_the_page(page: Page, farm: Farm)
         performance.now = () => 1e9;
         const [here] = farm.cluster.nodes;
         updateCluster({ nodes: [here, { ...here, id: 'another', online: true, url: '' }] });
-        const reload = own.replace('farm/farm.js', 'browser/page-reload.js');
+        const reload = own.replace('farm/farm.js', 'browser/route.js');
         const { needsReload } = await import(reload);
         window.reloadNeeded = needsReload();
     """

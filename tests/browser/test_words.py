@@ -233,7 +233,7 @@ def test_a_command_in_a_note_is_shown_as_code(page: Page, node: NodeInAThread) -
     shown = page.evaluate("""async () => {
       const load = (path) => import(document.querySelector(`link[href$="/${path}.js"]`).href);
       const [{ farm }, { render }, { farmNotes }] = await Promise.all(
-        ['lib/farm/farm', 'vendor/lit-html', 'elements/farm-notes'].map(load));
+        ['lib/farm/farm', 'vendor/lit-html', 'elements/notices'].map(load));
       const list = document.createElement('ul'), { cluster } = farm;
       farm.cluster = { notes: ['Run `fetch JOB`.'] };
       render(farmNotes()[0], list);

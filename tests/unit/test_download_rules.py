@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from downloads import linux, macos, signing
-from downloads.program import HERE
+from downloads import linux, lit_html, macos, signing
+from downloads.program import HERE, list_contents
 from downloads.version import RELEASE, version
 
 GIT = ("git", "-c", "user.name=a", "-c", "user.email=a@b", "-c", "commit.gpgsign=false")
@@ -107,3 +107,11 @@ def test_a_download_that_fails_after_a_double_click_shows_one_sentence(
     assert says in line
     assert line in (tmp_path / "shown").read_text()
     assert [*(tmp_path / ".local/share/flamenco-p2p/program").iterdir()] == []
+
+
+def test_the_licences_name_the_lit_html_of_the_page(tmp_path: Path) -> None:
+    name = f"lit-html {lit_html.VERSION}"
+    header = lit_html.BUNDLE.read_text("utf-8").partition("*/")[0]
+    assert name in header
+    assert "BSD 3-Clause License" in header
+    assert f"{name}: BSD-3-Clause" in list_contents(tmp_path, ())

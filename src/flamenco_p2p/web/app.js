@@ -1,31 +1,27 @@
 // @ts-check
 /** The page's frame: bar, navigation, keyboard shortcuts, and the view that belongs to the address. */
 
-import './lib/browser/hand-off.js'; // first: other modules read what it restores
+import { me } from './lib/browser/me.js'; // first: other modules read what it restores
 import './lib/browser/click-guard.js';
-import './elements/banner.js';
-import './elements/farm-status.js';
-import './elements/join-requests.js';
-import './elements/key-help.js';
-import './elements/toasts.js';
-import './elements/unsaved.js';
-import './pages/finder/finder.js';
+import './elements/notices.js';
+import './lib/browser/drafts.js';
+import './pages/finder.js';
 import './pages/overview.js';
 import './pages/jobs/jobs.js';
-import './pages/machines/machines.js';
+import './pages/machines.js';
 import './pages/settings/settings.js';
 import { hasQuit, quitButton, quitView } from './pages/quit.js';
 import { farm } from './lib/farm/farm.js';
 import { html, nothing } from './vendor/lit-html.js';
 import { summaryOf, titleOf } from './lib/jobs/summary.js';
-import { me } from './lib/browser/me.js';
 import { Component } from './lib/component.js';
 import { navigate, route } from './lib/browser/route.js';
-import { lockedOutView } from './pages/locked-out.js';
 import { connection, start } from './lib/farm/stream.js';
 import { nextTheme, theme } from './lib/browser/theme.js';
 import { onNextFrame, publish, subscribe } from './lib/farm/topics.js';
 import { capitalize } from './lib/format.js';
+import { showToast } from './lib/farm/actions.js';
+import { linkPrefix } from './lib/farm/access.js';
 
 const VIEWS = [
   { view: '', name: 'Farm', key: 'f', render: () => html`<farm-overview></farm-overview>` },
@@ -154,6 +150,62 @@ function keepFocus() {
   onNextFrame(() => {
     if (!had.isConnected && document.activeElement === document.body) document.getElementById('main')?.focus({ preventScroll: true });
   });
+}
+
+/* The list of keyboard shortcuts, opened with `?`. */
+
+/** @type {[string[], string][]} */
+const KEYS = [
+  [['f', 'g', 'm', 's'], 'Farm, jobs, machines, settings'],
+  [['Ctrl K'], 'Find a job, frame, machine, setting or action, and do it'],
+  [['/'], 'Search'],
+  [['↑', '↓', 'j', 'k'], 'Move through a list'],
+  [['←', '→'], 'Step through frames, if the picture or the strip has the focus'],
+  [['Shift'], 'With an arrow key or a click: select a range'],
+  [['Ctrl'], 'With a click: add a row or frame to the selection, or remove it'],
+  [['Space'], 'Add a row to the selection, or remove it'],
+  [['Ctrl A', 'Esc'], 'Select all, none'],
+  [['p'], 'Play the open job'],
+  [['Ctrl Z'], 'Undo'],
+  [['?'], 'Show this list'],
+];
+
+class KeyHelp extends Component {
+  draw() {
+    return html`<dialog aria-label="Keyboard shortcuts" @click=${(/** @type {any} */ { target }) => target.localName === 'dialog' && target.close()}>
+      <form method="dialog"><h2>Keyboard shortcuts</h2>
+        <dl>${KEYS.map(([keys, words]) => html`<dt>${keys.map((key) => html`<kbd>${key}</kbd> `)}</dt><dd>${words}</dd>`)}</dl>
+        <p class="small dim">Turn single-key shortcuts off under <a href="/settings/you" @click=${() => this.querySelector('dialog')?.close()}>Settings, You</a>.</p>
+        <button>Close</button></form>
+    </dialog>`;
+  }
+
+  show() {
+    const dialog = /** @type {HTMLDialogElement} */ (this.querySelector('dialog'));
+    if (!dialog.open) dialog.showModal();
+  }
+}
+customElements.define('key-help', KeyHelp);
+
+/* All that a browser without a valid link sees of a locked farm. */
+
+const lockedOutView = () => html`<main id="main" class="locked-out"><section class="section">
+    <h1>This farm is locked</h1>
+    <p>${linkPrefix() ? 'The link of this browser is no longer valid. Ask for a new one.' : 'Ask somebody at one of its machines for a link.'}
+      Links are made on the farm’s page, under <strong>Settings</strong>, <strong>Access</strong>.</p>
+    <form class="line" @submit=${open}><input name="link" aria-label="Link" placeholder="Paste a link" required autocomplete="off"> <button class="primary">Open</button></form>
+    <p class="dim">On a machine of the farm, its own page needs no link: <code>flamenco-p2p --open</code>.
+      To let this computer render, <a href="/get" target="_self">install flamenco-p2p</a>; it then asks to join.
+      <a href="/docs/trust" target="_self">Who can do what</a></p>
+  </section></main><toast-stack></toast-stack>`;
+
+/** @param {SubmitEvent} event */
+function open(event) {
+  event.preventDefault();
+  const text = String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get('link')).trim();
+  const key = /(?:^|\/as\/)([0-9a-f]{32})(?:\/|$)/.exec(text)?.[1];
+  if (key) location.assign(`/as/${key}${location.pathname}`);
+  else showToast('That is not a complete link. It ends with /as/ and 32 letters and digits.', { isError: true });
 }
 
 subscribe(['route'], keepFocus); // before any component is drawn for the new address

@@ -49,7 +49,7 @@ def test_the_manual_begins_with_the_first_steps_and_links_to_sections_that_exist
 
 
 def test_problems_link_to_sections_that_exist() -> None:
-    source = (FOLDER / "lib/jobs/help.js").read_text("utf-8")
+    source = (FOLDER / "lib/jobs/problems.js").read_text("utf-8")
     sections = {
         f"{document.name}#{section.anchor}"
         for document in documents().values()

@@ -29,7 +29,6 @@ from flamenco_p2p.system.tools import user_name
 
 FOLDER: Final = Path(__file__).parents[2] / "web"
 INDEX_FILE: Final = "index.html"
-TEXT_PAGE_SCRIPTS: Final = ("text-page.js", "help-search.js")  # for pages/text_page
 FILES_PATH: Final = "/web"
 VIEWS: Final = ("jobs", "machines", "settings", "start")
 _VERSION_DIGITS: Final = 12
@@ -74,7 +73,7 @@ def read_page() -> Page:
     modules = "\n".join(
         f'<link rel="modulepreload" href="{base}/{name}">'
         for name in files
-        if name.endswith(".js") and name not in TEXT_PAGE_SCRIPTS
+        if name.endswith(".js") and name != "text-page.js"
     )
     index = (
         files.pop(INDEX_FILE)
@@ -175,7 +174,7 @@ placeholder="Search the help" aria-label="Search the help"></form>
 </body>
 </html>
 """
-_STYLES: Final = ("tokens", "base", "controls", "shell", "text-page")
+_STYLES: Final = ("tokens", "base", "text-page")
 _TEXT_PAGE_POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; "
     "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; "

@@ -1,9 +1,9 @@
 // @ts-check
 /** How to add another machine to the farm, or why none can join. */
 
-import { openMenuBelow } from './menu.js';
+import { openMenuBelow } from './action-button.js';
 import { isOnNodesMachine } from '../lib/browser/route.js';
-import { cachedGet } from '../lib/farm/cached-get.js';
+import { cachedGet } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { html } from '../vendor/lit-html.js';
 import { withCode } from '../lib/component.js';

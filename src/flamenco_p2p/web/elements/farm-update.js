@@ -3,8 +3,7 @@
 
 import { chip } from './status.js';
 import { runAction } from '../lib/farm/actions.js';
-import { request } from '../lib/farm/api.js';
-import { cachedGet, knownAnswer, refetch } from '../lib/farm/cached-get.js';
+import { cachedGet, knownAnswer, refetch, request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { html, repeat } from '../vendor/lit-html.js';
 import { Component, withCode } from '../lib/component.js';

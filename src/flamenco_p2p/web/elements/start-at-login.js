@@ -2,8 +2,7 @@
 /** Switches the start of this machine's node at login; only for a browser on the same machine. */
 
 import { runAction } from '../lib/farm/actions.js';
-import { request } from '../lib/farm/api.js';
-import { cachedGet, refetch } from '../lib/farm/cached-get.js';
+import { cachedGet, refetch, request } from '../lib/farm/api.js';
 import { html, nothing } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 

@@ -2,6 +2,8 @@
 /** The icon, word and colour of each status of jobs, tasks and workers. */
 
 import { html } from '../vendor/lit-html.js';
+import { Component } from '../lib/component.js';
+import { formatDateTime, timeAgo } from '../lib/format.js';
 
 /** @typedef {{tone: string, word?: string, mark: unknown}} StatusStyle */
 
@@ -66,3 +68,25 @@ export function chip(status, word = statusText(status)) {
   const { tone, mark } = statusStyle(status);
   return html`<span class="chip ${tone}">${mark}${word}</span>`;
 }
+
+/* A time relative to now, kept up to date, with the exact time as tooltip: <time-ago at="2026-…">. */
+
+class TimeAgo extends Component {
+  static observedAttributes = ['at'];
+
+  get topics() {
+    return ['clock'];
+  }
+
+  attributeChangedCallback() {
+    this.redraw();
+  }
+
+  draw() {
+    const at = Date.parse(this.getAttribute('at') ?? '');
+    if (!at) return '';
+    this.title = formatDateTime(at);
+    return timeAgo(at);
+  }
+}
+customElements.define('time-ago', TimeAgo);

@@ -5,16 +5,14 @@
  * The reasons come from the farm; here, machines with the same obstacle are grouped.
  */
 
-import { runAction } from '../lib/farm/actions.js';
-import { cachedGet, refetch } from '../lib/farm/cached-get.js';
-import { request } from '../lib/farm/api.js';
+import { cachedGet, refetch } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
-import { pauseFarm } from '../lib/farm/pause.js';
+import { pauseFarm } from '../lib/farm/settings.js';
 import { html, repeat } from '../vendor/lit-html.js';
 import { continueAnyway } from '../lib/jobs/conditions.js';
 import { allowCpu, repairJob, runJobAction, setPriority, setTag } from '../lib/jobs/jobs.js';
 import { summaryOf } from '../lib/jobs/summary.js';
-import { isGone, presenceText, runMachineAction, statusOf } from '../lib/machines/machines.js';
+import { changeTags, isGone, presenceText, runMachineAction, statusOf } from '../lib/machines/machines.js';
 import { formatTime } from '../lib/format.js';
 
 /** @typedef {import('../lib/farm/farm.js').Job} Job */
@@ -135,7 +133,7 @@ function fixesFor(job, reason, hasButtons) {
   if (reason.code === 'no-tag' && job.worker_tag && first) {
     const tag = job.worker_tag;
     return [
-      { name: `Tag ${first.name}`, title: `Give ${first.name} the tag “${tagOf(job)}”`, run: () => giveTag(first, tag) },
+      { name: `Tag ${first.name}`, title: `Give ${first.name} the tag “${tagOf(job)}”`, run: () => changeTags(first, (ids) => [...ids, tag], `${first.name} has the tag now.`) },
       { name: 'Allow all machines', title: 'Remove the tag from the job', run: () => setTag([job], '') },
     ];
   }
@@ -144,11 +142,4 @@ function fixesFor(job, reason, hasButtons) {
     if (highest < 100) return [{ name: 'Render next', title: 'Raise its priority above all other jobs', run: () => setPriority([job], highest + 1) }];
   }
   return [];
-}
-
-/** @param {import('../lib/farm/farm.js').Worker} worker @param {string} tag */
-function giveTag(worker, tag) {
-  const before = (worker.tags ?? []).map(({ id }) => id);
-  const set = (/** @type {string[]} */ ids) => () => request('POST', `/api/v3/worker-mgt/workers/${worker.id}/settags`, { tag_ids: ids });
-  return runAction([worker], set([...before, tag]), () => `${worker.name} has the tag now.`, set(before));
 }

@@ -6,9 +6,8 @@
  * which it begins. Nothing changes before the form is saved.
  */
 
-import { saveBar, saveOnSubmit } from './unsaved.js';
+import { Draft, saveBar, saveOnSubmit } from '../lib/browser/drafts.js';
 import { request } from '../lib/farm/api.js';
-import { Draft } from '../lib/browser/drafts.js';
 import { html, repeat } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
 

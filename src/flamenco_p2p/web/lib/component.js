@@ -3,7 +3,7 @@
  * Base class of all elements of the page: draws itself again when one of its topics changes.
  *
  * `topics` lists what it shows, and `draw` returns a lit-html template. Requests made while drawing
- * (cached-get.js) are followed, too.
+ * (farm/api.js) are followed, too.
  */
 
 import { html, render } from '../vendor/lit-html.js';
@@ -95,3 +95,6 @@ export class Component extends HTMLElement {
 /** Return a sentence of the farm, with what stands between backticks as code; other values as they are. @param {unknown} text */
 export const withCode = (text) =>
   typeof text !== 'string' ? text : text.split(/`([^`]+)`/).map((part, at) => (at % 2 ? html`<code>${part}</code>` : part));
+
+/** Return an entry of a `<dl>`. @param {string} name @param {unknown} value */
+export const row = (name, value) => html`<dt>${name}</dt><dd>${value}</dd>`;

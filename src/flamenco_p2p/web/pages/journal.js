@@ -1,13 +1,12 @@
 // @ts-check
 /** The journal: who changed what in the farm, newest first, with search and filters. */
 
-import '../elements/time-ago.js';
-import { get } from '../lib/farm/api.js';
-import { cachedGet } from '../lib/farm/cached-get.js';
+import '../elements/status.js';
+import { cachedGet, get } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { html, repeat } from '../vendor/lit-html.js';
 import { Component } from '../lib/component.js';
-import { navigate, route, withQuery } from '../lib/browser/route.js';
+import { replaceQuery, route, withQuery } from '../lib/browser/route.js';
 import { subscribe } from '../lib/farm/topics.js';
 
 const PATH = '/api/p2p/v1/journal';
@@ -45,12 +44,12 @@ class FarmJournal extends Component {
     const lines = this.#lines;
     return html`<search>
         <input type="search" aria-label="Find in the journal" placeholder="Search by name, action or job" .value=${search}
-          @input=${(/** @type {any} */ event) => navigate(withQuery({ q: event.target.value }), { replace: true })}>
-        <select aria-label="About" @change=${(/** @type {any} */ event) => navigate(withQuery({ topic: event.target.value }), { replace: true })}>
+          @input=${(/** @type {any} */ event) => replaceQuery({ q: event.target.value })}>
+        <select aria-label="About" @change=${(/** @type {any} */ event) => replaceQuery({ topic: event.target.value })}>
           ${Object.entries(TOPICS).map(([value, name]) => html`<option value=${value} .selected=${value === topic}>${name}</option>`)}
         </select>
         <input type="date" aria-label="Up to this day" title="Up to this day" .value=${day}
-          @change=${(/** @type {any} */ event) => navigate(withQuery({ day: event.target.value }), { replace: true })}>
+          @change=${(/** @type {any} */ event) => replaceQuery({ day: event.target.value })}>
         <a href=${withQuery({ about: null })} ?hidden=${!about}>Show everything</a>
         <a href=${`${PATH}.csv?${filter}`} download="journal.csv">Download as CSV</a>
       </search>

@@ -4,29 +4,23 @@
  * wait, and the machines.
  */
 
-import './start.js';
 import '../elements/farm-update.js';
-import '../elements/time-ago.js';
-import { farmNotes } from '../elements/farm-notes.js';
-import { actionButton } from '../elements/action-button.js';
-import { fixButton } from '../elements/fix-button.js';
-import { progress } from '../elements/progress.js';
-import { dismissFailure } from '../lib/jobs/jobs.js';
+import { firstSteps } from './start.js';
 import { chip, statusText } from '../elements/status.js';
-import { thumbnail } from '../elements/frames/thumbnail.js';
+import { farmNotes } from '../elements/notices.js';
+import { actionButton } from '../elements/action-button.js';
+import { fixButton, progress, thumbnail } from '../elements/job-parts.js';
+import { dismissFailure } from '../lib/jobs/jobs.js';
 import { isNextInLine, waitingReason, waitingSentence } from '../elements/waiting-reason.js';
 import { farm, now } from '../lib/farm/farm.js';
-import { isFarmPaused, pauseFarm } from '../lib/farm/pause.js';
+import { isFarmPaused, pauseFarm } from '../lib/farm/settings.js';
 import { html, repeat } from '../vendor/lit-html.js';
-import { awaitsApproval, kindOf, lastActive, needsAttention, progressText, shortProgressText, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
+import { awaitsApproval, estimateOf, finishRange, finishTime, forecast, kindOf, lastActive, needsAttention, progressText, shortProgressText, summaryOf, titleOf, versionOf } from '../lib/jobs/summary.js';
 import { USE_AGAIN, activityText, isGone, listMachines, managerMark, presenceText, stateOf, statusOf } from '../lib/machines/machines.js';
 import { Component } from '../lib/component.js';
 import { route, withQuery } from '../lib/browser/route.js';
 import { taskLabel } from '../lib/jobs/tasks.js';
-import { runningTasks, taskLogUrl, tryOtherMachine } from '../lib/jobs/running-tasks.js';
-import { failureText } from '../lib/jobs/failures.js';
-import { estimateOf, finishRange, finishTime, forecast } from '../lib/jobs/estimates.js';
-import { firstSteps } from '../lib/first-steps.js';
+import { failureText, runningTasks, taskLogUrl, tryOtherMachine } from '../lib/jobs/problems.js';
 import { counted, formatTime } from '../lib/format.js';
 
 /** @typedef {import('../lib/farm/farm.js').Job} Job */
@@ -166,7 +160,7 @@ const heldUpItem = (job) => html`<li>${chip('soft-failed', '')}<div><a href=${`/
 const approvalItem = (job) => html`<li>${chip('paused', '')}<div><a href=${`/jobs/${job.id}`}>${titleOf(job)}</a>
   <p class="small dim">Its test frames wait for your approval.</p></div></li>`;
 
-/** @param {import('../lib/jobs/running-tasks.js').Running} task */
+/** @param {import('../lib/jobs/problems.js').Running} task */
 const stuckItem = (task) => html`<li>${chip('soft-failed', '')}<div><a href=${taskLogUrl(task)}>${task.job_name} · ${taskLabel(task.name)}</a>
   <p class="small dim">${task.stuck}, on ${task.worker_name}.</p><button @click=${() => tryOtherMachine(task)}>Try another machine</button></div></li>`;
 

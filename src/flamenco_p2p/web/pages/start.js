@@ -4,17 +4,17 @@
 import '../elements/start-at-login.js';
 import '../elements/farm-update.js';
 import { addMachineHint } from '../elements/add-machine.js';
-import { farmNotes } from '../elements/farm-notes.js';
+import { farmNotes } from '../elements/notices.js';
 import { chip } from '../elements/status.js';
-import { request } from '../lib/farm/api.js';
-import { cachedGet } from '../lib/farm/cached-get.js';
+import { cachedGet, request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { html, repeat } from '../vendor/lit-html.js';
 import { hardwareText, statusOf } from '../lib/machines/machines.js';
 import { isOnNodesMachine } from '../lib/browser/route.js';
 import { Component } from '../lib/component.js';
-import { addonInstalled, hasAddon, hasFrames } from '../lib/first-steps.js';
 import { formatDuration } from '../lib/format.js';
+import { publish } from '../lib/farm/topics.js';
+import { kindOf } from '../lib/jobs/summary.js';
 
 /** @typedef {import('../lib/farm/farm.js').Worker} Worker */
 /** @typedef {{busy: boolean, began: number, error?: string, picture?: string, seconds?: number, blender?: string}} Test */
@@ -120,3 +120,30 @@ function testResult(worker, hardware) {
 }
 
 customElements.define('first-steps', FirstSteps);
+
+/* The steps from a new farm to the first frames, and which ones are done. */
+
+const KEY = 'addon';
+
+/** Remember that this browser has installed the add-on. */
+function addonInstalled() {
+  localStorage.setItem(KEY, 'installed');
+  publish('farm');
+}
+
+/** Whether the node has found the add-on on this browser's machine, or it was installed from this browser. */
+const hasAddon = () => document.querySelector('meta[name=has-addon][content=true]') !== null || localStorage.getItem(KEY) !== null;
+
+/** Whether any job is done, also one that is not loaded. */
+const hasFrames = () => farm.archivedCount > 0 || [...farm.jobs.values()].some((job) => kindOf(job) === 'done');
+
+/** Return the steps in their order, each with its status as jobs have it; none once the first job is done. */
+export function firstSteps() {
+  if (hasFrames()) return [];
+  const isRendering = [...farm.jobs.values()].some((job) => kindOf(job) === 'works');
+  return [
+    ...(hasAddon() || !farm.jobs.size ? [{ name: hasAddon() ? 'The add-on is installed' : 'Install the add-on', status: hasAddon() ? 'completed' : 'queued' }] : []), // others submit without it
+    { name: 'Submit a scene', status: farm.jobs.size ? 'completed' : 'queued' },
+    { name: 'See its frames', status: isRendering ? 'active' : 'queued' },
+  ];
+}

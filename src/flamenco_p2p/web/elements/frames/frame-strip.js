@@ -9,10 +9,9 @@
 
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
-import { colour, fitCanvas } from '../../lib/browser/canvas.js';
+import { colour, fitCanvas } from '../../lib/browser/theme.js';
 import { Component } from '../../lib/component.js';
-import { selectedFrames } from '../../lib/jobs/frame-selection.js';
-import { selectionBy, showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
+import { selectedFrames, selectionBy, showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
 import { statusText } from '../status.js';
 
 const GAP_FROM = 5; // frames at least this wide, in pixels, have a gap between them

@@ -8,7 +8,7 @@
 
 import './full-frame.js';
 import './job-video.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
+import { cachedGet } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 import { otherVersions } from '../../lib/jobs/jobs.js';
@@ -19,9 +19,9 @@ import { showFrame, showTask, shownFrame, stepWithKeys } from '../../lib/jobs/sh
 import { NAME, NO, STATUS, taskId } from '../../lib/jobs/tasks.js';
 import { titleOf } from '../../lib/jobs/summary.js';
 import { formatTime } from '../../lib/format.js';
-import { thumbnailUrl } from './thumbnail.js';
+import { thumbnailUrl } from '../job-parts.js';
 
-/** @typedef {import('../../lib/jobs/full-picture.js').Source} Source */
+/** @typedef {import('./full-frame.js').Source} Source */
 
 const AHEAD = 12; // pictures that are loaded in advance
 

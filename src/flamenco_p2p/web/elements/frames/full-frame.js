@@ -1,15 +1,14 @@
 // @ts-check
 /** The shown frame from its own file, over the whole window. `frame-view` says what to show. */
 
-import './zoom-canvas.js';
 import { route } from '../../lib/browser/route.js';
 import { Component } from '../../lib/component.js';
 import { html } from '../../vendor/lit-html.js';
-import { FullPicture, kindOf, shortName } from '../../lib/jobs/full-picture.js';
 import { showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
+import { getFile } from '../../lib/farm/api.js';
+import { taskId } from '../../lib/jobs/tasks.js';
 
 /**
- * @typedef {import('../../lib/jobs/full-picture.js').Source} Source
  * @typedef {{name: string, frame: number | null, own: Source | null, other: Source | null, note: string, comparison: unknown}} Subject
  * @typedef {{target: HTMLInputElement}} Input
  */
@@ -69,7 +68,7 @@ export class FullFrame extends Component {
   }
 
   get #canvas() {
-    return /** @type {import('./zoom-canvas.js').ZoomCanvas | null} */ (this.querySelector('zoom-canvas'));
+    return /** @type {ZoomCanvas | null} */ (this.querySelector('zoom-canvas'));
   }
 
   draw() {
@@ -143,7 +142,7 @@ export class FullFrame extends Component {
       ${button('+', '+', 'Zoom in')}${button('0', 'Fit')}${button('1', '1:1')}</div>`;
   }
 
-  /** @param {Partial<import('../../lib/jobs/full-picture.js').Choice>} change */
+  /** @param {Partial<Choice>} change */
   #choose(change) {
     this.#choice = { ...this.#choice, ...change };
     this.redraw();
@@ -182,3 +181,185 @@ export class FullFrame extends Component {
 }
 
 customElements.define('full-frame', FullFrame);
+
+/*
+ * A picture with zoom and pan, and another one left of a border. It sends `zoom` when that changes.
+ *
+ * All lengths are pixels of the screen, not of CSS, so that 100 % is exact on any display.
+ */
+
+const MAX_ZOOM = 64;
+const WHEEL_PER_DOUBLING = 300;
+
+class ZoomCanvas extends Component {
+  zoom = 1;
+  /** @type {{own?: ImageBitmap, other?: ImageBitmap, split: number}} */
+  #shown = { split: 0 };
+  /** The point of the picture in the middle, from 0 to 1. */
+  centre = [0.5, 0.5];
+  #size = [1, 1];
+  /** @type {Map<number, PointerEvent>} */
+  #pointers = new Map();
+
+  /** @param {ImageBitmap | undefined} own @param {ImageBitmap | undefined} other @param {number} split from 0 to 1 */
+  show(own, other, split) {
+    const before = this.#shown;
+    this.#shown = { own, other, split };
+    if (own !== before.own || other !== before.other || split !== before.split) this.afterDraw();
+  }
+
+  connectedCallback() {
+    super.connectedCallback();
+    this.watchSize();
+    this.listen(this, 'wheel', (event) => {
+      event.preventDefault();
+      this.zoomTo(this.zoom * 2 ** (-event.deltaY / WHEEL_PER_DOUBLING), event);
+    });
+    this.listen(this, 'dblclick', (event) => this.zoomTo(this.zoom === 1 ? this.fittingZoom : 1, event));
+    this.listen(this, 'pointerdown', (event) => {
+      if (event.button) return;
+      this.setPointerCapture(event.pointerId);
+      this.#pointers.set(event.pointerId, event);
+    });
+    this.listen(this, 'pointermove', (event) => this.#drag(event));
+    this.listen(this, 'lostpointercapture', (event) => this.#pointers.delete(event.pointerId));
+  }
+
+  get #pictureSize() {
+    return [this.#shown.own?.width || 1, this.#shown.own?.height || 1];
+  }
+
+  get fittingZoom() {
+    return Math.min(...this.#pictureSize.map((length, axis) => this.#size[axis] / length));
+  }
+
+  /** @param {number} zoom @param {MouseEvent} [pointer] the point that stays in its place */
+  zoomTo(zoom, pointer) {
+    if (!this.#shown.own?.width) return;
+    const [x, y] = pointer ? [pointer.offsetX - this.clientWidth / 2, pointer.offsetY - this.clientHeight / 2] : [0, 0];
+    this.pan(-x, -y);
+    this.zoom = Math.min(MAX_ZOOM, Math.max(zoom, Math.min(1, this.fittingZoom)));
+    this.pan(x, y);
+    this.dispatchEvent(new Event('zoom'));
+  }
+
+  /** Move the picture by pixels of CSS. @param {number[]} by */
+  pan(...by) {
+    if (!this.#shown.own?.width) return;
+    this.centre = this.#pictureSize.map((length, axis) => this.centre[axis] - (by[axis] * devicePixelRatio) / (length * this.zoom));
+    this.redraw();
+  }
+
+  /** One pointer pans, two pinch. @param {PointerEvent} event */
+  #drag(event) {
+    const before = this.#pointers.get(event.pointerId);
+    if (!before) return;
+    const second = [...this.#pointers.values()].find((one) => one !== before);
+    this.#pointers.set(event.pointerId, event);
+    if (!second) return this.pan(event.x - before.x, event.y - before.y);
+    const distance = (/** @type {PointerEvent} */ { x, y }) => Math.hypot(x - second.x, y - second.y) || 1;
+    this.zoomTo((this.zoom * distance(event)) / distance(before), second);
+  }
+
+  draw() {
+    return html`<canvas></canvas>`;
+  }
+
+  afterDraw() {
+    const canvas = this.querySelector('canvas');
+    const context = canvas?.getContext('2d');
+    if (!canvas || !context) return;
+    this.#size = [this.clientWidth, this.clientHeight].map((length) => Math.round(length * devicePixelRatio));
+    [canvas.width, canvas.height] = this.#size;
+    [canvas.style.width, canvas.style.height] = this.#size.map((length) => `${length / devicePixelRatio}px`);
+    const { own, other, split } = this.#shown;
+    if (!own?.width) return;
+    const [width, height] = this.#pictureSize.map((length) => length * this.zoom);
+    const [left, top] = [width, height].map((length, axis) => {
+      const margin = Math.min(0.5, this.#size[axis] / length / 2);
+      this.centre[axis] = Math.min(1 - margin, Math.max(margin, this.centre[axis]));
+      return Math.round(this.#size[axis] / 2 - this.centre[axis] * length);
+    });
+    context.imageSmoothingEnabled = this.zoom < 2 && this.zoom !== 1;
+    context.imageSmoothingQuality = 'high';
+    context.fillRect(left, top, width, height); // transparent is black, as in the previews
+    context.drawImage(own, left, top, width, height);
+    if (!other?.width) return;
+    context.rect(0, 0, Math.round(canvas.width * split), canvas.height);
+    context.clip();
+    context.fillRect(left, top, width, height);
+    const otherHeight = (other.height * width) / other.width;
+    context.drawImage(other, left, Math.round(top + (height - otherHeight) / 2), width, otherHeight);
+  }
+}
+
+customElements.define('zoom-canvas', ZoomCanvas);
+
+/* Loads frames in full size. A new request cancels the one before, whose picture stays until then. */
+
+/**
+ * @typedef {{job: string, task: number, frame: number, at: number, preview: string}} Source
+ * @typedef {{file: string, pass: string, exposure: number}} Choice
+ * @typedef {{name: string, url: string, version: string, converted: boolean, changed: boolean}} PictureFile
+ * @typedef {{bitmap?: ImageBitmap, files: PictureFile[], file?: PictureFile, passes?: string[], pass?: string, view?: string, note?: string, error?: string}} Loaded
+ */
+
+/** Return what a file's name has in common with that of the next frame or job. @param {PictureFile} file */
+const kindOf = ({ name }) => name.replace(/\d{4}-\d\d-\d\d_\d+|\d+(?=\D*$)/g, '#');
+
+/** Return a file's name without the folders that all files share. @param {PictureFile} file @param {PictureFile[]} files */
+function shortName({ name }, files) {
+  const parts = name.split('/');
+  const text = parts.slice(parts.findIndex((part, at) => files.some((one) => one.name.split('/')[at] !== part))).join('/');
+  return text.length > 30 ? `${text.slice(0, 14)}…${text.slice(-15)}` : text; // the end names the eye
+}
+
+/** @param {Response} response */
+const decode = async (response) => createImageBitmap(await response.blob(), { colorSpaceConversion: 'none' });
+
+class FullPicture {
+  /** With an `error`, the bitmap is only the preview. @type {Loaded} */
+  loaded = { files: [] };
+  isLoading = false;
+  #wanted = '';
+  #request = new AbortController();
+  #onLoad;
+
+  /** @param {() => void} onLoad */
+  constructor(onLoad) {
+    this.#onLoad = onLoad;
+  }
+
+  /** @param {Source | null} source @param {Choice} choice */
+  async show(source, choice) {
+    const wanted = JSON.stringify([source, choice]);
+    if (wanted === this.#wanted) return;
+    this.#wanted = wanted;
+    this.#request.abort();
+    this.#request = new AbortController();
+    const { signal } = this.#request;
+    this.isLoading = true;
+    const loaded = source ? await load(source, choice, signal) : { files: [] };
+    if (signal.aborted) return loaded.bitmap?.close();
+    this.loaded.bitmap?.close();
+    this.loaded = loaded;
+    this.isLoading = false;
+    this.#onLoad();
+  }
+}
+
+/** @param {Source} source @param {Choice} choice @param {AbortSignal} signal @returns {Promise<Loaded>} */
+async function load({ job, task, frame, preview }, choice, signal) {
+  /** @type {PictureFile[]} */
+  let files = [];
+  try {
+    files = (await (await getFile(`/api/p2p/v1/tasks/${taskId(job, task)}/pictures?frame=${frame}`, signal)).json()).pictures;
+    const file = files.find((one) => kindOf(one) === choice.file) ?? files[0];
+    const query = new URLSearchParams({ pass: choice.pass, exposure: String(choice.exposure) });
+    const response = await getFile(file.converted ? `${file.url}&${query}` : file.url, signal);
+    return { ...JSON.parse(response.headers.get('X-Picture') ?? '{}'), files, file, bitmap: await decode(response) };
+  } catch (error) {
+    const bitmap = preview ? await getFile(preview, signal).then(decode).catch(() => undefined) : undefined;
+    return { files, bitmap, error: /** @type {Error} */ (error).message };
+  }
+}

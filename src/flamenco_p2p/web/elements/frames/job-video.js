@@ -2,8 +2,7 @@
 /** Plays the video of the task whose id is the attribute `task`. */
 
 import { Component } from '../../lib/component.js';
-import { getFile } from '../../lib/farm/api.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
+import { cachedGet, getFile } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 

@@ -2,8 +2,7 @@
 /** A locked farm: who is let in, who asks to be, and the link with which this browser came. */
 
 import { runAction } from './actions.js';
-import { request } from './api.js';
-import { cachedGet, refetch } from './cached-get.js';
+import { cachedGet, refetch, request } from './api.js';
 
 export const ACCESS = '/api/p2p/v1/access';
 const POLL_MS = 2000;

@@ -207,3 +207,6 @@ function apartFromWork(worker) {
   const isThere = ['ready', 'rendering'].includes(worker?.presence?.state ?? '');
   return JSON.stringify(isThere ? { ...worker, presence: null, last_seen: null } : worker);
 }
+
+/** Return the node that serves this page. */
+export const ownNode = () => farm.cluster?.nodes.find(({ id }) => id === farm.node);

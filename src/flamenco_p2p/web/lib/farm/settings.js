@@ -1,8 +1,9 @@
 // @ts-check
 /** The settings of the whole farm, for a component that is being drawn. */
 
-import { cachedGet } from './cached-get.js';
+import { cachedGet, request } from './api.js';
 import { farm } from './farm.js';
+import { runAction } from './actions.js';
 
 export const SETTINGS_PATH = '/api/p2p/v1/settings';
 
@@ -11,3 +12,19 @@ export const farmSettings = () => cachedGet(SETTINGS_PATH, farm.settingsVersion,
 
 /** @type {never[]} */
 const NONE = [];
+
+/** @param {string} key */
+export const settingValue = (key) => farmSettings().find((one) => one.key === key)?.value;
+
+/* Pausing the whole farm: running tasks finish, and no others start. */
+
+const KEY = 'farm_paused';
+
+/** Whether the farm is paused, for a component that is being drawn. */
+export const isFarmPaused = () => Boolean(settingValue(KEY));
+
+/** @param {boolean} pauses */
+export function pauseFarm(pauses) {
+  const set = (/** @type {boolean} */ to) => () => request('PATCH', SETTINGS_PATH, { [KEY]: to });
+  return runAction([KEY], set(pauses), () => (pauses ? 'The farm will pause when running frames are done.' : 'The farm has resumed.'), set(!pauses));
+}

@@ -18,6 +18,7 @@ import { me, saveMe } from '../browser/me.js';
 import { navigate } from '../browser/route.js';
 import { publish, subscribe } from '../farm/topics.js';
 import { counted, joinNames } from '../format.js';
+import { SETTINGS_PATH } from '../farm/settings.js';
 
 /** @typedef {import('../farm/farm.js').Job} Job */
 
@@ -91,7 +92,7 @@ async function showNotification(status, jobs) {
 
 /** Whether it is within the farm's quiet hours, by this machine's clock. */
 async function isQuietTime() {
-  const { settings } = await get('/api/p2p/v1/settings').catch(() => ({ settings: [] }));
+  const { settings } = await get(SETTINGS_PATH).catch(() => ({ settings: [] }));
   const hours = settings.find((/** @type {any} */ { key }) => key === 'quiet_hours')?.value;
   if (!hours) return false;
   const [start, end] = hours.match(/\d+:\d+/g).map((/** @type {string} */ time) => time.padStart(5, '0'));

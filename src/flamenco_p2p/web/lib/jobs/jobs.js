@@ -2,12 +2,11 @@
 /** The actions for one or several jobs. */
 
 import { runAction, showToast } from '../farm/actions.js';
-import { refetch } from '../farm/cached-get.js';
-import { get, request } from '../farm/api.js';
+import { get, refetch, request } from '../farm/api.js';
 import { farm } from '../farm/farm.js';
 import { isOnNodesMachine } from '../browser/route.js';
 import { lossToConfirm, runningWork } from '../machines/machines.js';
-import { refetchJob } from './archived-jobs.js';
+import { refetchJob } from './job-search.js';
 import { confirmWaiting } from './conditions.js';
 import { ENDED_KINDS, awaitsApproval, summaryOf, titleOf } from './summary.js';
 import { counted } from '../format.js';
@@ -16,6 +15,7 @@ import { counted } from '../format.js';
 
 /** The address of the deleted jobs that can be restored. */
 export const DELETED_JOBS = '/api/v3/jobs?bin=true&order=newest&limit=1000';
+export const PRIORITIES = [90, 70, 50, 30, 10];
 const RESULTS_SHOWN = 5;
 
 /** Return the other jobs that rendered the same .blend and have pictures: earlier ones first, the latest at the top. @param {Job} job */

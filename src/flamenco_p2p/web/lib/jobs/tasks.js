@@ -190,3 +190,6 @@ export const taskLabel = (name = '') => name.replace(/^render-(\d[\d,-]*)$/i, (_
 
 /** Return a task's id: the job's, ending in the task's number. @param {string} job @param {number} no */
 export const taskId = (job, no) => job.slice(0, -6) + no.toString(16).padStart(6, '0');
+
+/** @param {string} id of a task */
+export const taskNumber = (id) => parseInt(id.slice(-6), 16);

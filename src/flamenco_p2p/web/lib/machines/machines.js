@@ -6,8 +6,7 @@
  */
 
 import { runAction } from '../farm/actions.js';
-import { cachedGet } from '../farm/cached-get.js';
-import { request } from '../farm/api.js';
+import { cachedGet, request } from '../farm/api.js';
 import { farm, now } from '../farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 import { taskLabel } from '../jobs/tasks.js';
@@ -235,3 +234,10 @@ export function lossIfNow(all) {
 
 /** Run an action by its name. @param {string} name @param {Worker[]} all */
 export const runMachineAction = (name, all) => MACHINE_ACTIONS.find((each) => each.name === name)?.act(all);
+
+/** @param {Worker} worker @param {(ids: string[]) => string[]} change @param {string} message */
+export function changeTags(worker, change, message) {
+  const before = (worker.tags ?? []).map(({ id }) => id);
+  const set = (/** @type {string[]} */ ids) => () => request('POST', `/api/v3/worker-mgt/workers/${worker.id}/settags`, { tag_ids: ids });
+  return runAction([worker], set(change(before)), () => message, set(before));
+}

@@ -1,17 +1,17 @@
 // @ts-check
 /** The details of a job: submission, settings, metadata; priority and tag can be changed. */
 
-import './conditions.js';
-import './overrides.js';
-import { saveBar, saveOnSubmit } from '../../elements/unsaved.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
-import { costText, hasPowerSettings } from '../../lib/machines/costs.js';
-import { Draft } from '../../lib/browser/drafts.js';
-import { html, keyed } from '../../vendor/lit-html.js';
-import { allowCpu, setPriority } from '../../lib/jobs/jobs.js';
-import { Component } from '../../lib/component.js';
+import { Draft, saveBar, saveOnSubmit } from '../../lib/browser/drafts.js';
+import { cachedGet } from '../../lib/farm/api.js';
+import { costText, hasPowerSettings } from '../../lib/machines/machine-history.js';
+import { html, keyed, nothing, repeat } from '../../vendor/lit-html.js';
+import { allowCpu, setOverrides, setPriority } from '../../lib/jobs/jobs.js';
+import { Component, row } from '../../lib/component.js';
 import { formatDateTime, formatSize, titleCase } from '../../lib/format.js';
 import { renderFrames } from './task.js';
+import { farm } from '../../lib/farm/farm.js';
+import { linksOf, setConditions, waitingFor } from '../../lib/jobs/conditions.js';
+import { afterMenu } from '../jobs/actions.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
@@ -54,19 +54,26 @@ function deviceText({ cpu_allowed, larger_than_mib = 0 }) {
   return cpu_allowed ? `${card}, or CPU` : card;
 }
 
-class JobPriority extends Component {
+/** A form for the job in its property `job`. */
+class JobForm extends Component {
   /** @type {Job | undefined} */
   #job;
-  #draft = new Draft(this, async () => (await setPriority([/** @type {Job} */ (this.#job)], Number(this.#draft.get('priority', '')))).length > 0);
 
-  /** @param {Job} job */
+  get job() {
+    return this.#job;
+  }
+
   set job(job) {
     this.#job = job;
     this.redraw();
   }
+}
+
+class JobPriority extends JobForm {
+  #draft = new Draft(this, async () => (await setPriority([/** @type {Job} */ (this.job)], Number(this.#draft.get('priority', '')))).length > 0);
 
   draw() {
-    const saved = String(this.#job?.priority ?? '');
+    const saved = String(this.job?.priority ?? '');
     return html`<form class="save" @submit=${saveOnSubmit(this.#draft)}><input type="number" min="0" max="100" required aria-label="Exact priority" .value=${this.#draft.get('priority', saved)}
       @input=${(/** @type {any} */ event) => this.#draft.set('priority', event.target.value, saved)}> ${saveBar(this.#draft, `Keep ${saved}`)}</form>`;
   }
@@ -74,10 +81,7 @@ class JobPriority extends Component {
 customElements.define('job-priority', JobPriority);
 
 /** Adds frames to a job, or re-renders some. */
-class MoreFrames extends Component {
-  /** @type {Job | undefined} */
-  job;
-
+class MoreFrames extends JobForm {
   draw() {
     return html`<form class="save" @submit=${(/** @type {any} */ event) => this.#submit(event)}><input name="frames" aria-label="Frames to render, too" placeholder="1-10, 20" required>
       <button>Render these, too</button></form>`;
@@ -92,5 +96,103 @@ class MoreFrames extends Component {
 }
 customElements.define('more-frames', MoreFrames);
 
-/** @param {string} name @param {unknown} value */
-const row = (name, value) => html`<dt>${name}</dt><dd>${value}</dd>`;
+/* The conditions of a job: the jobs and the time that it waits for, and its limits. */
+
+/** Return an instant as a field for local times has it. @param {string | undefined} instant */
+function localTime(instant) {
+  if (!instant) return '';
+  const at = new Date(instant);
+  return new Date(at.getTime() - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+}
+
+/**
+ * The fields: how each shows a condition, and how it reads it.
+ * @type {{key: 'not_before' | 'max_machines' | 'limits', name: string, type: string, hint: string, show: (value: any) => string, read: (text: string) => unknown}[]}
+ */
+const FIELDS = [
+  { key: 'not_before', name: 'Not before', type: 'datetime-local', hint: '', show: localTime, read: (text) => text && new Date(text).toISOString() },
+  { key: 'max_machines', name: 'Machines at most', type: 'number', hint: 'all', show: (most) => String(most ?? ''), read: Number },
+  { key: 'limits', name: 'Shared limits', type: 'text', hint: 'none', show: (names) => (names ?? []).join(', '), read: (text) => text.split(',').filter((name) => name.trim()) },
+];
+
+class JobConditions extends JobForm {
+  #draft = new Draft(this, async () => {
+    const job = /** @type {Job} */ (this.job);
+    const changes = FIELDS.flatMap(({ key, show, read }) => {
+      const saved = show(job.conditions?.[key]);
+      const text = this.#draft.get(key, saved);
+      return text === saved ? [] : [[key, read(text)]];
+    });
+    return (await setConditions(job, Object.fromEntries(changes))).length > 0;
+  });
+
+  draw() {
+    const job = this.job;
+    if (!job) return '';
+    return html`${repeat(linksOf(job), (link) => link.job_id, (link) => linkRow(job, link))}
+      <form class="save" @submit=${saveOnSubmit(this.#draft)}>${FIELDS.map(({ key, name, type, hint, show }) => {
+        const saved = show(job.conditions?.[key]);
+        return html`<label>${name} <input type=${type} min=${type === 'number' ? 0 : nothing} placeholder=${hint} .value=${this.#draft.get(key, saved)}
+          @input=${(/** @type {any} */ event) => this.#draft.set(key, event.target.value, saved)}></label>`;
+      })}${saveBar(this.#draft)}</form>
+      <p>${afterMenu([job])}</p>`;
+  }
+}
+customElements.define('job-conditions', JobConditions);
+
+/** @param {Job} job @param {import('../../lib/jobs/conditions.js').Link} link */
+function linkRow(job, link) {
+  const others = linksOf(job).filter((one) => one !== link);
+  return html`<p class="save">After <a href=${`/jobs/${link.job_id}`}>${farm.jobs.get(link.job_id)?.name ?? 'an earlier job'}</a>
+    <label title="Each frame only waits for the same frame of that job"><input type="checkbox" .checked=${link.by_frame}
+      @change=${() => setConditions(job, { after: linksOf(job).map((one) => (one === link ? { ...one, by_frame: !one.by_frame } : one)) })}> frame by frame</label>
+    <button class="quiet" @click=${() => setConditions(job, { after: others }, 'The job no longer waits for that one.')}>Remove</button></p>`;
+}
+
+/** Return the jobs that wait in vain for one that has failed or was canceled. @param {Job} job */
+export function heldUp(job) {
+  const waiting = ['failed', 'canceled'].includes(job.status) ? waitingFor([job]) : [];
+  return waiting.length ? html` <span>It holds up ${waiting.map(({ id, name }, at) => html`${at ? ', ' : ''}<a href=${`/jobs/${id}`}>${name}</a>`)}.</span>` : '';
+}
+
+/* The values with which a job is rendered instead of those in its file, one in each line. */
+
+/** A name may have “=” within brackets. */
+const LINE = /^((?:[^=["]|\[[^\]]*\])+)=(.*)$/;
+
+/** @param {unknown} value */
+const asText = (value) => (typeof value === 'string' && typeof parse(value) === 'string' ? value : JSON.stringify(value));
+
+/** Return a typed value: a number, true, a list, or else the text itself. @param {string} text */
+function parse(text) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text;
+  }
+}
+
+/** @param {Record<string, unknown>} overrides */
+const asLines = (overrides) => Object.entries(overrides).map(([name, value]) => `${name}=${asText(value)}`).join('\n');
+
+/** The farm names the mistake in a line that is no override. @param {string} text */
+const fromLines = (text) =>
+  Object.fromEntries(text.split('\n').map((line) => line.trim()).filter(Boolean).map((line) => {
+    const [, name, value] = line.match(LINE) ?? ['', line, ''];
+    return [name.trim(), parse(value.trim())];
+  }));
+
+class JobOverrides extends JobForm {
+  #draft = new Draft(this, async () => (await setOverrides(/** @type {Job} */ (this.job), fromLines(this.#draft.get('lines', '')))).length > 0);
+
+  draw() {
+    const saved = asLines(this.job?.overrides ?? {});
+    const text = this.#draft.get('lines', saved);
+    return html`<form class="overrides" @submit=${saveOnSubmit(this.#draft)}>
+      <textarea aria-label="Overrides" rows=${Math.max(1, text.split('\n').length)} spellcheck="false" placeholder="samples=64"
+        title="Values to render with instead of those in the file, one in each line: samples, size, device, camera, view_layers, engine, or a property’s path such as cycles.max_bounces. Finished frames stay as they are."
+        .value=${text} @input=${(/** @type {any} */ event) => this.#draft.set('lines', event.target.value, saved)}></textarea>
+      ${this.#draft.isEmpty ? '' : saveBar(this.#draft)}</form>`;
+  }
+}
+customElements.define('job-overrides', JobOverrides);

@@ -2,15 +2,18 @@
 /** All frames of the open job as a contact sheet. Only visible rows are in the document. */
 
 import { statusStyle, statusText } from '../../elements/status.js';
-import { suspiciousFrames } from '../../elements/frames/suspicious-frames.js';
-import { thumbnailUrl } from '../../elements/frames/thumbnail.js';
+import { thumbnailUrl } from '../../elements/job-parts.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html, nothing, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
-import { selectedFrames } from '../../lib/jobs/frame-selection.js';
-import { selectionBy, showFrame, shownFrame } from '../../lib/jobs/shown-frame.js';
-import { NO, taskId } from '../../lib/jobs/tasks.js';
+import { framesLabel, readFrames, selectedFrames, selectionBy, showFrame, showSelection, shownFrame } from '../../lib/jobs/shown-frame.js';
+import { NO, rangesText, taskId } from '../../lib/jobs/tasks.js';
 import { frameProgress, workOn } from '../../lib/machines/machines.js';
+import { cachedGet } from '../../lib/farm/api.js';
+import { route, withQuery } from '../../lib/browser/route.js';
+import { counted } from '../../lib/format.js';
+import { menuPosition, openMenuAt } from '../../elements/action-button.js';
+import { renderFrames } from './task.js';
 
 const WIDE = 168; // least width of a frame, in pixels
 const GAP = 8;
@@ -90,3 +93,124 @@ class JobFrames extends Component {
 const doneOf = (tasks, at) => frameProgress(workOn(taskId(tasks.job, tasks.rows[tasks.frames.rows[at]][NO])))?.done;
 
 customElements.define('job-frames', JobFrames);
+
+/* A field that selects frames by their numbers, and shows which ones are selected. */
+
+class FrameChoice extends Component {
+  /** What is being typed; null: nothing. @type {string | null} */
+  #typed = null;
+
+  get topics() {
+    return ['shown-frame', 'tasks'];
+  }
+
+  draw() {
+    const isWrong = this.#typed !== null && !readFrames(this.#typed);
+    return html`<label>Select frames <input autocomplete="off" spellcheck="false" placeholder="12, 40-45" aria-invalid=${isWrong ? 'true' : nothing}
+      .value=${this.#typed ?? rangesText(selectedFrames())}
+      @input=${(/** @type {any} */ { target }) => this.#type(target.value)} @blur=${() => ((this.#typed = null), this.redraw())}></label>`;
+  }
+
+  /** @param {string} text */
+  #type(text) {
+    this.#typed = text;
+    showSelection(readFrames(text) ?? []);
+    this.redraw();
+  }
+}
+
+customElements.define('frame-choice', FrameChoice);
+
+/* The frames that look wrong beside their neighbours, as the farm has found by itself. */
+
+const MAX_SHOWN = 12;
+
+/** Return why each suspicious frame is suspicious, for a component that is being drawn. @returns {Map<number, string>} */
+function suspiciousFrames() {
+  const { tasks } = farm;
+  if (!tasks?.thumbnails.size) return new Map();
+  const version = `${tasks.thumbnails.size} ${farm.jobs.get(tasks.job)?.updated}`;
+  const { data } = cachedGet(`/api/p2p/v1/jobs/${tasks.job}/doubtful-frames`, version);
+  return new Map((data?.frames ?? []).map((/** @type {{frame: number, fault: string}} */ { frame, fault }) => [frame, fault]));
+}
+
+class SuspiciousFrames extends Component {
+  get topics() {
+    return ['tasks', 'thumbnails', `jobs/${route.id}`];
+  }
+
+  draw() {
+    const suspicious = suspiciousFrames();
+    if (!suspicious.size) return '';
+    const frames = [...suspicious.keys()];
+    return html`<span>${counted(frames.length, 'frame')} ${frames.length === 1 ? 'looks' : 'look'} suspicious:</span>
+      ${frames.slice(0, MAX_SHOWN).map((frame) => html`<button class="quiet" @click=${() => showFrame(frame)}>${frame} <span class="dim">${suspicious.get(frame)}</span></button>`)}
+      <button @click=${() => rerender(rangesText(frames))}>Re-render ${framesLabel(frames)}</button>`;
+  }
+}
+
+customElements.define('suspicious-frames', SuspiciousFrames);
+
+/*
+ * The context menu of a frame, or of all selected frames: opened by right click, long touch or the
+ * menu key.
+ *
+ * Everything in it can also be done elsewhere on the page.
+ */
+
+class FrameMenu extends Component {
+  /** @type {number | null} */
+  #frame = null;
+  #position = { x: 0, y: 0 };
+  #isOpening = false;
+
+  connectedCallback() {
+    super.connectedCallback();
+    this.listen(this.parentElement, 'contextmenu', this.#open);
+  }
+
+  #open = (/** @type {any} */ event) => {
+    const button = event.target.closest('.sheet [data-frame]');
+    const strip = event.target.closest('frame-strip');
+    const byKey = event.button !== 2;
+    const frame = button ? Number(button.dataset.frame) : byKey ? shownFrame().frame : strip?.frameAt(event.clientX);
+    if ((!button && !strip) || frame === null || frame === undefined) return;
+    event.preventDefault();
+    this.#position = menuPosition(event);
+    this.#frame = frame;
+    this.#isOpening = true;
+    this.redraw();
+  };
+
+  draw() {
+    const { tasks } = farm;
+    const frame = this.#frame;
+    if (!tasks || frame === null) return '';
+    const chosen = selectedFrames();
+    const frames = chosen.includes(frame) ? chosen : [frame];
+    const task = tasks.rows[tasks.frames.rows[tasks.indexOfFrame(frame)]]?.[NO];
+    const outputs = cachedGet(`/api/p2p/v1/jobs/${tasks.job}/outputs?after=${task}/&limit=100`, tasks.thumbnails.get(frame)).data?.outputs ?? [];
+    const thumbnail = tasks.thumbnails.get(frame);
+    const file = outputs.find((/** @type {any} */ one) => one.frame === frame)?.url ?? (thumbnail && thumbnailUrl(tasks.job, frame, thumbnail));
+    const close = () => /** @type {HTMLElement} */ (this.firstElementChild).hidePopover();
+    return html`<div popover class="menu" aria-label=${`Frame ${frame}`}
+      @click=${close} @toggle=${(/** @type {any} */ { newState }) => newState === 'closed' && ((this.#frame = null), this.redraw())}>
+      <button autofocus @click=${() => rerender(rangesText(frames))}>Re-render ${framesLabel(frames)}</button>
+      <a class="button" href=${withQuery({ tab: 'log', task: String(task), frame: null, attempt: null, line: null })}>Open log</a>
+      <a class="button" ?hidden=${!file} href=${file ?? nothing} target="_blank" rel="noopener">Open picture</a>
+    </div>`;
+  }
+
+  afterDraw() {
+    if (this.#isOpening) openMenuAt(/** @type {HTMLElement} */ (this.firstElementChild), this.#position);
+    this.#isOpening = false;
+  }
+}
+
+customElements.define('frame-menu', FrameMenu);
+
+/** Re-render frames of the open job. @param {string} frames */
+function rerender(frames) {
+  const job = farm.jobs.get(route.id);
+  return job && renderFrames(job, frames);
+}

@@ -5,46 +5,34 @@
  * What changes with the tab is below the tabs, so that none of them moves when one is pressed.
  */
 
-import '../../elements/frames/frame-choice.js';
-import '../../elements/frames/frame-menu.js';
+import './frames.js';
 import '../../elements/frames/frame-strip.js';
 import '../../elements/frames/frame-view.js';
-import '../../elements/frames/suspicious-frames.js';
 import './files.js';
-import './folder.js';
-import './frames.js';
-import './groups.js';
-import './log.js';
 import './tasks.js';
-import './test.js';
+import './log.js';
+import './problems.js';
 import './times.js';
-import { heldUp } from './conditions.js';
-import { jobControls, priorityOutlook } from './controls.js';
-import { jobDetails } from './details.js';
-import { errorsOf } from './problems.js';
-import { speedUp } from './speed-up.js';
+import { heldUp, jobDetails } from './details.js';
 import { renderFrames } from './task.js';
-import { fixButton } from '../../elements/fix-button.js';
+import { fixButton, thumbnailUrl } from '../../elements/job-parts.js';
 import { chip } from '../../elements/status.js';
 import { hasStrandedWork, waitingReason } from '../../elements/waiting-reason.js';
 import { actionButtons, buttonsFor } from '../../elements/action-button.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
+import { cachedGet } from '../../lib/farm/api.js';
 import { isFollowed, toggleFollow } from '../../lib/jobs/job-notifications.js';
 import { farm, followTasks } from '../../lib/farm/farm.js';
-import { html, keyed, nothing } from '../../vendor/lit-html.js';
-import { failureText } from '../../lib/jobs/failures.js';
-import { deliveryProblem } from '../../lib/jobs/job-files.js';
-import { newRemarks } from '../../lib/jobs/remarks.js';
-import { DELETED_JOB_ACTIONS, JOB_BUTTONS, REPAIR, RETRY } from '../../lib/jobs/jobs.js';
-import { ENDED_KINDS, awaitsApproval, lastActive, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
-import { findArchivedJob } from '../../lib/jobs/archived-jobs.js';
+import { html, keyed, nothing, repeat } from '../../vendor/lit-html.js';
+import { deliveryProblem, errorsOf, failureText, newRemarks } from '../../lib/jobs/problems.js';
+import { DELETED_JOB_ACTIONS, JOB_BUTTONS, PRIORITIES, REPAIR, RETRY, runJobAction, setOverrides, setPriority, setTag } from '../../lib/jobs/jobs.js';
+import { ENDED_KINDS, awaitsApproval, estimateOf, finishRange, finishTime, lastActive, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
+import { findArchivedJob } from '../../lib/jobs/job-search.js';
 import { Component, withCode } from '../../lib/component.js';
-import { route, withQuery } from '../../lib/browser/route.js';
-import { framesLabel, selectFrames, selectedFrames } from '../../lib/jobs/frame-selection.js';
-import { queryForOtherJob, shownFrame } from '../../lib/jobs/shown-frame.js';
-import { rangesText } from '../../lib/jobs/tasks.js';
-import { estimateOf, finishRange, finishTime } from '../../lib/jobs/estimates.js';
-import { counted, formatNumber } from '../../lib/format.js';
+import { navigate, route, withQuery } from '../../lib/browser/route.js';
+import { framesLabel, queryForOtherJob, selectFrames, selectedFrames, showFrame, shownFrame } from '../../lib/jobs/shown-frame.js';
+import { FRAMES, rangesText, spansOf } from '../../lib/jobs/tasks.js';
+import { counted, durationText, formatNumber } from '../../lib/format.js';
+import { settingValue } from '../../lib/farm/settings.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
@@ -58,12 +46,6 @@ const TABS = [
   { tab: 'details', name: 'Details', render: jobDetails },
   { tab: 'tasks', name: 'Advanced', picture: 'small', render: (job) => html`<job-groups></job-groups>${keyed(job.id, html`<job-tasks></job-tasks>`)}` },
 ];
-
-/** Re-render frames of the open job. @param {string} frames */
-function rerender(frames) {
-  const job = farm.jobs.get(route.id);
-  return job && renderFrames(job, frames);
-}
 
 /** Return the buttons whose places stay empty once a job has ended. @param {Job} job */
 const needlessButtons = (job) => (job.status in ENDED_KINDS ? ['Pause', 'Cancel', ...(job.status === 'failed' && REPAIR.fits(job) ? [RETRY.name] : [])] : []);
@@ -120,7 +102,7 @@ class JobView extends Component {
         ${tab.render(job)}
       </section>
       ${selectionBar(job)}
-      <frame-menu .rerender=${rerender}></frame-menu>`;
+      <frame-menu></frame-menu>`;
   }
 }
 
@@ -140,7 +122,7 @@ function selectionBar(job) {
 }
 
 function framesTab() {
-  return html`<div class="tools small"><frame-choice></frame-choice><suspicious-frames .rerender=${rerender}></suspicious-frames></div><job-frames></job-frames>`;
+  return html`<div class="tools small"><frame-choice></frame-choice><suspicious-frames></suspicious-frames></div><job-frames></job-frames>`;
 }
 
 /** The job's status in a sentence. */
@@ -189,3 +171,88 @@ function missingJob() {
 const notFound = html`<div class="nothing"><h2>Job not found</h2><p>It may have been deleted. <a href="/jobs">All jobs</a></p></div>`;
 customElements.define('job-summary', JobSummary);
 customElements.define('job-view', JobView);
+
+/* The menus in a job's header: its priority, and the machines that render it. */
+
+const OUTLOOK_MS = 30_000;
+const NEW_TAG = 'new';
+
+/** @param {Job} job */
+const jobControls = (job) => html`<span class="controls">
+  <select aria-label="Priority" title="Jobs with a higher priority are rendered first"
+    @change=${async (/** @type {any} */ { target }) => (await setPriority([job], Number(target.value))).length || (target.value = job.priority)}>
+    ${repeat([...new Set([...PRIORITIES, job.priority])].sort((a, b) => b - a), (one) => one, (one) => html`<option value=${one} .selected=${one === job.priority}>Priority ${one}</option>`)}</select>
+  <select aria-label="Machines" title="Which machines render this job" @change=${(/** @type {any} */ { target }) => chooseMachines(job, target)}>
+    <option value="" .selected=${!job.worker_tag}>All machines</option>
+    ${job.worker_tag && !farm.tags.some(({ id }) => id === job.worker_tag) ? html`<option value=${job.worker_tag} selected hidden></option>` : ''}
+    ${repeat(farm.tags, ({ id }) => id, (tag) => html`<option value=${tag.id} .selected=${tag.id === job.worker_tag}>Only “${tag.name}”</option>`)}
+    <option value=${NEW_TAG}>Choose machines…</option></select></span>`;
+
+/** Return what the next higher priority would do, if other jobs would be later for it. @param {Job} job */
+function priorityOutlook(job) {
+  const isQueued = (/** @type {Job} */ { status }) => status === 'active' || status === 'queued';
+  const higher = PRIORITIES.findLast((one) => one > job.priority);
+  if (!higher || !isQueued(job) || ![...farm.jobs.values()].some((other) => other !== job && isQueued(other))) return '';
+  const { data } = cachedGet(`/api/p2p/v1/jobs/${job.id}/outlook?priority=${higher}`, Math.floor(Date.now() / OUTLOOK_MS), OUTLOOK_MS);
+  const [loser] = data?.delayed ?? [];
+  const when = finishTime(data?.eta) || finishRange(data?.eta);
+  if (!loser || !when) return '';
+  const text = `At ${higher} it is done ${when}, and ${loser.person ? `${loser.person}’s ` : ''}“${loser.name}” ${Math.round(loser.later_s / 60)} min later.`;
+  return html`<span class="small dim ellipsis" title=${text}>${text}</span>`;
+}
+
+/** @param {Job} job @param {HTMLSelectElement} menu */
+async function chooseMachines(job, menu) {
+  const { value } = menu;
+  if (value !== NEW_TAG && (await setTag([job], value)).length) return;
+  menu.value = job.worker_tag ?? '';
+  if (value === NEW_TAG) navigate('/settings/tags'); // a tag names the machines that may render a job
+}
+
+/* What Cycles' Persistent Data gains in a job, with the button that uses it for the rest. */
+
+const MEASURED = 'Cycles then keeps the prepared scene between frames. One frame was rendered both ways and had the same pixels; other frames were not compared.';
+
+/** @param {import('../../lib/farm/farm.js').Job} job */
+function speedUp(job) {
+  const found = summaryOf(job).speed_up;
+  if (!found) return '';
+  const use = () => void setOverrides(job, { ...job.overrides, 'render.use_persistent_data': true });
+  return html`<span class="speed-up"><span title=${MEASURED}>${found.sentence}</span> ${
+    found.is_used || job.status in ENDED_KINDS
+      ? html`<span class="dim">For later jobs, switch it on in the file: Render Properties › Performance › Final Render.</span>`
+      : html`<button title=${MEASURED} @click=${use}>Use Persistent Data</button>`
+  }</span>`;
+}
+
+/* The buttons that approve or cancel a test, below its frames until people select one. */
+
+class JobTest extends Component {
+  get topics() {
+    return ['route', 'shown-frame', 'tasks', 'thumbnails', 'settings'];
+  }
+
+  draw() {
+    const { tasks } = farm;
+    const job = farm.jobs.get(route.id);
+    if (!tasks || !job) return '';
+    const before = shownFrame().followsNewest ? tasks.tests : [];
+    const frames = before.flatMap((row) => spansOf(row[FRAMES]).map(([first]) => first)).sort((a, b) => a - b);
+    const limit = settingValue('pause_limit') ?? '0s';
+    return html`<div class="sample">${repeat(frames, (frame) => frame, (frame) => {
+        const at = tasks.thumbnails.get(frame);
+        return html`<button class="frame" @click=${() => showFrame(frame)}>
+          ${at ? html`<img src=${thumbnailUrl(tasks.job, frame, at)} alt="" draggable="false">` : html`<span class="dim">no picture</span>`}
+          <span>Frame ${frame}</span></button>`;
+      })}</div>
+      <div class="verdict">
+        <button class="primary" @click=${() => runJobAction('Resume', [job])}>Render all</button>
+        <button @click=${() => runJobAction('Cancel', [job])}>Cancel</button>
+        <p class="dim small">Something is wrong? Cancel the job, fix and save the scene in Blender, and submit it again:
+          new test frames are rendered, and <em>Compare</em> shows what has changed.
+          ${limit === '0s' ? '' : `Without a decision, the job resumes after ${durationText(limit)}.`}</p>
+      </div>`;
+  }
+}
+
+customElements.define('job-test', JobTest);

@@ -2,18 +2,15 @@
 /** The errors of the open job, each one once with its remedy, and the workers that are blocked from it. */
 
 import { runAction } from '../../lib/farm/actions.js';
-import { request } from '../../lib/farm/api.js';
-import { cachedGet, refetch } from '../../lib/farm/cached-get.js';
+import { cachedGet, refetch, request } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html, repeat } from '../../vendor/lit-html.js';
 import { Component, withCode } from '../../lib/component.js';
 import { route, withQuery } from '../../lib/browser/route.js';
-import { FRAMES, NO, STATUS, WORKER, spansOf, spansText, taskId } from '../../lib/jobs/tasks.js';
+import { FRAMES, NO, STATUS, WORKER, spansOf, spansText, taskId, taskNumber } from '../../lib/jobs/tasks.js';
 import { counted, joinNames } from '../../lib/format.js';
-import { deliveryProblem } from '../../lib/jobs/job-files.js';
+import { deliveryProblem, errorsOf, helpAbout, newRemarks } from '../../lib/jobs/problems.js';
 import { repairJob } from '../../lib/jobs/jobs.js';
-import { newRemarks } from '../../lib/jobs/remarks.js';
-import { helpAbout } from '../../lib/jobs/help.js';
 import { renderFrames, renderTasks } from './task.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
@@ -31,9 +28,6 @@ class JobProblems extends Component {
     return job ? problems(job) : '';
   }
 }
-
-/** Return the answer with a job's errors. @param {Job} job */
-export const errorsOf = (job) => cachedGet(`/api/p2p/v1/jobs/${job.id}/errors`, job.updated, 4000);
 
 /** @param {Job} job */
 function problems(job) {
@@ -80,7 +74,7 @@ function problem(job, one) {
   const failed = cells.filter((cell) => cell[STATUS] === 'failed');
   const workerIdEnds = one.workers.map((/** @type {any} */ each) => each.id.slice(-8));
   const running = cells.filter((cell) => cell[STATUS] === 'active' && workerIdEnds.includes(cell[WORKER]));
-  const last = parseInt(one.example.task_id.slice(-6), 16);
+  const last = taskNumber(one.example.task_id);
   return html`<li>
     <p class="message">${one.failure ?? one.text ?? one.example.message}</p>
     <p class="small" ?hidden=${!one.remedy}>${withCode(one.remedy)}</p>

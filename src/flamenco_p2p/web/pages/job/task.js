@@ -4,8 +4,7 @@
 import { chip } from '../../elements/status.js';
 import { buttonsFor } from '../../elements/action-button.js';
 import { runAction } from '../../lib/farm/actions.js';
-import { request } from '../../lib/farm/api.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
+import { cachedGet, request } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
 import { frameText, lossToConfirm, runningWork, workOn } from '../../lib/machines/machines.js';

@@ -4,11 +4,11 @@
  * on slow frames.
  */
 
-import { thumbnail } from '../../elements/frames/thumbnail.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
+import { thumbnail } from '../../elements/job-parts.js';
+import { cachedGet } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html } from '../../vendor/lit-html.js';
-import { colour, fitCanvas } from '../../lib/browser/canvas.js';
+import { colour, fitCanvas } from '../../lib/browser/theme.js';
 import { Component } from '../../lib/component.js';
 import { showFrame, shownFrame, stepWithKeys } from '../../lib/jobs/shown-frame.js';
 import { NO, STATUS, WORKER, taskId } from '../../lib/jobs/tasks.js';

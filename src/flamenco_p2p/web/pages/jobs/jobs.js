@@ -6,27 +6,23 @@
 
 import '../../elements/list-box.js';
 import '../job/job.js';
-import './menu.js';
-import { thumbnail } from '../../elements/frames/thumbnail.js';
-import { fixInRow } from '../../elements/fix-button.js';
-import { progress } from '../../elements/progress.js';
+import { bulkActions } from './actions.js';
+import { fixInRow, progress, thumbnail } from '../../elements/job-parts.js';
 import { chip } from '../../elements/status.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
+import { cachedGet } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
-import { jobFilter, projectOf, submitterOf } from '../../lib/jobs/job-search.js';
-import { html } from '../../vendor/lit-html.js';
+import { isSearchingArchive, jobFilter, loadArchivedJobs, projectOf, queryValue, removeSearch, saveSearch, savedSearches, searchLabel, submitterOf, withQueryValue } from '../../lib/jobs/job-search.js';
+import { html, nothing } from '../../vendor/lit-html.js';
 import { DELETED_JOBS } from '../../lib/jobs/jobs.js';
-import { ENDED_KINDS, kindOf, lastActive, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
-import { isSearchingArchive, loadArchivedJobs } from '../../lib/jobs/archived-jobs.js';
+import { ENDED_KINDS, KINDS, estimateOf, finishTime, kindOf, lastActive, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
 import { Component } from '../../lib/component.js';
-import { navigate, route, withQuery } from '../../lib/browser/route.js';
+import { navigate, replaceQuery, route, withQuery } from '../../lib/browser/route.js';
 import { queryForOtherJob } from '../../lib/jobs/shown-frame.js';
 import { allowDrop, canWait, drop, startDragging } from '../../lib/jobs/conditions.js';
-import { estimateOf, finishTime } from '../../lib/jobs/estimates.js';
-import { bulkActions } from './actions.js';
-import { COLUMNS, failureLine, isNewestFirst, readOrder, sortJobs } from './columns.js';
-import { filterMenus, kindLinks } from './filters.js';
-import { columnWidths, setTableRoom, tableRow } from './table.js';
+import { COLUMNS, columnWidths, failureLine, isNewestFirst, readOrder, setTableRoom, sortJobs, tableRow } from './table.js';
+import { openMenuBelow } from '../../elements/action-button.js';
+import { me, saveMe } from '../../lib/browser/me.js';
+import { compareNames, formatNumber } from '../../lib/format.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
@@ -73,7 +69,7 @@ class JobsView extends Component {
         <search>
           <input type="search" aria-label="Find jobs" placeholder="Find jobs" .value=${query}
             title="Searches name, submitter and metadata. Also: user:ana, tag:gpu, type:…, status:…, project:…, since:2026-12-01, until:…"
-            @input=${(/** @type {any} */ event) => navigate(withQuery({ q: event.target.value }), { replace: true })}>
+            @input=${(/** @type {any} */ event) => replaceQuery({ q: event.target.value })}>
           <span class="filters">${filterMenus()}${this.#isTable ? '' : orderMenu(sort)}</span>
         </search>
         <nav class="kinds" aria-label="Show">${kindLinks(found, kind)}</nav>
@@ -110,7 +106,7 @@ class JobsView extends Component {
 
 /** @param {string} sort */
 const orderMenu = (sort) => html`<select aria-label="Order"
-  @change=${(/** @type {any} */ event) => navigate(withQuery({ sort: event.target.value }), { replace: true })}>
+  @change=${(/** @type {any} */ event) => replaceQuery({ sort: event.target.value })}>
   ${COLUMNS.map(({ id, order }) => html`<option value=${id} .selected=${id === readOrder(sort).column.id}>${order}</option>`)}</select>`;
 
 /** Return the function that draws a job in two lines. @param {string} sort */
@@ -145,3 +141,67 @@ const loading = html`<p class="nothing">Loading…</p>`;
 const noDeletedJobs = html`<p class="nothing">No deleted jobs. Deleted jobs can be restored for some days.</p>`;
 
 customElements.define('jobs-view', JobsView);
+
+/* The filters of the list of jobs: menus that write terms of the search, kinds of jobs, and saved searches. */
+
+const DATES = [['today', 'Today'], ['7d', 'Last 7 days'], ['30d', 'Last 30 days'], ['365d', 'Last year']];
+
+/** Return the menus for person, project and date; those with nothing to choose are left out. */
+function filterMenus() {
+  const jobs = [...farm.jobs.values()];
+  return [menu('user', 'Person', valuesOf(jobs, submitterOf)), menu('project', 'Project', valuesOf(jobs, projectOf)), menu('since', 'Submitted', DATES)];
+}
+
+/** @param {Job[]} jobs @param {(job: Job) => string} field */
+const valuesOf = (jobs, field) => [...new Set(jobs.map(field))].filter(Boolean).sort(compareNames).map((value) => [value, value]);
+
+/** @param {string} field @param {string} name @param {string[][]} choices */
+function menu(field, name, choices) {
+  const query = route.query.get('q') ?? '';
+  const present = queryValue(query, field);
+  const isKnown = !present || choices.some(([value]) => value.toLowerCase() === present);
+  const all = [['', name], ...choices, ...(isKnown ? [] : [[present, present]])];
+  if (choices.length < 2 && !present) return '';
+  return html`<select aria-label=${name} ?data-set=${Boolean(present)}
+    @change=${(/** @type {any} */ event) => replaceQuery({ q: withQueryValue(query, field, event.target.value) })}>
+    ${all.map(([value, text]) => html`<option value=${value} .selected=${value.toLowerCase() === present}>${text}</option>`)}</select>`;
+}
+
+/** Return links to the kinds of jobs, each with its number, and to the saved searches. @param {Job[]} found @param {string} kind the shown one */
+function kindLinks(found, kind) {
+  /** @type {Record<string, number>} */
+  const counts = { '': found.length + (route.query.get('q') ? 0 : farm.archivedCount) };
+  for (const job of found) counts[kindOf(job)] = (counts[kindOf(job)] ?? 0) + 1;
+  return html`${[{ kind: '', name: 'All' }, ...KINDS].map((each) => html`<a href=${withQuery({ show: each.kind })} ?hidden=${!counts[each.kind] && each.kind && each.kind !== kind}
+      aria-current=${each.kind === kind ? 'true' : nothing}>${each.name} <span class="dim">${formatNumber(counts[each.kind] ?? 0)}</span></a>`)}
+    <a href=${withQuery({ show: 'bin' })} aria-current=${kind === 'bin' ? 'true' : nothing}>Deleted</a>
+    ${savedLinks()}`;
+}
+
+/** Return the link to the own jobs, or the question whose they are, to be answered without typing. @param {string} query @param {string} mine */
+function ownJobs(query, mine) {
+  const people = valuesOf([...farm.jobs.values()], submitterOf);
+  const isKnown = me.name && (!people.length || [...farm.jobs.values()].some(jobFilter(mine)));
+  if (isKnown || !people.length) return html`<a href=${withQuery({ q: query === mine ? '' : mine })} ?hidden=${!me.name} aria-current=${query === mine ? 'true' : nothing}>Mine</a>`;
+  return html`<button class="quiet" @click=${openMenuBelow}>Mine</button><div popover class="menu" aria-label="Who are you?"><p class="small dim">Who are you?</p>${people.map(([name]) => html`<button @click=${() => {
+    saveMe({ name });
+    navigate(withQuery({ q: `user:"${name}"` }));
+  }}>${name}</button>`)}</div>`;
+}
+
+/** Return links to the saved searches, and the button that saves this one. */
+function savedLinks() {
+  const here = new URLSearchParams([...route.query].filter(([name, value]) => value && ['q', 'show', 'sort'].includes(name))).toString();
+  const saved = savedSearches();
+  const [query, mine] = [route.query.get('q') ?? '', `user:"${me.name}"`];
+  const isSaved = saved.find((each) => each.query === here);
+  return html`${ownJobs(query, mine)}
+    ${saved.map((each) => html`<a href=${`/jobs?${each.query}`} aria-current=${each.query === here ? 'true' : nothing}>${each.name || searchLabel(each.query, KINDS)}</a>`)}
+    ${isSaved ? html`<button class="quiet" @click=${() => removeSearch(isSaved)}>Remove saved search</button>`
+      : html`<button class="quiet" ?hidden=${!here || query === mine} @click=${openMenuBelow}>Save search</button>
+        <form popover class="menu" @submit=${(/** @type {any} */ event) => {
+          event.preventDefault();
+          saveSearch(event.target.elements.name.value, here);
+          event.target.hidePopover();
+        }}><label>Name <input name="name" autofocus placeholder=${searchLabel(here, KINDS)} maxlength="60"></label> <button>Save</button></form>`}`;
+}

@@ -1,13 +1,18 @@
 // @ts-check
 /** The table of jobs: its head, with which people sort, size and choose columns, and its rows. */
 
-import { openMenuBelow } from '../../elements/menu.js';
+import { openMenuBelow } from '../../elements/action-button.js';
 import { html } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
-import { navigate, route, withQuery } from '../../lib/browser/route.js';
-import { chooseColumns, chosenColumns } from '../../lib/jobs/column-choice.js';
+import { replaceQuery, route } from '../../lib/browser/route.js';
 import { allowDrop, canWait, drop, startDragging } from '../../lib/jobs/conditions.js';
-import { BY_IMPORTANCE, COLUMNS, readOrder } from './columns.js';
+import { chip } from '../../elements/status.js';
+import { fixInRow, progress, thumbnail } from '../../elements/job-parts.js';
+import { farm } from '../../lib/farm/farm.js';
+import { KINDS, estimateOf, finishRange, finishTime, kindOf, progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
+import { projectOf, submitterOf } from '../../lib/jobs/job-search.js';
+import { compareNames, formatNumber, titleCase } from '../../lib/format.js';
+import { publish } from '../../lib/farm/topics.js';
 
 /** @typedef {import('../../lib/farm/farm.js').Job} Job */
 
@@ -22,7 +27,7 @@ export function setTableRoom(wide) {
   room = wide;
 }
 
-/** Return the shown columns with their widths. @returns {{column: import('./columns.js').Column, wide: number}[]} */
+/** Return the shown columns with their widths. @returns {{column: Column, wide: number}[]} */
 function shownColumns() {
   const chosen = chosenColumns();
   if (chosen) return COLUMNS.filter(({ id }) => id in chosen).map((column) => ({ column, wide: chosen[column.id] }));
@@ -54,7 +59,7 @@ class JobTableHead extends Component {
     return html`<div class="table-row" role="group" aria-label="Columns">${shownColumns().map(({ column, wide }) => {
       const isSorted = column === sortedBy;
       return html`<span class=${column.isNumber ? 'number' : ''}><button class="quiet" data-quick aria-pressed=${String(isSorted)} title=${`${column.order}${isSorted ? ', reversed' : ''}`}
-          @click=${() => navigate(withQuery({ sort: `${isSorted && !isReversed ? '-' : ''}${column.id}` }), { replace: true })}>${column.name}${isSorted ? (isReversed ? ' ↑' : ' ↓') : ''}</button>
+          @click=${() => replaceQuery({ sort: `${isSorted && !isReversed ? '-' : ''}${column.id}` })}>${column.name}${isSorted ? (isReversed ? ' ↑' : ' ↓') : ''}</button>
         <i class="size" role="separator" tabindex="0" aria-orientation="vertical" aria-label=${`Width of ${column.name}`} aria-valuenow=${wide}
           @pointerdown=${(/** @type {PointerEvent} */ event) => this.#startSizing(event, column.id)} @pointermove=${(/** @type {PointerEvent} */ event) => this.#size(event)}
           @dblclick=${() => setWidth(column.id, column.wide)} @keydown=${(/** @type {KeyboardEvent} */ event) => sizeWithKeys(event, column.id, wide)}></i></span>`;
@@ -93,10 +98,102 @@ const widths = () => Object.fromEntries(shownColumns().map(({ column, wide }) =>
 /** @param {string} id @param {number} wide */
 const setWidth = (id, wide) => chooseColumns({ ...widths(), [id]: wide });
 
-/** Show a column, or hide it. @param {import('./columns.js').Column} column */
+/** Show a column, or hide it. @param {Column} column */
 function toggleColumn({ id, wide }) {
   const { [id]: shown, ...others } = widths();
   chooseColumns(shown ? others : { ...others, [id]: wide });
 }
 
 customElements.define('job-table-head', JobTableHead);
+
+/* The columns of the table of jobs: what each one shows, and how it sorts the jobs. */
+
+/**
+ * `order`: how a menu calls its order. `key`: what jobs are sorted by; high numbers come first, and texts by alphabet.
+ * `cell`: what a job shows in it. `wide`: its width in pixels at first. `isNumber`: aligned to the right.
+ * @typedef {{id: string, name: string, order: string, key: (job: Job) => number | string, cell: (job: Job) => unknown, wide: number, isNumber?: boolean}} Column
+ */
+
+/** @param {Job} job */
+const percent = (job) => (100 * summaryOf(job).done) / Math.max(1, summaryOf(job).total);
+/** @param {Job} job */
+const tagOf = (job) => farm.tags.find(({ id }) => id === job.worker_tag)?.name ?? '';
+/** @param {number} value */
+const unlessZero = (value) => (value ? formatNumber(value) : '');
+
+/** Return why a job failed or needs somebody, or what it waits for. @param {Job} job */
+export function failureLine(job) {
+  const { failure, waits_for, is_held_up } = summaryOf(job);
+  if (waits_for && !failure) return html`<span class=${`reason small ellipsis ${is_held_up ? 'fails' : 'dim'}`} title=${waits_for}>${waits_for}</span>`;
+  return failure ? html`<span class="reason small fails ellipsis" title=${failure}>${failure}</span>` : '';
+}
+
+/** @type {Column[]} */
+export const COLUMNS = [
+  { id: 'name', name: 'Name', order: 'By name', wide: 232, key: ({ name }) => name,
+    cell: (job) => html`${thumbnail(farm.thumbnails.get(job.id))}<strong class="ellipsis" title=${titleOf(job)}>${titleOf(job)}</strong>` },
+  { id: 'status', name: 'Status', order: 'By status', wide: 100, key: (job) => -KINDS.findIndex(({ kind }) => kind === kindOf(job)), cell: (job) => chip(summaryOf(job).state) },
+  { id: 'percent', name: 'Progress', order: 'By progress', wide: 116, key: percent,
+    cell: (job) => html`${progress(job)}<span class="percent">${Math.floor(percent(job))} %</span>` },
+  { id: 'frames', name: 'Frames', order: 'By number of frames', wide: 156, key: (job) => summaryOf(job).total, cell: (job) => progressText(job).replace(/ frames?(?=,|$)/, ''), isNumber: true },
+  { id: 'problem', name: 'Problem', order: 'Failed first', wide: 300, key: (job) => Number(Boolean(summaryOf(job).failure)), cell: (job) => html`${failureLine(job)}${fixInRow(job)}` },
+  { id: 'machines', name: 'Machines', order: 'By machines', wide: 84, key: (job) => summaryOf(job).machines, cell: (job) => unlessZero(summaryOf(job).machines), isNumber: true },
+  { id: 'errors', name: 'Errors', order: 'By errors', wide: 64, key: ({ tally }) => tally.failed,
+    cell: ({ tally }) => (tally.failed ? html`<span class="fails">${formatNumber(tally.failed)}</span>` : ''), isNumber: true },
+  { id: 'left', name: 'Finishes', order: 'By time left', wide: 116, key: (job) => -(estimateOf(job)?.likely_s ?? Infinity),
+    cell: (job) => html`<span title=${finishRange(estimateOf(job))}>${finishTime(estimateOf(job)) || finishRange(estimateOf(job))}</span>` },
+  { id: 'priority', name: 'Priority', order: 'By priority', wide: 72, key: ({ priority }) => priority, cell: ({ priority }) => priority, isNumber: true },
+  { id: 'person', name: 'Person', order: 'By person', wide: 92, key: submitterOf, cell: submitterOf },
+  { id: 'project', name: 'Project', order: 'By project', wide: 120, key: projectOf, cell: projectOf },
+  { id: 'submitted', name: 'Submitted', order: 'Newest first', wide: 104, key: ({ created }) => Date.parse(created), cell: ({ created }) => html`<time-ago at=${created}></time-ago>` },
+  { id: 'changed', name: 'Changed', order: 'Last changed', wide: 120, key: ({ updated }) => Date.parse(updated), cell: ({ updated }) => html`<time-ago at=${updated}></time-ago>` },
+  { id: 'type', name: 'Job type', order: 'By job type', wide: 170, key: ({ type }) => type, cell: ({ type }) => titleCase(type) },
+  { id: 'tag', name: 'Tag', order: 'By tag', wide: 104, key: tagOf, cell: tagOf },
+];
+
+/** The columns in the order of their importance: until people choose, as many are shown as there is room for. */
+const BY_IMPORTANCE = ['name', 'status', 'percent', 'frames', 'submitted', 'problem', 'left', 'priority', 'person', 'project', 'machines', 'type', 'changed', 'tag', 'errors'];
+const USUAL_ORDER = 'submitted';
+
+/** Whether an order is that of the farm's lists, so that older jobs can be loaded page by page. @param {string} sort */
+export const isNewestFirst = (sort) => !sort || sort === USUAL_ORDER;
+
+/** Return the column by which a list is sorted, and whether in reverse. @param {string} sort such as "priority" or "-priority" */
+export function readOrder(sort) {
+  const id = sort.replace(/^-/, '') || USUAL_ORDER;
+  const column = COLUMNS.find((one) => one.id === id) ?? /** @type {Column} */ (COLUMNS.find((one) => one.id === USUAL_ORDER));
+  return { column, isReversed: sort.startsWith('-') };
+}
+
+/** Return jobs in an order; jobs without a text come last, and equal ones newest first. @param {Job[]} jobs @param {string} sort */
+export function sortJobs(jobs, sort) {
+  const { column, isReversed } = readOrder(sort);
+  const keyed = jobs.map((job) => ({ job, key: column.key(job), at: Date.parse(job.created) }));
+  const sign = isReversed ? -1 : 1;
+  const compare = (/** @type {any} */ a, /** @type {any} */ b) =>
+    typeof a === 'string' ? Number(!a) - Number(!b) || sign * compareNames(a, b) : a === b ? 0 : sign * (a < b ? 1 : -1);
+  keyed.sort((a, b) => compare(a.key, b.key) || (column.id === 'priority' ? a.at - b.at : b.at - a.at) || (a.job.id < b.job.id ? 1 : -1)); // ids are chosen by submitters, and have no order
+  return keyed.map(({ job }) => job);
+}
+
+/* Which columns of the table of jobs this browser shows, in which order and how wide. */
+
+const KEY = 'columns';
+const MIN_WIDE = 48;
+
+/** The width in pixels by column id, in the order of the columns; null: nothing was chosen yet. @returns {Record<string, number> | null} */
+function chosenColumns() {
+  try {
+    const saved = JSON.parse(localStorage.getItem(KEY) ?? 'null');
+    return saved && typeof saved === 'object' && Object.values(saved).every((wide) => wide >= MIN_WIDE) ? saved : null;
+  } catch {
+    return null; // not written by this page
+  }
+}
+
+/** @param {Record<string, number> | null} columns null: back to the usual ones */
+function chooseColumns(columns) {
+  if (columns) localStorage.setItem(KEY, JSON.stringify(Object.fromEntries(Object.entries(columns).map(([id, wide]) => [id, Math.max(MIN_WIDE, Math.round(wide))]))));
+  else localStorage.removeItem(KEY);
+  publish('columns');
+}

@@ -2,11 +2,9 @@
 /** Lock and unlock the farm, and manage the machines and links of a locked one. */
 
 import { actionButton } from '../../elements/action-button.js';
-import { copyText } from '../../lib/browser/clipboard.js';
+import { copyText, runAction } from '../../lib/farm/actions.js';
 import { ACCESS, changeAccess, currentAccess } from '../../lib/farm/access.js';
-import { runAction } from '../../lib/farm/actions.js';
-import { request } from '../../lib/farm/api.js';
-import { refetch } from '../../lib/farm/cached-get.js';
+import { refetch, request } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';

@@ -4,8 +4,7 @@
  * submitting a job.
  */
 
-import { request } from '../../lib/farm/api.js';
-import { cachedGet, refetch } from '../../lib/farm/cached-get.js';
+import { cachedGet, refetch, request } from '../../lib/farm/api.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';

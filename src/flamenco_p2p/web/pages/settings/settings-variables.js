@@ -7,13 +7,13 @@
  */
 
 import { runAction } from '../../lib/farm/actions.js';
-import { request } from '../../lib/farm/api.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
+import { cachedGet, request } from '../../lib/farm/api.js';
 import { Draft } from '../../lib/browser/drafts.js';
 import { farm } from '../../lib/farm/farm.js';
 import { html, keyed, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { onNextFrame } from '../../lib/farm/topics.js';
+import { SETTINGS_PATH } from '../../lib/farm/settings.js';
 
 const PATH = '/api/p2p/v1/variables';
 const PLATFORMS = [['linux', 'Linux'], ['windows', 'Windows'], ['darwin', 'macOS']];
@@ -107,14 +107,14 @@ class FarmVariables extends Component {
 
   async #save() {
     const { name, variable } = this.#formValues();
-    const [saved] = await runAction([name], () => request('PATCH', '/api/p2p/v1/settings', { [`variables.${name}`]: variable }), () => `Saved {${name}}.`);
+    const [saved] = await runAction([name], () => request('PATCH', SETTINGS_PATH, { [`variables.${name}`]: variable }), () => `Saved {${name}}.`);
     if (saved) this.#close();
     return Boolean(saved);
   }
 
   /** @param {Variable} variable */
   async #reset({ name }) {
-    await runAction([name], () => request('PATCH', '/api/p2p/v1/settings', { [`variables.${name}`]: null }), () => `{${name}} is reset to the default.`);
+    await runAction([name], () => request('PATCH', SETTINGS_PATH, { [`variables.${name}`]: null }), () => `{${name}} is reset to the default.`);
     this.#close();
   }
 }

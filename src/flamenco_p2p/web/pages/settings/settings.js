@@ -4,24 +4,21 @@
 import '../journal.js';
 import './settings-access.js';
 import './settings-job-types.js';
-import './settings-me.js';
-import './settings-tags.js';
 import './settings-variables.js';
-import { saveBar, saveOnSubmit } from '../../elements/unsaved.js';
+import { Draft, saveBar, saveOnSubmit } from '../../lib/browser/drafts.js';
 import { actionButton } from '../../elements/action-button.js';
 import { runAction } from '../../lib/farm/actions.js';
-import { request } from '../../lib/farm/api.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
-import { Draft } from '../../lib/browser/drafts.js';
-import { farm } from '../../lib/farm/farm.js';
+import { cachedGet, request } from '../../lib/farm/api.js';
+import { farm, ownNode } from '../../lib/farm/farm.js';
 import { html, keyed, nothing, repeat } from '../../vendor/lit-html.js';
 import { Component } from '../../lib/component.js';
 import { navigate, route } from '../../lib/browser/route.js';
-import { durationText, readDuration } from '../../lib/durations.js';
+import { counted, durationText, joinNames, readDuration } from '../../lib/format.js';
 import { onNextFrame } from '../../lib/farm/topics.js';
 import { DEPENDENT, SECTIONS, sectionUrl } from './sections.js';
-
-const PATH = '/api/p2p/v1/settings';
+import { askToNotify } from '../../lib/jobs/job-notifications.js';
+import { me, saveMe } from '../../lib/browser/me.js';
+import { SETTINGS_PATH } from '../../lib/farm/settings.js';
 
 /** @typedef {{key: string, value?: any, default: any, kind: string, words: string, is_set: boolean, secret: boolean}} Setting */
 
@@ -47,7 +44,7 @@ class SettingsView extends Component {
 
   draw() {
     const section = SECTIONS.find(({ id }) => id === route.id) ?? SECTIONS[0];
-    const { data, error } = cachedGet(PATH, farm.settingsVersion, 200);
+    const { data, error } = cachedGet(SETTINGS_PATH, farm.settingsVersion, 200);
     const fields = (/** @type {Record<string, string> | undefined} */ names) => {
       const found = Object.entries(names ?? {}).flatMap(([key, name]) => {
         const setting = data?.settings.find((/** @type {Setting} */ one) => one.key === key);
@@ -116,7 +113,7 @@ class SettingsView extends Component {
 
   /** Save all edited values. */
   #save() {
-    const settings = [...this.#draft.changes.keys()].flatMap((key) => cachedGet(PATH).data.settings.find((/** @type {Setting} */ one) => one.key === key) ?? []);
+    const settings = [...this.#draft.changes.keys()].flatMap((key) => cachedGet(SETTINGS_PATH).data.settings.find((/** @type {Setting} */ one) => one.key === key) ?? []);
     return save(new Map(settings.map((setting) => [setting, parseField(setting, this.#draft.get(setting.key, ''))])));
   }
 
@@ -138,7 +135,7 @@ const formatValue = (value) => (value === '' || (Array.isArray(value) && !value.
 /** Save settings together; return whether the farm accepted them. @param {Map<Setting, any>} changes null: the default */
 async function save(changes) {
   const all = [...changes];
-  const set = (/** @type {(change: [Setting, any]) => any} */ to) => () => request('PATCH', PATH, Object.fromEntries(all.map((change) => [change[0].key, to(change)])));
+  const set = (/** @type {(change: [Setting, any]) => any} */ to) => () => request('PATCH', SETTINGS_PATH, Object.fromEntries(all.map((change) => [change[0].key, to(change)])));
   const undo = all.some(([{ secret }]) => secret) ? undefined : set(([{ is_set, value }]) => (is_set ? value : null));
   return (await runAction([all], set(([, value]) => value), () => 'Saved for all machines.', undo)).length > 0;
 }
@@ -158,7 +155,7 @@ class StorageCheck extends Component {
   }
 
   draw() {
-    const here = farm.cluster?.nodes.find(({ id }) => id === farm.node)?.name;
+    const here = ownNode()?.name;
     return this.#found && html`<span class=${this.#found.is_usable ? '' : 'fails'}>On ${here}: ${this.#found.cause}</span>`;
   }
 }
@@ -239,3 +236,87 @@ customElements.define('farm-networks', FarmNetworks);
 customElements.define('message-test', MessageTest);
 customElements.define('storage-check', StorageCheck);
 customElements.define('settings-view', SettingsView);
+
+/* The settings of this browser: name, notifications and shortcuts. */
+
+class ThisBrowser extends Component {
+  #draft = new Draft(this, async () => (saveMe({ name: this.#draft.get('name', me.name).trim() }), true));
+
+  get topics() {
+    return ['me'];
+  }
+
+  draw() {
+    return html`<div class="settings">
+      <div class="setting"><label for="my-name">Your name</label>
+        <form @submit=${saveOnSubmit(this.#draft)}><input id="my-name" autocomplete="username" .value=${this.#draft.get('name', me.name)} aria-describedby="my-name-words"
+          @input=${(/** @type {any} */ event) => this.#draft.set('name', event.target.value, me.name)}>
+        <p class="small dim" id="my-name-words">Your user name as shown on your jobs. The journal uses it, too.</p>${saveBar(this.#draft)}</form></div>
+      <div class="setting"><label for="my-jobs">Notify me of my jobs</label>
+        <div><input type="checkbox" id="my-jobs" .checked=${me.mine} ?disabled=${!me.name} aria-describedby="my-jobs-words"
+          @change=${(/** @type {any} */ event) => (saveMe({ mine: event.target.checked }), event.target.checked && void askToNotify())}>
+        <p class="small dim" id="my-jobs-words">When they finish or fail, while this page is open. For other jobs, use “Notify me” on the job’s page.</p></div></div>
+      <div class="setting"><label for="my-keys">Single-key shortcuts</label>
+        <div><input type="checkbox" id="my-keys" .checked=${me.keys} aria-describedby="my-keys-words"
+          @change=${(/** @type {any} */ event) => saveMe({ keys: event.target.checked })}>
+        <p class="small dim" id="my-keys-words">Such as <kbd>g</kbd> for jobs. Turn them off if you use speech input, or press keys by accident. Arrow keys, <kbd>Esc</kbd> and <kbd>Ctrl</kbd> <kbd>Z</kbd> keep working.</p></div></div>
+    </div>`;
+  }
+}
+customElements.define('this-browser', ThisBrowser);
+
+/* The tags that workers can have and jobs can require. */
+
+/** @typedef {import('../../lib/farm/farm.js').Tag} Tag */
+
+class FarmTags extends Component {
+  /** The edited values, by the tag's id and the field's name. */
+  #draft = new Draft(this, () => this.#save());
+
+  get topics() {
+    return ['tags', 'workers'];
+  }
+
+  draw() {
+    return html`<p class="dim">A job with a tag is rendered only by machines that have the tag. Jobs without a tag are rendered by all machines.</p>
+      <form @submit=${saveOnSubmit(this.#draft)}><ul class="rows">${repeat(farm.tags, (tag) => tag.id, (tag) => {
+        const count = [...farm.workers.values()].filter((worker) => worker.tags?.some(({ id }) => id === tag.id)).length;
+        return html`<li>
+          <input aria-label="Name" required .value=${this.#draft.get(`${tag.id} name`, tag.name)} @input=${this.#write(tag, 'name')}>
+          <input aria-label="Description" placeholder="Description" .value=${this.#draft.get(`${tag.id} description`, tag.description ?? '')} @input=${this.#write(tag, 'description')}>
+          <span class="dim small">${counted(count, 'machine')}</span>
+          ${actionButton(remove, [tag])}</li>`;
+      })}</ul>${farm.tags.length ? saveBar(this.#draft) : ''}</form>
+      <form @submit=${(/** @type {any} */ event) => create(event)}><input name="name" aria-label="New tag" placeholder="New tag, such as gpu" required> <button>Create</button></form>`;
+  }
+
+  /** @param {Tag} tag @param {'name' | 'description'} field */
+  #write = (tag, field) => (/** @type {any} */ { target }) => this.#draft.set(`${tag.id} ${field}`, target.value, tag[field] ?? '');
+
+  async #save() {
+    const changed = farm.tags.flatMap((tag) => {
+      const { name, description } = { name: this.#draft.get(`${tag.id} name`, tag.name), description: this.#draft.get(`${tag.id} description`, tag.description) };
+      return name === tag.name && description === tag.description ? [] : [{ tag, to: { ...tag, name, description } }];
+    });
+    const put = (/** @type {Tag} */ to) => request('PUT', `/api/v3/worker-mgt/tag/${to.id}`, to);
+    const saved = await runAction(changed, ({ to }) => put(to), () => `Saved ${joinNames(changed.map(({ to }) => `“${to.name}”`))}.`, ({ tag }) => put(tag));
+    return saved.length === changed.length;
+  }
+}
+
+/** @type {import('../../elements/action-button.js').Action<Tag>} */
+const remove = {
+  name: 'Delete', fits: Boolean, confirm: ([{ name }]) => `Delete “${name}” permanently?`,
+  act: ([tag]) => runAction([tag], () => request('DELETE', `/api/v3/worker-mgt/tag/${tag.id}`), () => `“${tag.name}” is deleted. Its jobs stay restricted to the machines that had it.`),
+};
+
+/** @param {SubmitEvent} event */
+async function create(event) {
+  event.preventDefault();
+  const form = /** @type {HTMLFormElement} */ (event.target);
+  const name = String(new FormData(form).get('name'));
+  const [made] = await runAction([name], () => request('POST', '/api/v3/worker-mgt/tags', { name }), () => `Created “${name}”. Assign it to machines on their pages.`);
+  if (made) form.reset();
+}
+
+customElements.define('farm-tags', FarmTags);

@@ -1,16 +1,19 @@
 // @ts-check
-/**
+/** Charts of a machine: its last hours, and its load. */
+
+import { html } from '../vendor/lit-html.js';
+import { colour, fitCanvas } from '../lib/browser/theme.js';
+import { Component } from '../lib/component.js';
+import { navigate } from '../lib/browser/route.js';
+import { counted, formatDuration, formatTime } from '../lib/format.js';
+import { busyText } from '../lib/machines/machine-history.js';
+
+/*
  * What a machine did in the last hours, and when it will sleep, as a bar.
  *
  * Filled: it rendered, each job in its own shade; red notch: a task failed; hatched: it slept; thin
  * line: it was off; empty: it was idle. Pointing at the bar shows details, a click opens the job.
  */
-
-import { html } from '../vendor/lit-html.js';
-import { colour, fitCanvas } from '../lib/browser/canvas.js';
-import { Component } from '../lib/component.js';
-import { navigate } from '../lib/browser/route.js';
-import { formatDuration, formatTime } from '../lib/format.js';
 
 /** @typedef {import('../lib/machines/machine-history.js').History} History */
 
@@ -130,3 +133,33 @@ function hatch(ctx, from, to, height) {
   ctx.restore();
 }
 customElements.define('time-bar', TimeBar);
+
+/** Return how busy, fast and reliable a machine was. @param {History} history */
+export function comparison(history) {
+  const { speed, tries, failed } = history;
+  const speedText = speed === undefined ? '' : speed > 0.95 && speed < 1.05 ? 'average speed' : speed > 1 ? `${speed.toFixed(1)} × the average speed` : `takes ${(1 / speed).toFixed(1)} × as long as average`;
+  return html`Busy ${busyText(history)}${speedText ? `, ${speedText}` : ''}${failed ? html`, <span class="fails">${failed} of ${counted(tries, 'attempt')} failed</span>` : ''}`;
+}
+
+/* How busy a machine was in the last minutes, as small lines of percentages. */
+
+const MAX_VALUES = 80; // values that fit
+
+/** Return a line, "" if there are too few values. @param {string} name @param {number[]} values */
+function sparkline(name, values) {
+  const known = values.filter((value) => value >= 0);
+  if (known.length < 2) return '';
+  const points = known.map((value, at) => `${MAX_VALUES - known.length + at + 1},${100 - value}`).join(' ');
+  const label = `${name}: ${known.at(-1)} %, at most ${Math.max(...known)} % recently`;
+  return html`<span class="spark" role="img" aria-label=${label} title=${label}><svg viewBox="0 -4 80 108" preserveAspectRatio="none"><polyline points=${points}></polyline></svg>
+    <span class="small">${name} <span class="dim">${known.at(-1)} %</span></span></span>`;
+}
+
+/** Return all lines of a machine, in a box that keeps its height before they are loaded. @param {any} machine from `/api/p2p/v1/machines?past` */
+export function sparklines(machine) {
+  /** @type {number[][]} */
+  const busy = machine?.past?.busy ?? [];
+  const names = ['Processor', 'Memory', 'Disk', 'Graphics', 'Graphics memory'];
+  const lines = [0, 3, 4, 1, 2].map((at) => sparkline(names[at], busy.map((one) => one[at]))).filter(Boolean);
+  return html`<div class="sparks">${lines}</div>`;
+}

@@ -1,32 +1,112 @@
 // @ts-check
-/** What the finder finds: jobs, frames, machines, settings and actions, the best matches first. */
+/** The finder, opened with Ctrl K: type a few letters, press Enter, and it opens or does what was found. */
 
-import { farm } from '../../lib/farm/farm.js';
-import { isFarmPaused, pauseFarm } from '../../lib/farm/pause.js';
-import { farmSettings } from '../../lib/farm/settings.js';
-import { navigate, route } from '../../lib/browser/route.js';
-import { nextTheme } from '../../lib/browser/theme.js';
-import { framesLabel, readFrames } from '../../lib/jobs/frame-selection.js';
-import { JOB_ACTIONS, REPAIR, RETRY, mayHaveFolder, openFolder } from '../../lib/jobs/jobs.js';
-import { progressText, summaryOf, titleOf } from '../../lib/jobs/summary.js';
-import { rangesText } from '../../lib/jobs/tasks.js';
-import { mentions } from '../../lib/stems.js';
-import { MACHINE_ACTIONS, activityText, listMachines, stateOf } from '../../lib/machines/machines.js';
-import { renderFrames } from '../job/task.js';
-import { OTHER_WORDS, SECTIONS, sectionUrl } from '../settings/sections.js';
-import { statusText } from '../../elements/status.js';
+import { html, nothing } from '../vendor/lit-html.js';
+import { Component } from '../lib/component.js';
+import { farmSettings, isFarmPaused, pauseFarm } from '../lib/farm/settings.js';
+import { farm } from '../lib/farm/farm.js';
+import { navigate, route } from '../lib/browser/route.js';
+import { nextTheme } from '../lib/browser/theme.js';
+import { framesLabel, readFrames } from '../lib/jobs/shown-frame.js';
+import { JOB_ACTIONS, REPAIR, RETRY, mayHaveFolder, openFolder } from '../lib/jobs/jobs.js';
+import { progressText, summaryOf, titleOf } from '../lib/jobs/summary.js';
+import { rangesText } from '../lib/jobs/tasks.js';
+import { MACHINE_ACTIONS, activityText, listMachines, stateOf } from '../lib/machines/machines.js';
+import { renderFrames } from './job/task.js';
+import { OTHER_WORDS, SECTIONS, sectionUrl } from './settings/sections.js';
+import { statusText } from '../elements/status.js';
+
+class FarmFinder extends Component {
+  #text = '';
+  #chosen = 0;
+  /** @type {Result[]} */
+  #results = [];
+  /** The settings among which it has looked. @type {object[] | null} */
+  #settings = null;
+  /** What waits for an answer to its question. @type {{result: Result, question: string} | null} */
+  #asked = null;
+
+  get #dialog() {
+    return /** @type {HTMLDialogElement} */ (this.querySelector('dialog'));
+  }
+
+  show() {
+    if (this.#dialog.open) return;
+    this.#find('');
+    this.#dialog.showModal();
+  }
+
+  draw() {
+    if (this.#dialog?.open && this.#settings !== farmSettings()) { // their descriptions have arrived
+      this.#settings = farmSettings();
+      if (!this.#asked) this.#results = findResults(this.#text);
+    }
+    const options = this.#asked
+      ? [{ key: 'yes', kind: '', name: this.#asked.question.replace(/\?$/, '? Yes'), detail: '' }, { key: 'no', kind: '', name: 'No', detail: '' }]
+      : this.#results;
+    return html`<dialog class="finder-dialog" aria-label="Find and do" @click=${(/** @type {any} */ { target }) => target.localName === 'dialog' && target.close()}>
+      <input type="text" data-quick role="combobox" aria-label="Find a job, frame, machine, setting or action" placeholder="Job, frame, machine, setting or action" autocomplete="off" spellcheck="false"
+        aria-expanded="true" aria-controls="found" aria-activedescendant=${options.length ? `found-${this.#chosen}` : nothing} .value=${this.#text}
+        @input=${(/** @type {any} */ { target }) => this.#find(target.value)} @keydown=${(/** @type {KeyboardEvent} */ event) => this.#press(event, options.length)}>
+      <ul id="found" role="listbox" aria-label="Found">${options.map((one, at) => html`<li role="option" id=${`found-${at}`} aria-selected=${String(at === this.#chosen)}
+        @click=${() => this.#run(at)}><span class="ellipsis">${one.name}</span> <span class="small dim ellipsis">${one.detail ?? ''}</span> <span class="small dim">${one.kind}</span></li>`)}</ul>
+    </dialog>`;
+  }
+
+  afterDraw() {
+    this.querySelector('[aria-selected="true"]')?.scrollIntoView({ block: 'nearest' });
+  }
+
+  /** @param {string} text */
+  #find(text) {
+    [this.#text, this.#chosen, this.#asked, this.#results] = [text, 0, null, findResults(text)];
+    this.redraw();
+  }
+
+  /** @param {KeyboardEvent} event @param {number} count */
+  #press(event, count) {
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (step && count) this.#chosen = (this.#chosen + step + count) % count;
+    else if (event.key === 'Enter' && count) this.#run(this.#chosen);
+    else return;
+    event.preventDefault();
+    this.redraw();
+  }
+
+  /** Do what was chosen; if work would be lost, ask first, with "No" chosen. @param {number} at */
+  #run(at) {
+    if (this.#asked) {
+      const { result } = this.#asked;
+      this.#dialog.close();
+      if (at === 0) void result.run();
+      return;
+    }
+    const result = this.#results[at];
+    const question = result.confirm?.();
+    if (question) {
+      [this.#asked, this.#chosen] = [{ result, question }, 1];
+      return this.redraw();
+    }
+    this.#dialog.close();
+    void result.run();
+  }
+}
+
+customElements.define('farm-finder', FarmFinder);
+
+/* What the finder finds: jobs, frames, machines, settings and actions, the best matches first. */
 
 /**
  * `kind`: what it is, `detail`: more about it. `about`: other words that find it; `context`: those that also find others. `confirm`: returns the question to answer first; "": none.
  * @typedef {{key: string, kind: string, name: string, detail?: string, about?: string, context?: string, run: () => unknown, confirm?: () => string}} Result
  */
-/** @typedef {import('../../lib/farm/farm.js').Job} Job */
+/** @typedef {import('../lib/farm/farm.js').Job} Job */
 
 const MAX_RESULTS = 10;
 const MAX_JOBS_WITH_ACTIONS = 200; // combining all jobs with all actions would take long
 
 /** Return what a text finds; without one, what people may want now. @param {string} text @returns {Result[]} */
-export function findResults(text) {
+function findResults(text) {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   const open = farm.jobs.get(route.id);
   const things = [...newestJobs().map(jobResult), ...listMachines().map(machineResult)];
@@ -68,7 +148,7 @@ const newestJobs = () => [...farm.jobs.values()].sort((a, b) => Date.parse(b.cre
 /** @param {Job} job @returns {Result} */
 const jobResult = (job) => ({ key: `job ${job.id}`, kind: 'Job', name: titleOf(job), detail: `${summaryOf(job).state}, ${progressText(job)}`, run: () => navigate(`/jobs/${job.id}`) });
 
-/** @param {import('../../lib/machines/machines.js').Machine} machine @returns {Result} */
+/** @param {import('../lib/machines/machines.js').Machine} machine @returns {Result} */
 const machineResult = (machine) => ({
   key: `machine ${machine.id}`, kind: 'Machine', name: machine.name, run: () => navigate(`/machines/${machine.id}`),
   detail: [activityText(machine).startsWith(statusText(stateOf(machine))) ? '' : statusText(stateOf(machine)), activityText(machine)].filter(Boolean).join(', '),
@@ -86,13 +166,13 @@ function frameResults(job, text) {
   ];
 }
 
-/** @type {import('../../elements/action-button.js').Action<Job>[]} */
+/** @type {import('../elements/action-button.js').Action<Job>[]} */
 const JOB_RESULTS = [{ name: 'Open folder', title: 'Where its frames are', fits: mayHaveFolder, act: ([job]) => openFolder(job) }, REPAIR, RETRY, ...JOB_ACTIONS];
 
 /**
  * Return the actions that apply to a job or machine.
  * @template {{id: string, name: string}} T
- * @param {T} thing @param {import('../../elements/action-button.js').Action<T>[]} actions @param {string} kind @returns {Result[]}
+ * @param {T} thing @param {import('../elements/action-button.js').Action<T>[]} actions @param {string} kind @returns {Result[]}
  */
 const actionsFor = (thing, actions, kind) =>
   actions.filter(({ fits }) => fits(thing)).map((action) => ({
@@ -145,3 +225,22 @@ const searches = (text) => [
   { key: 'search jobs', kind: 'Jobs', name: `Search all jobs for “${text}”`, run: () => navigate(`/jobs?${new URLSearchParams({ q: text })}`) },
   { key: 'search help', kind: 'Help', name: `Search the help for “${text}”`, run: () => location.assign(`/docs?${new URLSearchParams({ q: text })}`) },
 ];
+
+/* What the forms of a word have in common, as in the search of the help. */
+
+const MIN_STEM = 3;
+const SUFFIXES = ['ation', 'ure', 'ing', 'ies', 'ed', 'er', 'es', 'e', 's', 'y'];
+
+/** Return "wait" for "waiting", "waits", "waited". @param {string} word in lower case */
+export function stem(word) {
+  for (;;) {
+    const suffix = SUFFIXES.find((one) => word.endsWith(one));
+    const rest = suffix ? word.slice(0, -suffix.length) : '';
+    if (rest.length < MIN_STEM || (suffix === 's' && rest.endsWith('s'))) return word;
+    word = rest.length > MIN_STEM && rest.at(-1) === rest.at(-2) && !/[lsz]$/.test(rest) ? rest.slice(0, -1) : rest; // stopp(ed), runn(ing)
+  }
+}
+
+/** Return whether a text has a form of a word, or one that begins with it, as people read results while they type. @param {string} text @param {string} word in lower case */
+const mentions = (text, word) =>
+  (text.toLowerCase().match(/[\p{L}\d]+/gu) ?? []).some((found) => stem(found) === stem(word) || (word.length >= MIN_STEM && found.startsWith(word)));

@@ -1,30 +1,25 @@
 // @ts-check
 /** One machine: its current task, history, hardware, worker, sleep schedule and role in the farm. */
 
-import '../../elements/doctor.js';
-import '../../elements/start-at-login.js';
-import '../../elements/time-bar.js';
-import '../../elements/week-grid.js';
-import '../../elements/time-ago.js';
-import { comparison } from './machine-cards.js';
-import { machineUse } from './machine-use.js';
-import { pendingActions } from './machines-pending.js';
-import { sparklines } from '../../elements/sparkline.js';
-import { chip, statusText } from '../../elements/status.js';
-import { thumbnail } from '../../elements/frames/thumbnail.js';
-import { actionButton, actionButtons, buttonsFor } from '../../elements/action-button.js';
-import { runAction } from '../../lib/farm/actions.js';
-import { request } from '../../lib/farm/api.js';
-import { cachedGet } from '../../lib/farm/cached-get.js';
-import { farm } from '../../lib/farm/farm.js';
-import { guard, html, keyed, repeat } from '../../vendor/lit-html.js';
-import { MACHINE_BUTTONS, OFFLINE_ACTIONS, ROLES, USE_AGAIN, activityText, frameText, isPending, listMachines, lostWork, machineDetails, managerMark, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../../lib/machines/machines.js';
-import { fetchTimeline, historyOf } from '../../lib/machines/machine-history.js';
-import { Component } from '../../lib/component.js';
-import { isOnNodesMachine, route } from '../../lib/browser/route.js';
-import { counted, formatDuration, formatSize, timeAgo } from '../../lib/format.js';
+import '../elements/start-at-login.js';
+import '../elements/week-grid.js';
+import { comparison, sparklines } from '../elements/machine-charts.js';
+import { chip, statusText } from '../elements/status.js';
+import { thumbnail } from '../elements/job-parts.js';
+import { actionButton, actionButtons, buttonsFor } from '../elements/action-button.js';
+import { runAction } from '../lib/farm/actions.js';
+import { cachedGet, request } from '../lib/farm/api.js';
+import { farm } from '../lib/farm/farm.js';
+import { guard, html, keyed, repeat } from '../vendor/lit-html.js';
+import { MACHINE_BUTTONS, OFFLINE_ACTIONS, PENDING_ACTIONS, ROLES, USE_AGAIN, activityText, changeTags, frameText, isPending, listMachines, lossIfNow, lostWork, machineDetails, managerMark, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../lib/machines/machines.js';
+import { fetchTimeline, historyOf } from '../lib/machines/machine-history.js';
+import { Component, row, withCode } from '../lib/component.js';
+import { isOnNodesMachine, route } from '../lib/browser/route.js';
+import { counted, formatDuration, formatSize, timeAgo } from '../lib/format.js';
+import { publish } from '../lib/farm/topics.js';
+import { taskNumber } from '../lib/jobs/tasks.js';
 
-/** @typedef {import('../../lib/farm/farm.js').Worker} Worker */
+/** @typedef {import('../lib/farm/farm.js').Worker} Worker */
 
 const MAX_JOBS = 8;
 /** @type {Record<number, string>} */
@@ -70,7 +65,7 @@ function currentTask(worker, details) {
   const work = farm.work.get(worker.id);
   if (!work?.job_id) return '';
   const picture = details?.pictures.find((/** @type {any} */ one) => one.worker_id === worker.id);
-  return html`<a class="at-work" href=${`/jobs/${work.job_id}?task=${parseInt((work.task_id ?? '').slice(-6), 16)}`}>
+  return html`<a class="at-work" href=${`/jobs/${work.job_id}?task=${taskNumber(work.task_id ?? '')}`}>
     ${thumbnail(picture, picture ? `Frame ${picture.frame}, the newest one of this machine` : '')}<span><strong>${farm.jobs.get(work.job_id)?.name}</strong><br>
     <span class="small dim">${taskNames(work)}${(work.steps_total ?? 0) > 1 ? `, ${work.steps_completed ?? 0} of ${counted(work.steps_total ?? 0, 'frame')}` : ''}${work.frame ? `, this frame ${frameText(work)}` : ''}</span></span></a>`;
 }
@@ -105,7 +100,7 @@ function devicesOf(worker) {
     ${devices.eevee ? row('EEVEE', html`${DRAWING[devices.eevee] ?? devices.eevee}${devices.eevee_problem ? html`<p class="small dim">${devices.eevee_problem}</p>` : ''}`) : ''}`;
 }
 
-/** @param {import('../../lib/farm/farm.js').FarmNode} node */
+/** @param {import('../lib/farm/farm.js').FarmNode} node */
 function nodeDetails(node) {
   const files = node.id === farm.node ? cachedGet('/api/p2p/v1/node/files', farm.jobs.size, 30_000).data : null;
   const seen = node.seen_s === null ? 'It was not online since the farm was started.' : `It was last online ${timeAgo(Date.now() + farm.clockOffset - node.seen_s * 1000)}.`;
@@ -145,12 +140,8 @@ function recentHistory(worker) {
 function tags(worker) {
   const isOwn = new Set((worker.tags ?? []).map(({ id }) => id));
   if (!farm.tags.length) return html`<p class="dim">With tags, jobs can be restricted to certain machines. <a href="/settings/tags">Create a tag</a></p>`;
-  const toggle = (/** @type {string} */ id) => {
-    const before = [...isOwn];
-    const wanted = isOwn.has(id) ? before.filter((each) => each !== id) : [...before, id];
-    const set = (/** @type {string[]} */ ids) => () => request('POST', `/api/v3/worker-mgt/workers/${worker.id}/settags`, { tag_ids: ids });
-    void runAction([worker], set(wanted), () => `${worker.name} has new tags.`, set(before));
-  };
+  const toggle = (/** @type {string} */ id) =>
+    changeTags(worker, (ids) => (isOwn.has(id) ? ids.filter((each) => each !== id) : [...ids, id]), `${worker.name} has new tags.`);
   return html`<div class="tags">${repeat(farm.tags, ({ id }) => `${worker.id} ${id}`, (tag) => html`<button aria-pressed=${String(isOwn.has(tag.id))} title=${tag.description ?? ''}
     @click=${() => toggle(tag.id)}>${tag.name}</button>`)}</div>`;
 }
@@ -163,9 +154,6 @@ async function saveSchedule(worker, schedule) {
   return (await runAction([worker], () => request('POST', path, schedule), () => `${worker.name} ${words}.`, () => request('POST', path, before))).length > 0;
 }
 
-/** @param {string} name @param {unknown} value */
-const row = (name, value) => html`<dt>${name}</dt><dd>${value}</dd>`;
-
 /** @param {number} all @param {number} free */
 const freeOf = (all, free) => html`${formatSize(free)} free of ${formatSize(all)} ${gauge(1 - free / all, `${Math.round(100 - (100 * free) / all)} % used`)}`;
 
@@ -173,3 +161,103 @@ const freeOf = (all, free) => html`${formatSize(free)} free of ${formatSize(all)
 const gauge = (full, words, most = 0.92) => html`<span class="gauge" role="img" aria-label=${words} title=${words} ?data-full=${full > most}><i .style="width: ${100 * full}%"></i></span>`;
 
 customElements.define('machine-view', MachineView);
+
+/* The buttons for a request that waits for the current task: cancel it, or carry it out at once. */
+
+/** @param {import('../lib/farm/farm.js').Worker[]} workers */
+export const pendingActions = (workers) => html`<p class="pending actions" role="group" aria-label="Request after the current frame">${repeat(PENDING_ACTIONS, ({ name }) => name, (action) => {
+    const fitting = workers.filter(action.fits);
+    return fitting.length ? actionButton(action, fitting, action.name === 'Do it now' ? lossIfNow(fitting) : '') : '';
+  })}</p>`;
+
+/* When a machine renders the jobs of others: its settings, which can be changed from any machine. */
+
+/** @typedef {{use: string, away_after: string, render_on_battery: boolean}} Use */
+
+const CHOICES = [
+  ['idle', 'While nobody uses it', 'While somebody does, it only renders that person’s jobs', 'renders for others while nobody uses it'],
+  ['always', 'Always', 'Also while somebody uses it', 'always renders for others'],
+  ['never', 'Never', 'Not even its own person’s jobs', 'never renders'],
+];
+const AWAY_AFTER = [['1m', '1 minute'], ['5m', '5 minutes'], ['15m', '15 minutes'], ['1h', '1 hour']];
+
+/** What was set on this page, until the machines are fetched again. @type {Map<string, Use>} */
+const changed = new Map();
+
+/** @param {string} name @param {any} machine its details */
+function machineUse(name, machine) {
+  /** @type {Use | undefined} */
+  const use = changed.get(machine?.node) ?? machine?.use;
+  if (!use) return '';
+  const present = use.use === 'auto' ? 'idle' : use.use;
+  /** @param {Partial<Use>} values @param {string} text */
+  const set = (values, text) => {
+    const before = Object.fromEntries(Object.keys(values).map((key) => [key, use[/** @type {keyof Use} */ (key)]]));
+    const send = (/** @type {any} */ wanted) => async () => {
+      changed.set(machine.node, await request('PUT', `/api/p2p/v1/nodes/${machine.node}/use`, wanted));
+      publish('workers');
+    };
+    void runAction([name], send(values), () => text, send(before));
+  };
+  return html`<section><h2>Renders for others</h2>
+    <div class="tags" role="group" aria-label="Renders for others">${repeat(CHOICES, ([id]) => `${machine.node} ${id}`, ([id, word, title, text]) => html`<button title=${title}
+      aria-pressed=${String(id === present)} @click=${() => set({ use: id }, `${name} ${text}.`)}>${word}</button>`)}</div>
+    ${present === 'idle' ? html`<p><label>Nobody has touched it for <select aria-label="Nobody has touched it for"
+      @change=${(/** @type {any} */ event) => set({ away_after: event.target.value }, `${name} counts as unused after ${event.target.selectedOptions[0].text}.`)}>
+      ${[...AWAY_AFTER, ...(AWAY_AFTER.some(([value]) => value === use.away_after) ? [] : [[use.away_after, use.away_after]])].map(
+        ([value, word]) => html`<option value=${value} ?selected=${value === use.away_after}>${word}</option>`)}</select></label></p>` : ''}
+    ${present === 'never' ? '' : html`<p><label><input type="checkbox" .checked=${use.render_on_battery}
+      @change=${(/** @type {any} */ event) => set({ render_on_battery: event.target.checked }, `${name} ${event.target.checked ? 'also renders' : 'does not render'} on battery.`)}> Also on battery</label></p>`}
+  </section>`;
+}
+
+/* A button that runs a machine's doctor, and the problems found, each with its remedy. */
+
+/** @typedef {{name: string, verdict: string, finding: string, remedy?: string}} Finding */
+
+/** @type {Record<string, string>} */
+const MARKS = { problem: 'failed', warning: 'soft-failed' };
+
+class MachineDoctor extends Component {
+  #node = '';
+  #isRunning = false;
+  #error = '';
+  /** @type {Finding[] | null} */
+  #findings = null;
+
+  /** The id of the machine's node. @param {string} node */
+  set node(node) {
+    if (node === this.#node) return;
+    this.#node = node;
+    this.#findings = null;
+    this.#error = '';
+    this.redraw();
+  }
+
+  draw() {
+    const problems = (this.#findings ?? []).filter(({ verdict }) => verdict !== 'ok');
+    const passed = (this.#findings?.length ?? 0) - problems.length;
+    return html`<p><button title="Checks its network, firewall, disk and clock; contacts only the farm’s own machines" ?disabled=${this.#isRunning} @click=${() => this.#check()}>${this.#isRunning ? 'Running…' : 'Run diagnostics'}</button>
+        <span class="dim" role="status">${this.#findings ? (problems.length ? '' : `${counted(passed, 'check')} passed.`) : ''}</span></p>
+      ${this.#error ? html`<p class="fails" role="alert">${this.#error}</p>` : ''}
+      <ul class="findings">${problems.sort((a, b) => a.verdict.localeCompare(b.verdict)).map((one) => html`<li>${chip(MARKS[one.verdict], one.verdict)}
+        <div>${withCode(one.finding)}<p class="dim">${withCode(one.remedy)}</p></div></li>`)}</ul>`;
+  }
+
+  async #check() {
+    const node = this.#node;
+    this.#isRunning = true;
+    this.#error = '';
+    this.redraw();
+    try {
+      const { findings } = await request('POST', `/api/p2p/v1/nodes/${node}/doctor`);
+      if (node === this.#node) this.#findings = findings;
+    } catch (error) {
+      this.#error = /** @type {Error} */ (error).message;
+    }
+    this.#isRunning = false;
+    this.redraw();
+  }
+}
+
+customElements.define('machine-doctor', MachineDoctor);

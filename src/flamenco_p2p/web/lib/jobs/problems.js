@@ -1,0 +1,113 @@
+// @ts-check
+/** What goes wrong in jobs: failures, remarks, undelivered files and stuck tasks. */
+
+import { cachedGet, knownAnswer, refetch, request } from '../farm/api.js';
+import { summaryOf } from './summary.js';
+import { followTopic } from '../component.js';
+import { counted } from '../format.js';
+import { runAction } from '../farm/actions.js';
+import { farm } from '../farm/farm.js';
+import { taskLabel, taskNumber } from './tasks.js';
+
+/* Why a job has failed, in a sentence. */
+
+/** @typedef {import('../farm/farm.js').Job} Job */
+
+/** Return the answer with a job's errors. @param {Job} job */
+export const errorsOf = (job) => cachedGet(`/api/p2p/v1/jobs/${job.id}/errors`, job.updated, 4000);
+
+/** Return the main failure, such as "Frames 7, 9: A library is missing."; "" until it is known. @param {import('../farm/farm.js').Job} job @returns {string} */
+function mainFailure(job) {
+  const errors = errorsOf(job).data?.errors ?? [];
+  return errors.find((/** @type {any} */ { failure }) => failure)?.failure ?? '';
+}
+
+/** Return why a job has failed in one sentence, with the frames if they are known: "Frames 7, 9: A library is missing." @param {import('../farm/farm.js').Job} job */
+export function failureText(job) {
+  const { failure = '' } = summaryOf(job);
+  const main = mainFailure(job);
+  const frames = /^Frames? [^:]+: /.exec(main)?.[0] ?? '';
+  if (!failure) return main;
+  return main.includes(failure.replace(/\.$/, '')) ? frames + failure : failure;
+}
+
+/* The chapter of the help for each kind of failure. */
+
+/** The first one whose words are in the message counts. @type {[RegExp, string][]} */
+const CHAPTERS = [
+  [/denois|built without/i, 'jobs#what-blender-was-built-without'],
+  [/graphics card|\bgpu\b|driver/i, 'jobs#graphics-cards'],
+  [/disk is full|no space|read-only/i, 'files#disk-space'],
+  [/not there|missing|cannot read|may not read/i, 'files#problems'],
+  [/memory/i, 'workers#settings-of-one-machine'],
+  [/camera|script|driver|texture/i, 'jobs#what-blender-reports'],
+];
+
+/** @param {string} message */
+export const helpAbout = (message) => `/docs/${CHAPTERS.find(([words]) => words.test(message))?.[1] ?? 'jobs#failures'}`;
+
+/* What was noticed while a job was rendered. */
+
+/** How machines report a missing file; the group is its path. */
+const MISSING = /[^.]* is missing: (.+?)\. Something may be missing in the frames\.\s*/g;
+
+/** Return a path as on every system: machines report "C:\wood.png" as "/C/wood.png". @param {string} path */
+const plainPath = (path) => path.replaceAll('\\', '/').replace(/^["'/]+|["']$/g, '').replace(/^(\w):/, '$1');
+
+/** Return the remarks about a finished job, without missing files that were known when it was submitted. @param {{remarks?: string[], warnings?: string[]} | undefined} details @returns {string[]} */
+export function newRemarks({ remarks = [], warnings = [] } = {}) {
+  const known = new Set(warnings.map((warning) => plainPath(/^“(.+)” is missing;/.exec(warning)?.[1] ?? '')));
+  return remarks.map((remark) => remark.replace(MISSING, (sentence, path) => (known.has(plainPath(path)) ? '' : sentence)).trim()).filter(Boolean);
+}
+
+/* Where the files of a job are, and why its frames are not in their folder. */
+
+const PAUSE_MS = 3000;
+const CHECK_MS = 10_000; // files are delivered without an event
+
+/** @param {any} files */
+const isDelivering = (files) => Boolean(files?.home) && files.outputs.delivered < files.outputs.files;
+
+/** Return the answer about a job's files; while some are not delivered yet, it is requested again and again. @param {Job} job */
+export function filesOf(job) {
+  const path = `/api/p2p/v1/jobs/${job.id}/files`;
+  const delivers = isDelivering(knownAnswer(path));
+  if (delivers) followTopic('clock');
+  return cachedGet(path, `${job.tally.done}.${job.updated}.${delivers ? Math.floor(Date.now() / CHECK_MS) : ''}`, PAUSE_MS);
+}
+
+/** Return why files are missing in the job's folder, and how many, as far as this machine knows. @param {Job} job @returns {{reason: string, missing: number} | null} */
+export function deliveryProblem(job) {
+  const { data } = job.storage?.files ? filesOf(job) : {};
+  if (!isDelivering(data)) return null;
+  const { home, outputs, trouble } = data;
+  const missing = outputs.files - outputs.delivered;
+  const reason = trouble || (home.online ? '' : `${counted(missing, 'file')} not delivered yet: ${home.name || 'the submitting machine'} cannot be reached.`);
+  return reason ? { reason, missing } : null;
+}
+
+/* The running tasks, and which of them seem stuck, as judged by the farm. */
+
+/**
+ * @typedef {{
+ *   task_id: string, job_id: string, name: string, job_name: string, worker_id: string, worker_name: string,
+ *   ran_s: number, silent_s: number, usual_s?: number, stuck?: string
+ * }} Running
+ */
+
+const PATH = '/api/p2p/v1/running';
+const EVERY_MS = 20_000;
+
+/** Return the running tasks, stuck ones first. @returns {Running[]} */
+export const runningTasks = () => (farm.work.size ? (cachedGet(PATH, Math.floor(Date.now() / EVERY_MS), EVERY_MS / 2).data?.tasks ?? []) : []);
+
+/** Requeue a running task for another machine. @param {Running} task */
+export const tryOtherMachine = (task) =>
+  runAction(
+    [task],
+    () => request('POST', `/api/p2p/v1/tasks/${task.task_id}/elsewhere`),
+    () => `Another machine than ${task.worker_name} gets ${taskLabel(task.name)}, if one can render it.`,
+  ).then(() => refetch(PATH));
+
+/** @param {Running} task */
+export const taskLogUrl = (task) => `/jobs/${task.job_id}?tab=log&task=${taskNumber(task.task_id)}`;
