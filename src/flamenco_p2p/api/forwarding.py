@@ -40,6 +40,7 @@ from flamenco_p2p.api.request_context import (
     routing_of,
 )
 from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, disconnect
+from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.farm.cluster import Manager
@@ -278,10 +279,9 @@ class ManagerClient:
     async def session_context(self, _: web.Application) -> AsyncIterator[None]:
         """Hold a client for other nodes while the application runs."""
         async with (
-            aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(limit=0, socket_factory=self._new_socket),
-                timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
-                cookie_jar=aiohttp.DummyCookieJar(),
+            new_session(
+                sockets=self._new_socket,
+                timeout=aiohttp.ClientTimeout(sock_connect=CONNECT_TIMEOUT_S),
                 auto_decompress=False,
             ) as self._session,
             background(self._cancel_stale_requests()),

@@ -15,6 +15,7 @@ import msgspec
 from aiohttp import web
 from msgspec import UNSET, structs
 
+from flamenco_p2p import routes
 from flamenco_p2p.api.access import is_from_this_machine
 from flamenco_p2p.api.other_nodes import (
     COMMAND_LOCK,
@@ -52,7 +53,6 @@ from flamenco_p2p.worker.blender import pictures as render_check
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService
 
-MACHINE_PATH: Final = "/api/p2p/v1/node/machine"
 NODE_TIMEOUT_S: Final = 2.0
 CACHE_TTL_S: Final = 4.0
 
@@ -157,7 +157,7 @@ async def _run_own_program(app: web.Application, *arguments: str) -> tuple[int, 
 
 async def _remote_machine(app: web.Application, url: str, *, past: bool) -> Machine | None:
     timeout = aiohttp.ClientTimeout(total=NODE_TIMEOUT_S)
-    address = url.rstrip("/") + MACHINE_PATH + ("?past" if past else "")
+    address = url.rstrip("/") + routes.FETCH_MACHINE.path + ("?past" if past else "")
     try:
         async with app[FARM].lock.lines.request(
             app[NODE_CLIENT], "GET", address, timeout=timeout

@@ -9,7 +9,7 @@ from typing import Final
 
 from aiohttp import web
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.api.access import failure_for, is_from_this_machine, is_own_user, is_proxied
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import FARM, Farm, read_id, request_id
@@ -141,11 +141,8 @@ async def _say_goodbye(node: NodeId, others: Sequence[str]) -> None:
     """Ask another node to forget this one; if none of three answers, people can do so."""
     for url in others[:3]:
         with suppress(FarmError, TimeoutError):
-            async with (
-                asyncio.timeout(_GOODBYE_S),
-                PeerSession(node) as session,
-                session.asked("DELETE", f"{url}/api/p2p/v1/nodes/{format_id(node)}"),
-            ):
+            async with asyncio.timeout(_GOODBYE_S), PeerSession(node) as session:
+                await session.call(url, routes.FORGET_MACHINE, format_id(node))
                 return
 
 

@@ -17,6 +17,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.api.forwarding import relayed_body, response_headers
 from flamenco_p2p.api.request_context import FARM, read_body
 from flamenco_p2p.api.streaming import disconnect, send_chunks
+from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.lines import NotAMember
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown, WrongNode
@@ -163,10 +164,7 @@ async def monitoring_context(app: web.Application) -> AsyncIterator[None]:
     app[COMMAND_LOCK] = asyncio.Lock()
     app[LOAD_HISTORY] = LoadHistory(app[FARM].files.root.parent)
     async with (
-        aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(socket_factory=app[FARM].lock.lines.new_socket),
-            cookie_jar=aiohttp.DummyCookieJar(),
-        ) as app[NODE_CLIENT],
+        new_session(sockets=app[FARM].lock.lines.new_socket) as app[NODE_CLIENT],
         background(app[LOAD_HISTORY].run()),
     ):
         yield

@@ -4,7 +4,7 @@ Those named `peer_…` are for other nodes. Every node answers; it forwards requ
 manager can handle. Every call has a time limit, and none is repeated: only the caller knows whether
 a second attempt is harmless.
 
-Answers are decoded leniently (unknown fields are ignored, others may be missing), so that the
-clients also work with Flamenco's own manager. Lists that are only shown to people stay
-dictionaries.
+`await client.call(routes.FETCH_JOB, job_id)` works for every route and returns its `wire` record,
+so a new route needs nothing here. The named methods, their plain JSON, the records in `answers` and
+the names of all modules are released, and stay as they are.
 """

@@ -1,4 +1,4 @@
-"""The farm's answers as records. Fields that Flamenco's manager does not send have a default."""
+"""The records that released methods return. What Flamenco's manager lacks has a default."""
 
 from __future__ import annotations
 
@@ -21,8 +21,6 @@ class FarmVersion(msgspec.Struct, frozen=True):
 
 
 class Job(msgspec.Struct, frozen=True):
-    """A job."""
-
     id: str
     name: str
     type: str
@@ -50,8 +48,6 @@ class TaskLog(msgspec.Struct, frozen=True):
 
 
 class RegisteredWorker(msgspec.Struct, frozen=True):
-    """The id of a worker that was just registered."""
-
     uuid: str
 
 
@@ -70,8 +66,6 @@ class Command(msgspec.Struct, frozen=True):
 
 
 class ContentName(msgspec.Struct, frozen=True):
-    """The name of a file's content."""
-
     sha: str
     size: int
 

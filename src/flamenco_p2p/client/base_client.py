@@ -1,10 +1,9 @@
-"""The connection of a client to its node, and requests of the usual kinds."""
+"""Call the routes of a node, as they are declared."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping
 from typing import Any, Final, Generic, Self, TypedDict, TypeVar, Unpack, cast, get_args
-from urllib.parse import urlencode
 
 import msgspec
 
@@ -45,7 +44,7 @@ class Reply(msgspec.Struct, Generic[T], frozen=True):
             return cast("T", body.decode("utf-8", "replace") if plain is str else body)
         try:
             return cast("T", parse_answer(body, wanted))
-        except msgspec.DecodeError as error:
+        except (msgspec.DecodeError, UnicodeError) as error:
             raise StrangeAnswer(self.answer.url, str(error)) from error
 
     @property
@@ -120,30 +119,10 @@ class BaseClient:
         )
         return Reply(route, answer.must_be(*route.answers, *route.other_answers))
 
-    async def _read(
-        self,
-        path: str,
-        headers: Mapping[str, str] | None = None,
-        query: Mapping[str, str | int] | None = None,
+    async def _json(
+        self, route: Route[Any, Any], *ids: str, body: object = None, **options: Unpack[CallOptions]
     ) -> AnyJson:
-        url = f"{path}?{urlencode(query)}" if query else path
-        answer = await self._node.call("GET", url, headers=headers)
-        return answer.must_be(200).read_as(AnyJson)
-
-    async def _ask(self, wanted: type[T], path: str, body: object, **options: Any) -> T:
-        """Post JSON and decode the answer. `options`: of `Connection.call`."""
-        answer = await self._node.call("POST", path, body=as_json(body), **options)
-        return answer.must_be(200).read_as(wanted)
-
-    async def _write(
-        self, path: str, body: object = None, method: str = "POST", **options: Any
-    ) -> None:
-        """Send JSON, or nothing for None, where the answer has no content."""
-        content = None if body is None else as_json(body)
-        (await self._node.call(method, path, body=content, **options)).must_be(204)
-
-    async def _delete(self, path: str, **options: Any) -> None:
-        await self._write(path, method="DELETE", **options)
+        return (await self.send(route, *ids, body=body, **options)).answer.read_as(AnyJson)
 
 
 def as_user(token: str) -> dict[str, str]:

@@ -7,15 +7,15 @@ and sleeps until many bytes have arrived, because each time it wakes it needs Py
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from io import DEFAULT_BUFFER_SIZE
 from socket import SHUT_RDWR, SO_RCVLOWAT, SOL_SOCKET, socket
 from typing import Final
 from urllib.parse import urlsplit
 
-from flamenco_p2p import clock
-from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
+from flamenco_p2p import clock, routes
+from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer, as_unreachable
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.client.node_key import SERVER_NAME, client_context, key_on
 from flamenco_p2p.client.peer_session import CONNECT_S, SILENCE_S
@@ -23,7 +23,6 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.features.lock.wire import PROOF_HEADER
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
-from flamenco_p2p.wire.files.peers import blob_path
 
 PIECE_BYTES: Final = 4 * 1024 * 1024
 WAKING_EVERY_S: Final = 0.2  # but never for fewer or more bytes than these:
@@ -37,7 +36,7 @@ Take = Callable[[memoryview], None]
 class BlobLine:
     """A connection for one download. `url`: of the member that has the blob; `node`: our id.
 
-    `key`: of the member, if the line is to be encrypted.
+    `key`: of the member, if the connection is to be encrypted.
     """
 
     def __init__(self, url: str, node: NodeId, key: bytes = b"") -> None:
@@ -65,7 +64,7 @@ class BlobLine:
             headers["Range"] = f"bytes={start}-{stop - 1}"
         place = urlsplit(self._url)
         http = HTTPConnection(place.hostname or "", place.port, timeout=CONNECT_S)
-        try:
+        with as_unreachable(self._url, HTTPException), closing(http):
             http.connect()
             if self._key:
                 http.sock.settimeout(SILENCE_S)
@@ -77,7 +76,7 @@ class BlobLine:
             if self._cancelled:  # while connecting; later calls of `give_up` close the socket
                 raise FarmUnreachable(self._url, "the download was canceled")
             http.sock.settimeout(SILENCE_S)
-            http.request("GET", blob_path(blob), headers=headers)
+            http.request("GET", routes.SERVE_BLOB.url(blob.sha, blob.size), headers=headers)
             with http.getresponse() as response:
                 if response.status >= 300:
                     raise FarmSaid(response.status, f"Status {response.status} from {self._url}.")
@@ -87,12 +86,6 @@ class BlobLine:
                     self._read_encrypted(response, stop - start, take)
                 else:
                     self._read_body(response, http.sock, stop - start, take)
-        except TimeoutError as error:
-            raise FarmUnreachable(self._url, "it takes too long") from error
-        except (HTTPException, OSError) as error:
-            raise FarmUnreachable(self._url, str(error) or type(error).__name__) from error
-        finally:
-            http.close()
 
     def _read_encrypted(self, response: HTTPResponse, left: int, take: Take) -> None:
         """Read in pieces, as TLS returns only 16 KiB at a time."""

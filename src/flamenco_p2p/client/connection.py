@@ -6,6 +6,7 @@ import math
 from base64 import b64encode
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
+from ssl import SSLContext
 from typing import Any, Final, Self, TypeVar
 from urllib.parse import quote
 
@@ -18,17 +19,16 @@ from flamenco_p2p import __version__
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.routes import GET_CLUSTER
 from flamenco_p2p.rules.errors import certificate_problem
 from flamenco_p2p.system.errors import connection_error_text
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
+from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.wire.older_nodes import may_need_update, update_advice, with_advice
-
-USUAL_LIMIT_S: Final = 20.0
-"""More than the 10 s for which a node holds a request while there is no manager."""
+from flamenco_p2p.wire.route import USUAL_LIMIT_S
 
 _CONNECT_LIMIT_S: Final = 5.0
 _SILENCE_LIMIT_S: Final = 60.0  # for streams; a node sends something at least every 30 s
-_CLUSTER_PATH: Final = "/api/p2p/v1/cluster"
 _USE_HTTP: Final = "Write the address with http://, unless a proxy adds HTTPS."
 
 T = TypeVar("T")
@@ -38,6 +38,21 @@ def node_url(text: str) -> str:
     """Return an address that a person typed, with `http://` and without a slash at its end."""
     url = "".join(text.split()).strip("<>")  # mail programs wrap and bracket links
     return (url if "://" in url else f"http://{url}").rstrip("/")
+
+
+def new_session(
+    *,
+    ssl: SSLContext | bool = True,
+    sockets: aiohttp.SocketFactoryType | None = None,
+    **options: Any,
+) -> aiohttp.ClientSession:
+    """Return a session without cookies, and without a limit of connections: long polls hold some.
+
+    All sessions of the program are made here. `options`: of `aiohttp.ClientSession`.
+    """
+    options.setdefault("cookie_jar", aiohttp.DummyCookieJar())
+    connector = aiohttp.TCPConnector(limit=0, ssl=ssl, socket_factory=sockets)
+    return aiohttp.ClientSession(connector=connector, **options)
 
 
 class Answer(Struct, frozen=True):
@@ -88,9 +103,8 @@ class Connection:
         self._session: aiohttp.ClientSession | None = None
 
     async def __aenter__(self) -> Self:
-        self._session = aiohttp.ClientSession(
-            headers=self._headers,
-            connector=aiohttp.TCPConnector(limit=0, ssl=await trust_for(self.url)),
+        self._session = new_session(
+            ssl=await trust_for(self.url), headers=self._headers, cookie_jar=aiohttp.CookieJar()
         )
         return self
 
@@ -121,17 +135,16 @@ class Connection:
 
     async def _answer(self, path: str, response: aiohttp.ClientResponse) -> Answer:
         status, body = response.status, await response.read()
-        if may_need_update(status, body) and path != _CLUSTER_PATH:
+        if may_need_update(status, body) and path != GET_CLUSTER.path:
             body = with_advice(status, body, await self.update_advice())
         return Answer(self.url, status, response.headers, body)
 
     async def update_advice(self) -> str:
         """Return the remedy if the node or its manager is older than this program; else ""."""
         from flamenco_p2p.features.software.rules import numbers  # commands start without them
-        from flamenco_p2p.wire.farm_info import Cluster
 
         try:
-            farm = (await self.call("GET", _CLUSTER_PATH)).must_be(200).read_as(Cluster)
+            farm = (await self.call("GET", GET_CLUSTER.path)).must_be(200).read_as(Cluster)
         except FarmError:  # another program, or a wrong address
             return ""
         manager = None if farm.manager is None else farm.manager.id
@@ -202,5 +215,4 @@ def _system_message(error: Exception) -> str:
 
 
 def as_json(value: Any) -> bytes:
-    """Encode a request body."""
     return msgspec.json.encode(value)

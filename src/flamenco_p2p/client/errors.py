@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
 from typing import Final
 
 from flamenco_p2p.farm.errors import FarmError, InternalError, TemporarilyUnavailable
@@ -39,3 +41,24 @@ class StrangeAnswer(InternalError):
             f"{url} sent an invalid answer ({why}).",
             remedy="Check the address, and that both machines have about the same version.",
         )
+
+
+class suppress_status(AbstractContextManager[None, bool]):  # noqa: N801 -- as `contextlib.suppress`
+    """Ignore a `FarmSaid` with one of these statuses."""
+
+    def __init__(self, *statuses: int) -> None:
+        self._statuses = statuses
+
+    def __exit__(self, _type: object, error: object, _traceback: object) -> bool:
+        return isinstance(error, FarmSaid) and error.answered in self._statuses
+
+
+@contextmanager
+def as_unreachable(url: str, library_error: type[Exception]) -> Iterator[None]:
+    """Turn errors of the network and of an HTTP library into `FarmUnreachable`."""
+    try:
+        yield
+    except TimeoutError as error:
+        raise FarmUnreachable(url, TOO_SLOW) from error
+    except (library_error, OSError) as error:
+        raise FarmUnreachable(url, str(error) or type(error).__name__) from error

@@ -1,17 +1,17 @@
-"""The farm's API for people and scripts, with one method per route.
+"""The farm's API for people and scripts.
 
-The methods for jobs, files and workers are in `farm_jobs`, `farm_files` and `farm_workers`. Ids are
-UUID texts. Every method raises `FarmUnreachable`, `FarmSaid` or `StrangeAnswer`.
+`call` takes any route; `routes` says what each one does. Ids are UUID texts. Every method raises
+`FarmUnreachable`, `FarmSaid` or `StrangeAnswer`.
 """
 
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Iterable, Mapping
 from typing import Any
-from urllib.parse import quote
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.answers import FarmVersion
-from flamenco_p2p.client.base_client import AnyJson, as_user
+from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.farm_access import AccessMethods
 from flamenco_p2p.client.farm_files import FileMethods
 from flamenco_p2p.client.farm_hooks import HookMethods
@@ -38,25 +38,21 @@ class FarmClient(
     """
 
     async def version(self) -> FarmVersion:
-        """Return the version of the program and the name of the farm."""
-        answer = await self._node.call("GET", "/api/v3/version")
-        return answer.must_be(200).read_as(FarmVersion)
+        return (await self.send(routes.GET_VERSION)).answer.read_as(FarmVersion)
 
     async def update_advice(self) -> str:
         """Return which machines to update, if the node or its manager is older; else ""."""
         return await self._node.update_advice()
 
     async def farm_status(self) -> str:
-        """Return the status of the farm."""
-        return str((await self.farm_overview())["status"])
+        return str((await self.call(routes.GET_FARM_STATUS)).status)
 
     async def farm_overview(self) -> AnyJson:
         """Return the farm's `status`, its `headline`, and unfinished `jobs` by state."""
-        return await self._read("/api/v3/status")
+        return await self._json(routes.GET_FARM_STATUS)
 
     async def cluster(self) -> AnyJson:
-        """Return the farm's nodes and its manager."""
-        return await self._read("/api/p2p/v1/cluster")
+        return await self._json(routes.GET_CLUSTER)
 
     async def forget_machine(self, node: str, *, lose_results: bool = False) -> None:
         """Remove a machine that is gone, by its node's id.
@@ -64,39 +60,37 @@ class FarmClient(
         Raises `FarmSaid` if it is on, or if undelivered results would be lost, unless
         `lose_results` is set.
         """
-        query = "?lose_results=true" if lose_results else ""
-        await self._delete(f"/api/p2p/v1/nodes/{node}{query}")
+        await self.send(routes.FORGET_MACHINE, node, query={"lose_results": lose_results})
 
     async def farm_update(self) -> AnyJson:
         """Return the versions of all machines, and how far their update is."""
-        return await self._read("/api/p2p/v1/update")
+        return await self._json(routes.FETCH_UPDATE)
 
     async def start_update(self, source: str = "") -> AnyJson:
         """Update the machines to the version of the machine `source`; "": to the newest one."""
-        return await self._ask(AnyJson, "/api/p2p/v1/update", {"source": source})
+        return await self._json(routes.START_UPDATE, body={"source": source})
 
     async def cancel_update(self) -> None:
-        """Let no further machine begin the update."""
-        await self._delete("/api/p2p/v1/update")
+        """Stop the update before the next machine begins it."""
+        await self.send(routes.CANCEL_UPDATE)
 
     async def accept_farm(self, farm: str, name: str) -> None:
         """Merge the farm nearby with this id and the node's own farm."""
-        await self._write("/api/p2p/v1/cluster/accept", {"farm": farm, "name": name})
+        await self.send(routes.ACCEPT_FARM, body={"farm": farm, "name": name})
 
     async def networks(self) -> list[AnyJson]:
         """Return the node's networks, each with the fingerprint for `add_trusted_networks`."""
-        return list((await self._read("/api/p2p/v1/node/networks"))["networks"])
+        return list((await self._json(routes.FETCH_NETWORKS))["networks"])
 
     async def add_trusted_networks(self, fingerprints: Iterable[str]) -> None:
         """Trust these networks: new nodes on them join the farm by themselves."""
-        body = {"fingerprints": list(fingerprints)}
-        await self._write("/api/p2p/v1/cluster/homes", body)
+        await self.send(routes.ADD_TRUSTED_NETWORKS, body={"fingerprints": list(fingerprints)})
 
     add_homes = add_trusted_networks  # its released name
 
     async def reach(self, port: int) -> AnyJson:
         """Return whether the node can connect to this port of the calling machine."""
-        return await self._read(f"/api/p2p/v1/doctor/reach?port={port}")
+        return await self._json(routes.CHECK_REACHABILITY, query={"port": port})
 
     # For the user of the node's machine only; `token` is in the node's data folder
 
@@ -105,41 +99,38 @@ class FarmClient(
 
         Raises `FarmSaid` if undelivered results would be lost, unless `lose_results` is set.
         """
-        query = "?lose_results=true" if lose_results else ""
-        await self._write(f"/api/p2p/v1/node/leave{query}", headers=as_user(token))
+        await self.send(routes.LEAVE_FARM, token=token, query={"lose_results": lose_results})
 
     async def stop(self, token: str) -> None:
         """Stop the node, which must be on this machine."""
-        await self._write("/api/p2p/v1/node/stop", headers=as_user(token))
+        await self.send(routes.STOP_NODE, token=token)
 
     # Settings of the whole farm
 
     async def settings(self) -> list[AnyJson]:
-        """Return all settings of the farm with their values and descriptions."""
-        return list((await self._read("/api/p2p/v1/settings"))["settings"])
+        return list((await self._json(routes.FETCH_SETTINGS))["settings"])
 
     async def change_settings(self, values: Mapping[str, Any]) -> None:
         """Change settings by key, variables as `variables.NAME`. None resets one to its default."""
-        await self._write("/api/p2p/v1/settings", values, "PATCH")
+        await self.send(routes.CHANGE_SETTINGS, body=values)
 
     async def variables(self) -> list[AnyJson]:
         """Return all variables of the farm except {jobs}, with all their values."""
-        return list((await self._read("/api/p2p/v1/variables"))["variables"])
+        return list((await self._json(routes.FETCH_VARIABLES))["variables"])
 
     async def variables_for(self, audience: str, platform: str) -> dict[str, AnyJson]:
         """Return the variables' values for an audience on a platform, by name."""
-        return await self._read(f"/api/v3/configuration/variables/{audience}/{platform}")
+        return await self._json(routes.GET_VARIABLES, audience, platform)
 
     async def shared_storage(self, audience: str, platform: str) -> str:
         """Return the folder for jobs, as an audience on a platform writes its path."""
-        path = f"/api/v3/configuration/shared-storage/{audience}/{platform}"
-        return str((await self._read(path))["location"])
+        return (await self.call(routes.GET_SHARED_STORAGE, audience, platform)).location
 
     # Journal and events
 
     async def journal(self, query: Mapping[str, str | int]) -> list[AnyJson]:
         """Return the journal, newest first. Filters: `who`, `topic`, `about`, `search`, …"""
-        return list((await self._read("/api/p2p/v1/journal", query=query))["lines"])
+        return list((await self._json(routes.FETCH_JOURNAL, query=query))["lines"])
 
     async def events(
         self, topics: Iterable[str], *, first: str = ""
@@ -149,9 +140,9 @@ class FarmClient(
         `first`: the name of an event without data that says that the stream is open.
         To leave earlier, use `async with aclosing(farm.events(…)) as events`.
         """
-        names = quote(",".join(topics), safe=",")
+        path = routes.STREAM_EVENTS.url(query={"topics": ",".join(topics)})
         reader = EventReader(self._node.url)
-        async with self._node.stream(f"/api/p2p/v1/events?topics={names}") as chunks:
+        async with self._node.stream(path) as chunks:
             if first:
                 yield first, {}
             async for chunk in chunks:

@@ -54,7 +54,7 @@ class _Pin(aiohttp.Fingerprint):
 
 
 class Lines:
-    """One node's lines. `admitted`: the keys that it talks with; None while its farm is open.
+    """A node's connections. `admitted`: the keys that it accepts; None while its farm is open.
 
     An open node encrypts, too, where the other one demands it: it may have missed the lock.
     """
@@ -78,11 +78,11 @@ class Lines:
         self.admitted = None if keys is None else keys | {self.own.public}
 
     def admits(self, key: bytes) -> bool:
-        """Return whether this node talks with a key; b"" stands for a plain line."""
+        """Return whether this node talks with a key; b"" stands for a plain connection."""
         return self.admitted is None or key in self.admitted
 
     async def key_at(self, url: URL) -> bytes:
-        """Return the key to expect at an address; b"" for a plain line.
+        """Return the key to expect at an address; b"" for a plain connection.
 
         Raises `NotAMember` and `OSError`.
         """
@@ -100,7 +100,7 @@ class Lines:
         return key
 
     def forget(self, url: URL) -> None:
-        """Find out again who has an address, because a line to it has failed."""
+        """Find out again who has an address, because a connection to it has failed."""
         self._keys.pop(_place(url), None)
 
     def new_socket(self, to: aiohttp.AddrInfoType) -> socket.socket:
@@ -243,11 +243,11 @@ _LINES: Final[dict[NodeId, Lines]] = {}
 
 
 def open_lines(node: NodeId, private_key: bytes) -> Lines:
-    """Give a node its lines, before any of its parts calls another node."""
+    """Set up a node's connections, before any of its parts calls another node."""
     lines = _LINES[node] = Lines(NodeKey(private_key))
     return lines
 
 
 def lines_of(node: NodeId) -> Lines:
-    """Return the lines of a node of this process; a part that runs alone gets a new key."""
+    """Return the connections of a node in this process; a part that runs alone gets a new key."""
     return _LINES.get(node) or open_lines(node, secrets.token_bytes(KEY_BYTES))

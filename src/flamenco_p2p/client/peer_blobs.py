@@ -8,22 +8,15 @@ from concurrent.futures import Executor
 import msgspec
 from yarl import URL
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.blob_line import BlobLine, Take
-from flamenco_p2p.client.errors import FarmUnreachable, StrangeAnswer
+from flamenco_p2p.client.errors import StrangeAnswer, as_unreachable
 from flamenco_p2p.client.lines import NotAMember, lines_of
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.system.background import run_cancellable
-from flamenco_p2p.wire.files.peers import (
-    AVAILABILITY_PATH,
-    BUNDLE_PATH,
-    EXPECTED_SCENES_PATH,
-    OFFER_PATH,
-    BlobAvailability,
-    ExpectedScene,
-    encode_blob_query,
-)
+from flamenco_p2p.wire.files.peers import BlobAvailability, ExpectedScene, encode_blob_query
 
 
 class PeerBlobs(PeerSession):
@@ -35,8 +28,9 @@ class PeerBlobs(PeerSession):
 
     async def which(self, url: str, blobs: Sequence[Blob]) -> BlobAvailability:
         """Return which of at most `MAX_ASKED` blobs a member has."""
-        decode, query = msgspec.msgpack.Decoder(BlobAvailability).decode, encode_blob_query(blobs)
-        availability = await self.decoded(decode, "POST", url + AVAILABILITY_PATH, body=query)
+        decode = msgspec.msgpack.Decoder(BlobAvailability).decode
+        address = url + routes.LIST_AVAILABLE_BLOBS.path
+        availability = await self.decoded(decode, "POST", address, body=encode_blob_query(blobs))
         if len(availability.available) != len(blobs):
             raise StrangeAnswer(url, "it answered for other files")
         return availability
@@ -44,7 +38,9 @@ class PeerBlobs(PeerSession):
     async def some(self, url: str, blobs: Sequence[Blob]) -> AsyncGenerator[bytes, None]:
         """Download small blobs in one answer, which ends early if a blob was deleted."""
         left = sum(blob.size for blob in blobs)
-        async with self.asked("POST", url + BUNDLE_PATH, body=encode_blob_query(blobs)) as response:
+        async with self.asked(
+            "POST", url + routes.SERVE_SMALL_BLOBS.path, body=encode_blob_query(blobs)
+        ) as response:
             async for data in response.content.iter_any():
                 if len(data) > left:
                     raise StrangeAnswer(url, "it sent more bytes than requested")
@@ -53,8 +49,7 @@ class PeerBlobs(PeerSession):
 
     async def announce(self, url: str, scene: ExpectedScene) -> None:
         """Tell a member that a scene is being submitted."""
-        body, headers = msgspec.json.encode(scene), {"Content-Type": "application/json"}
-        await self.decoded(bytes, "POST", url + EXPECTED_SCENES_PATH, body=body, headers=headers)
+        await self.call(url, routes.EXPECT_SCENE, body=scene)
 
     async def offer(
         self, url: str, blobs: Sequence[Blob], job_bytes: int
@@ -64,16 +59,16 @@ class PeerBlobs(PeerSession):
         Closing the generator ends the download.
         """
         query, body = {"job_bytes": str(job_bytes)}, encode_blob_query(blobs)
-        async with self.asked("POST", url + OFFER_PATH, query=query, body=body) as response:
+        async with self.asked(
+            "POST", url + routes.ACCEPT_OFFERED_BLOBS.path, query=query, body=body
+        ) as response:
             async for _ in response.content.iter_any():
                 yield
 
     async def read(self, url: str, blob: Blob, start: int, stop: int, take: Take) -> None:
         """Download a blob from `start` to `stop`, in a thread. `take`: see `BlobLine`."""
-        try:
+        with as_unreachable(url, NotAMember):
             key = await lines_of(self._node).key_at(URL(url))
-        except (NotAMember, OSError) as error:
-            raise FarmUnreachable(url, str(error) or type(error).__name__) from error
         line = BlobLine(url, self._node, key)
         with lines_of(self._node).cutting(URL(url), line.give_up):
             await run_cancellable(

@@ -7,11 +7,10 @@ from typing import Final
 
 import msgspec
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.wire.files.artifacts import (
-    ARTIFACT_PATH,
-    ARTIFACTS_PATH,
     ArtifactPart,
     PartChunk,
     StoredPart,
@@ -28,7 +27,7 @@ class PeerFiles(PeerSession):
     async def give(self, url: str, pieces: Sequence[PartChunk]) -> list[int]:
         """Send chunks; return the member's size of each part afterwards, or `CANNOT_STORE`."""
         decode, body = msgspec.json.Decoder(list[int]).decode, msgspec.msgpack.encode(pieces)
-        sizes = await self.decoded(decode, "POST", url + ARTIFACTS_PATH, body=body)
+        sizes = await self.decoded(decode, "POST", url + routes.RECEIVE_PIECES.path, body=body)
         if len(sizes) != len(pieces):
             raise StrangeAnswer(url, "it answered for other files")
         return sizes
@@ -36,7 +35,7 @@ class PeerFiles(PeerSession):
     async def parts(self, url: str, query: Mapping[str, str]) -> AsyncIterator[list[StoredPart]]:
         """Yield the parts that a member has, in pages. `query`: `task`, `job` or nothing."""
         page: list[StoredPart] = []
-        async with self.asked("GET", url + ARTIFACTS_PATH, query=query) as response:
+        async with self.asked("GET", url + routes.LIST_PARTS.path, query=query) as response:
             async for line in response.content:
                 if (stored := parse_part_line(line.decode("ascii", "replace"))) is not None:
                     page.append(stored)
@@ -50,7 +49,9 @@ class PeerFiles(PeerSession):
         """Download a part from a byte on, in chunks of at most `most` bytes."""
         headers = {"Range": f"bytes={at}-"} if at else {}
         query = {"part": format_part_path(part)}
-        async with self.asked("GET", url + ARTIFACT_PATH, query=query, headers=headers) as response:
+        async with self.asked(
+            "GET", url + routes.SERVE_PART.path, query=query, headers=headers
+        ) as response:
             if response.status != (206 if at else 200):
                 raise StrangeAnswer(url, f"status {response.status} for a part of a file")
             async for data in response.content.iter_chunked(most):

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self, TypeVar, cast
 
 import aiohttp
 import msgspec
 from yarl import URL
 
-from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
+from flamenco_p2p.client.connection import as_json, new_session
+from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer, as_unreachable
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
+from flamenco_p2p.wire.route import BodyT, Route
 
 SILENCE_S: Final = 10.0
 CONNECT_S: Final = 2.0
@@ -30,11 +32,10 @@ class PeerSession:
         self._session: aiohttp.ClientSession | None = None
 
     async def __aenter__(self) -> Self:
-        self._session = aiohttp.ClientSession(
+        self._session = new_session(
             headers={NODE_HEADER: format_id(self._node), "Accept-Encoding": "identity"},
-            timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_S, sock_read=SILENCE_S),
-            connector=aiohttp.TCPConnector(limit=0, socket_factory=lines_of(self._node).new_socket),
-            cookie_jar=aiohttp.DummyCookieJar(),
+            timeout=aiohttp.ClientTimeout(sock_connect=CONNECT_S, sock_read=SILENCE_S),
+            sockets=lines_of(self._node).new_socket,
             read_bufsize=READ_BYTES,
         )
         return self
@@ -57,17 +58,26 @@ class PeerSession:
         """Send a request. Raises `FarmUnreachable`, `FarmSaid`."""
         if self._session is None:
             raise FarmUnreachable(url, "this node is starting or stopping")
-        try:
+        with as_unreachable(url, aiohttp.ClientError):
             async with lines_of(self._node).request(
                 self._session, method, URL(url).with_query(query), headers=headers, data=body
             ) as response:
                 if response.status >= 300:
                     raise FarmSaid(response.status, f"Status {response.status} from {url}.")
                 yield response
-        except TimeoutError as error:
-            raise FarmUnreachable(url, "it takes too long") from error
-        except (aiohttp.ClientError, OSError) as error:
-            raise FarmUnreachable(url, str(error) or type(error).__name__) from error
+
+    async def call(
+        self, url: str, route: Route[BodyT, T], *ids: str, body: BodyT | None = None, **more: Any
+    ) -> T:
+        """Call a JSON route of the member at `url`. Raises as `decoded` does.
+
+        The answer is decoded strictly: this node acts on it, and relies on the record's checks.
+        """
+        if body is not None:
+            more |= {"body": as_json(body), "headers": {"Content-Type": "application/json"}}
+        wanted = route.answers.get(200)
+        decode = msgspec.json.Decoder(wanted).decode if wanted else lambda _: None
+        return cast("T", await self.decoded(decode, route.method, url + route.url(*ids), **more))
 
     async def decoded(self, decode: Callable[[bytes], T], method: str, url: str, **more: Any) -> T:
         """Return the whole answer to `asked`, decoded. Raises `StrangeAnswer`, too."""

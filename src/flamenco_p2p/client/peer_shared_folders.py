@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.client.errors import FarmSaid
+from flamenco_p2p import routes
+from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.files import FolderView
-from flamenco_p2p.wire.files.peers import SHARED_FOLDER_PATH, decode_view
+from flamenco_p2p.wire.files.peers import parse_view
 
 
 async def ask_for_view(session: PeerSession, url: str, name: str) -> FolderView | None:
@@ -13,11 +14,6 @@ async def ask_for_view(session: PeerSession, url: str, name: str) -> FolderView 
 
     Members of older versions do not know the question. Raises `FarmError`.
     """
-    try:
-        return await session.decoded(
-            decode_view, "GET", url + SHARED_FOLDER_PATH, query={"name": name}
-        )
-    except FarmSaid as error:
-        if error.answered == 404:
-            return None
-        raise
+    with suppress_status(404):
+        return parse_view(await session.call(url, routes.VIEW_SHARED_FOLDER, query={"name": name}))
+    return None

@@ -4,39 +4,35 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-import msgspec
-
+from flamenco_p2p import routes
 from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob, parse_blob
 from flamenco_p2p.features.software.records import (
     MAX_LISTING_BYTES,
-    SOFTWARE_PATH,
     MachineSoftware,
     PortableProgram,
-    PortablePrograms,
-    Storing,
     UpdateOrder,
 )
 
-T = TypeVar("T")
+T = TypeVar("T")  # a released name
 
 
 async def ask_for_software(session: PeerSession, url: str) -> MachineSoftware:
     """Return a member's version, and what it does for an update."""
-    return await _ask(session, "GET", url, "", MachineSoftware)
+    return await session.call(url, routes.DESCRIBE_SOFTWARE)
 
 
 async def ask_for_programs(session: PeerSession, url: str) -> list[PortableProgram]:
     """Return the Blenders and FFmpegs that can be copied from a member."""
-    return (await _ask(session, "GET", url, "/portable", PortablePrograms)).programs
+    return (await session.call(url, routes.LIST_PORTABLE_PROGRAMS)).programs
 
 
 async def ask_for_listing(session: PeerSession, url: str, program: str) -> Blob:
     """Let a member store a program's files; return the blob of their listing. May take minutes."""
     while True:
-        storing = await _ask(session, "POST", url, f"/listings/{program}", Storing)
+        storing = await session.call(url, routes.STORE_PROGRAM, program)
         if storing.problem:
             raise Conflict(storing.problem)
         if storing.sha:
@@ -48,12 +44,4 @@ async def ask_for_listing(session: PeerSession, url: str, program: str) -> Blob:
 
 async def order_update(session: PeerSession, url: str, order: UpdateOrder) -> MachineSoftware:
     """Tell a member to update itself; return what it does now."""
-    return await _ask(session, "POST", url, "/update", MachineSoftware, msgspec.json.encode(order))
-
-
-async def _ask(
-    session: PeerSession, method: str, url: str, path: str, kind: type[T], body: bytes | None = None
-) -> T:
-    headers = None if body is None else {"Content-Type": "application/json"}
-    address, decode = url + SOFTWARE_PATH + path, msgspec.json.Decoder(kind).decode
-    return await session.decoded(decode, method, address, headers=headers, body=body)
+    return await session.call(url, routes.UPDATE_NODE, body=order)

@@ -16,7 +16,8 @@ from typing import BinaryIO, Final
 import aiohttp
 from msgspec import Struct
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
+from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
@@ -27,12 +28,7 @@ from flamenco_p2p.store import snapshots
 from flamenco_p2p.store.database import ReaderLock
 from flamenco_p2p.store.snapshots import DamagedDatabase, Snapshot, check_snapshot, is_in_lineage
 from flamenco_p2p.system.disk import flush_open, replace
-from flamenco_p2p.wire.cluster.peer_protocol import (
-    INDEX_HEADER,
-    NODE_HEADER,
-    SHA256_HEADER,
-    SNAPSHOT_PATH,
-)
+from flamenco_p2p.wire.cluster.peer_protocol import INDEX_HEADER, NODE_HEADER, SHA256_HEADER
 
 log = logging.getLogger(__name__)
 
@@ -357,13 +353,12 @@ async def download_snapshot(
     `stall_timeout_s`: how long to try without progress. Other unfinished downloads in `folder` are
     deleted. Raises `DownloadFailed`.
     """
-    download = _Download(f"{url}{SNAPSHOT_PATH}", node, folder, min_index, gid)
+    download = _Download(f"{url}{routes.SERVE_SNAPSHOT.path}", node, folder, min_index, gid)
     timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_S, sock_read=READ_TIMEOUT_S)
     progress_s = clock.steady_s()
     try:
         await asyncio.to_thread(download.find_partial_file)
-        connector = aiohttp.TCPConnector(socket_factory=lines_of(node).new_socket)
-        async with aiohttp.ClientSession(timeout=timeout, connector=connector) as session:
+        async with new_session(timeout=timeout, sockets=lines_of(node).new_socket) as session:
             while True:
                 before = download.received
                 problem = await download.continue_download(session)

@@ -13,6 +13,7 @@ from urllib.parse import unquote, urlsplit
 import aiohttp
 from msgspec import DecodeError, json
 
+from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.integrations.notifier import Audience, DeliveryFailed, MessageRefused
 from flamenco_p2p.integrations.routes import route_to
 from flamenco_p2p.manager.settings import Settings
@@ -81,7 +82,7 @@ async def _post(address: str, service: ChatService, text: str, picture: bytes) -
     timeout = aiohttp.ClientTimeout(total=TIMEOUT_S)
     data, headers = _request(service, text, picture)
     async with (
-        aiohttp.ClientSession(timeout=timeout) as session,
+        new_session(timeout=timeout) as session,
         session.post(
             address, data=data, headers=headers, allow_redirects=False, **await route_to(address)
         ) as response,

@@ -1,17 +1,17 @@
-"""The client of the farm's API, against a real HTTP server with prepared answers."""
+"""The client with answers that a node of this version does not give. See also `test_client`."""
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from contextlib import aclosing
 from dataclasses import dataclass, field
-from typing import Any
 
 import msgspec
 import pytest
 from aiohttp import web
 
-from flamenco_p2p.client.answers import FarmVersion, Job, TaskLog
+from flamenco_p2p import routes
+from flamenco_p2p.client.answers import FarmVersion, Job
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.farm_client import FarmClient
 from tests.unit.loopback import served
@@ -51,102 +51,6 @@ async def farm(server: Server) -> AsyncIterator[FarmClient]:
 
 
 JOB = {"id": "j", "name": "shot", "type": "echo-sleep-test", "status": "queued", "new": {}}
-READ: list[tuple[str, Any, Callable[[FarmClient], Awaitable[Any]], Any]] = [
-    ("/api/v3/version", {"version": "3.9"}, lambda f: f.version(), FarmVersion("3.9")),
-    ("/api/v3/status", {"status": "idle"}, lambda f: f.farm_status(), "idle"),
-    ("/api/p2p/v1/cluster", {"nodes": []}, lambda f: f.cluster(), {"nodes": []}),
-    ("/api/p2p/v1/settings", {"settings": [1]}, lambda f: f.settings(), [1]),
-    ("/api/p2p/v1/variables", {"variables": [1]}, lambda f: f.variables(), [1]),
-    ("/api/v3/jobs/types", {"job_types": [1]}, lambda f: f.job_types(), [1]),
-    ("/api/v3/jobs/type/a b", {"name": "a b"}, lambda f: f.job_type("a b"), {"name": "a b"}),
-    ("/api/v3/jobs", {"jobs": [{"id": 1}]}, lambda f: f.jobs(), [{"id": 1}]),
-    ("/api/v3/jobs", {"jobs": [1], "total": 5}, lambda f: f.jobs({"limit": 1}), [1]),
-    ("/api/v3/jobs/j/blocklist", [{"a": 1}], lambda f: f.job_blocklist("j"), [{"a": 1}]),
-    ("/api/p2p/v1/jobs/counts", {"jobs": {"a": 1}}, lambda f: f.job_counts(), {"a": 1}),
-    ("/api/p2p/v1/jobs/j", {"id": "j"}, lambda f: f.job_details("j"), {"id": "j"}),
-    ("/api/p2p/v1/jobs/j/why", {"reasons": []}, lambda f: f.why_job("j"), {"reasons": []}),
-    ("/api/p2p/v1/jobs/j/errors", {"errors": []}, lambda f: f.job_errors("j"), {"errors": []}),
-    ("/api/p2p/v1/tasks/t/why", {"reasons": []}, lambda f: f.why_task("t"), {"reasons": []}),
-    ("/api/p2p/v1/tasks/t/attempts", {"attempts": [1]}, lambda f: f.task_attempts("t"), [1]),
-    ("/api/p2p/v1/tasks/t/attempts/a/log", 5, lambda f: f.attempt_log("t", "a"), "5"),
-    ("/api/v3/jobs/j", JOB, lambda f: f.job("j"), Job("j", "shot", "echo-sleep-test", "queued")),
-    ("/api/v3/jobs/j/tasks", {"tasks": [1]}, lambda f: f.job_tasks("j"), [1]),
-    ("/api/v3/tasks/t", {"id": "t"}, lambda f: f.task("t"), {"id": "t"}),
-    ("/api/v3/worker-mgt/workers", {"workers": [1]}, lambda f: f.workers(), [1]),
-    ("/api/v3/worker-mgt/workers/w", {"id": "w"}, lambda f: f.worker("w"), {"id": "w"}),
-    (
-        "/api/v3/tasks/t/log",
-        {"task_id": "t", "job_id": "j", "url": "/l", "size": 3},
-        lambda f: f.task_log("t"),
-        TaskLog("t", "j", "/l", 3),
-    ),
-]
-
-
-@pytest.mark.parametrize(("path", "answer", "ask", "expected"), READ)
-async def test_methods_that_read_return_the_answers_content(
-    server: Server,
-    farm: FarmClient,
-    path: str,
-    answer: Any,
-    ask: Callable[[FarmClient], Awaitable[Any]],
-    expected: Any,
-) -> None:
-    server.answers["GET", path] = (200, msgspec.json.encode(answer))
-    assert await ask(farm) == expected
-
-
-WRITE: list[tuple[str, str, Any, Callable[[FarmClient], Awaitable[Any]]]] = [
-    (
-        "POST",
-        "/api/v3/jobs/j/setstatus",
-        {"status": "cancel-requested", "reason": "r"},
-        lambda f: f.set_job_status("j", "cancel-requested", "r"),
-    ),
-    (
-        "POST",
-        "/api/v3/jobs/j/setpriority",
-        {"priority": 7},
-        lambda f: f.set_job_priority("j", 7),
-    ),
-    ("DELETE", "/api/v3/jobs/j", None, lambda f: f.delete_job("j")),
-    ("POST", "/api/v3/jobs/j/settag", {"id": "t"}, lambda f: f.set_job_tag("j", "t")),
-    ("POST", "/api/v3/jobs/j/settag", {}, lambda f: f.set_job_tag("j", None)),
-    (
-        "DELETE",
-        "/api/v3/jobs/j/blocklist",
-        [{"worker_id": "w"}],
-        lambda f: f.clear_job_blocklist("j", [{"worker_id": "w"}]),
-    ),
-    ("PATCH", "/api/p2p/v1/settings", {"k": None}, lambda f: f.change_settings({"k": None})),
-    (
-        "POST",
-        "/api/v3/tasks/t/setstatus",
-        {"status": "queued", "reason": "r"},
-        lambda f: f.set_task_status("t", "queued", "r"),
-    ),
-    (
-        "POST",
-        "/api/v3/worker-mgt/workers/w/setstatus",
-        {"status": "asleep", "is_lazy": True},
-        lambda f: f.request_worker_status("w", "asleep", lazy=True),
-    ),
-]
-
-
-@pytest.mark.parametrize(("method", "path", "body", "ask"), WRITE)
-async def test_methods_that_write_send_the_right_request(
-    server: Server,
-    farm: FarmClient,
-    method: str,
-    path: str,
-    body: Any,
-    ask: Callable[[FarmClient], Awaitable[Any]],
-) -> None:
-    server.answers[method, path] = (204, b"")
-    await ask(farm)
-    ((_, _, sent),) = server.requests
-    assert (msgspec.json.decode(sent) if sent else None) == body
 
 
 async def test_a_job_is_submitted_unchanged_with_its_idempotency_key(
@@ -205,3 +109,14 @@ async def test_events_arrive_with_their_names(server: Server, farm: FarmClient) 
     async with aclosing(farm.events(["/jobs", "/workers"])) as events:
         assert [event async for event in events] == [("/jobs", {"id": "j"})] * 2
     assert server.requests[0][1] == "/api/p2p/v1/events?topics=%2Fjobs,%2Fworkers"
+
+
+async def test_a_reply_keeps_what_another_version_has_sent(
+    server: Server, farm: FarmClient
+) -> None:
+    server.answers["GET", "/api/v3/jobs/j"] = (200, msgspec.json.encode(JOB))
+    server.answers["GET", "/api/v3/version"] = (200, b'{"version": "3.9"}')
+    reply = await farm.send(routes.FETCH_JOB, "j")
+    assert (reply.json, reply.record.name) == (JOB, "shot")
+    assert await farm.job("j") == Job("j", "shot", "echo-sleep-test", "queued")
+    assert await farm.version() == FarmVersion("3.9")

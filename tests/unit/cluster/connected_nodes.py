@@ -10,10 +10,11 @@ from contextlib import asynccontextmanager
 
 from aiohttp import web
 
+from flamenco_p2p import routes
 from flamenco_p2p.cluster.network.connection import PeerInfo
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.farm.ids import FarmId, NodeId
-from flamenco_p2p.wire.cluster.peer_protocol import MAX_FRAME_BYTES, PATH, Greeting, StateHash
+from flamenco_p2p.wire.cluster.peer_protocol import MAX_FRAME_BYTES, Greeting, StateHash
 
 FARM = FarmId(b"farm" * 4)
 HOME = "127.0.0.1"
@@ -168,7 +169,7 @@ async def up(*nodes: Node) -> AsyncIterator[None]:
 
 async def _serve(node: Node) -> web.AppRunner:
     app = web.Application()
-    app.router.add_get(PATH, node.handle_peer)
+    app.router.add_get(routes.CONNECT_PEER.path, node.handle_peer)
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=1.0)
     await runner.setup()
     await web.TCPSite(runner, HOME, node.port, reuse_address=True).start()

@@ -10,6 +10,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
+from flamenco_p2p import routes
 from flamenco_p2p.clock import fresh_request_id
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import Refused
@@ -22,7 +23,7 @@ from flamenco_p2p.rules.files.placement import MIN_BYTES, ExpectedJob
 from flamenco_p2p.submit.submission_run import expected_job
 from flamenco_p2p.transfers import head_start
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
-from flamenco_p2p.wire.files.peers import OFFER_PATH, encode_blob_query
+from flamenco_p2p.wire.files.peers import encode_blob_query
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm
 from tests.unit.transfers.farm_with_transfers import Member
@@ -193,6 +194,6 @@ async def test_invalid_offers_are_refused(trio: list[Member]) -> None:
         for headers, size, body, status in (
             ({}, "5", files, 403), (member, "-5", files, 400), (member, "5", b"files", 400),
         ):  # fmt: skip
-            url = f"{OFFER_PATH}?job_bytes={size}"
+            url = f"{routes.ACCEPT_OFFERED_BLOBS.path}?job_bytes={size}"
             async with session.post(url, headers=headers, data=body) as response:
                 assert response.status == status

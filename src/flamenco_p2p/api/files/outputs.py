@@ -15,6 +15,7 @@ from urllib.parse import quote
 
 from aiohttp import hdrs, web
 
+from flamenco_p2p import routes
 from flamenco_p2p.api.queries import parse_number, read_limit
 from flamenco_p2p.api.request_context import FARM, Farm, task_in_path_or_404
 from flamenco_p2p.api.streaming import blob_response, disconnect, requested_range
@@ -98,7 +99,7 @@ def _render_output(details: ResultDetails) -> MadeFile:
         epoch=details.epoch,
         home=not details.result.away,
         holders=[format_id(node) for node in details.holders],
-        url=f"/api/p2p/v1/tasks/{format_task_id(task)}/outputs/{quote(file.path, safe='')}",
+        url=routes.FETCH_OUTPUT.url(format_task_id(task), file.path),
         at=details.at_ms,
     )
     if (frame := frame_number(file.path, details.frames)) is not None:

@@ -16,7 +16,7 @@ import msgspec
 from msgspec import Struct, field
 from yarl import URL
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.lines import LockedOut, NotAMember, lines_of
 from flamenco_p2p.cluster.network.addresses import resolve, url_of
 from flamenco_p2p.cluster.network.admission import HANDSHAKE_TIMEOUT_S, PeerAdmission
@@ -31,7 +31,6 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.cluster.peer_protocol import (
     MAX_FRAME_BYTES,
     MAX_GOSSIP,
-    PATH,
     Address,
     CloseCode,
     Greeting,
@@ -137,7 +136,7 @@ class Dialler:
 
 
 def _url(at: Address) -> URL:
-    return URL.build(scheme="ws", host=at.host, port=at.port, path=PATH)
+    return URL.build(scheme="ws", host=at.host, port=at.port, path=routes.CONNECT_PEER.path)
 
 
 def _connection(websocket: WebSocket, greeting: Greeting, at: Address, key: bytes) -> Connection:

@@ -18,6 +18,7 @@ from typing import Final, NamedTuple
 import aiohttp
 from yarl import URL
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.network.addresses import url_of
 from flamenco_p2p.cluster.network.connection import (
@@ -28,14 +29,7 @@ from flamenco_p2p.cluster.network.connection import (
 )
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.system.sockets import between_connections
-from flamenco_p2p.wire.cluster.peer_protocol import (
-    CALL_BACK_PATH,
-    RELAY_PATH,
-    Address,
-    CloseCode,
-    FrameKind,
-    frame,
-)
+from flamenco_p2p.wire.cluster.peer_protocol import Address, CloseCode, FrameKind, frame
 
 log = logging.getLogger(__name__)
 
@@ -125,7 +119,7 @@ class Relay:
             if self._is_direct(node):
                 await self._call(node, end)
             elif (relay := self.relay_to(node)) is not None:
-                websocket = await self._connect(relay, f"{RELAY_PATH}/{format_id(node)}")
+                websocket = await self._connect(relay, routes.RELAY_LINE.url(format_id(node)))
                 try:
                     await _pipe(end, _websocket_end(websocket))
                 finally:
@@ -161,7 +155,7 @@ class Relay:
             self._work.put_nowait(partial(self._call_back, caller, call.decode()))
 
     async def _call_back(self, caller: NodeId, call: str) -> None:
-        websocket = await self._connect(caller, f"{CALL_BACK_PATH}/{call}")
+        websocket = await self._connect(caller, routes.TAKE_CALL.url(call))
         try:
             remote = _websocket_end(websocket)
             async with asyncio.timeout(CALL_BACK_S):

@@ -14,6 +14,7 @@ import aiohttp
 from yarl import URL
 
 from flamenco_p2p import clock
+from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.network.addresses import is_lost, normalize_ip, url_of
 from flamenco_p2p.cluster.network.admission import PeerAdmission
@@ -184,11 +185,7 @@ class Transport:
 
     async def run(self) -> None:
         """Dial, watch and gossip until cancelled."""
-        session = aiohttp.ClientSession(
-            timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_S),
-            connector=aiohttp.TCPConnector(limit=0),
-            cookie_jar=aiohttp.DummyCookieJar(),
-        )
+        session = new_session(timeout=aiohttp.ClientTimeout(sock_connect=CONNECT_S))
         async with session, asyncio.TaskGroup() as group:
             self._running = True
             group.create_task(self.relay.run(session))

@@ -16,6 +16,7 @@ import aiohttp
 import msgspec
 
 from flamenco_p2p import __version__, clock
+from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import end_sentence, normalize_name
 from flamenco_p2p.features.hooks.context import HookContext
@@ -68,7 +69,7 @@ async def _post(hook: Hook, message: HookMessage | MachineRequest) -> None:
     }  # fmt: skip
     try:
         async with (
-            aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=timeout_s)) as session,
+            new_session(timeout=aiohttp.ClientTimeout(total=timeout_s)) as session,
             session.post(
                 hook.address, data=msgspec.json.encode(message), headers=headers | hook.headers,
                 allow_redirects=False, **await route_to(hook.address),

@@ -16,12 +16,11 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
-from urllib.parse import quote
 
 import msgspec
 from msgspec import Struct, structs
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
@@ -350,7 +349,7 @@ class Messages:
             EventFile(
                 name=path.rpartition("/")[2],
                 path=str(Path(output, delivered_path(path, os_name()))) if is_here else None,
-                url=f"{message.farm}/api/p2p/v1/tasks/{task}/outputs/{quote(path, safe='')}",
+                url=message.farm + routes.FETCH_OUTPUT.url(task, path),
             )
             for path in attempt.results
             if not is_range_file(path)

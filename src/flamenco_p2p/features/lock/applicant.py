@@ -16,8 +16,8 @@ import msgspec
 from msgspec import structs
 from yarl import URL
 
-from flamenco_p2p import clock
-from flamenco_p2p.client.connection import Connection
+from flamenco_p2p import clock, routes
+from flamenco_p2p.client.connection import Connection, new_session
 from flamenco_p2p.client.errors import FarmUnreachable
 from flamenco_p2p.client.lines import probe
 from flamenco_p2p.client.node_key import sign_with_link
@@ -33,14 +33,8 @@ from flamenco_p2p.features.lock.rules import (
     parse_secret,
 )
 from flamenco_p2p.features.lock.state import LockState
-from flamenco_p2p.features.lock.wire import (
-    ASK_PATH,
-    CODE_PATH,
-    LOCKED_HEADER,
-    Application,
-    Invitation,
-)
-from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, PATH, Address
+from flamenco_p2p.features.lock.wire import LOCKED_HEADER, Application, Invitation
+from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, Address
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.older_nodes import merges_all_rows
 
@@ -98,7 +92,9 @@ class Applicant:
             headers = {NODE_HEADER: format_id(self._identity.node)}
             with suppress(FarmUnreachable):  # a farm that is off can be accepted
                 async with Connection(url) as node:
-                    answer = await node.call("GET", PATH, headers=headers, limit_s=SEARCH_S)
+                    answer = await node.call(
+                        "GET", routes.CONNECT_PEER.path, headers=headers, limit_s=SEARCH_S
+                    )
                 if LOCKED_HEADER in answer.headers:
                     self._membership.on_locked_node(url)
         if farm in self._membership.locked_farms:
@@ -145,7 +141,7 @@ class Applicant:
             await self._use_own_code(at, key)
             self._tell(self._code_refusal)
             return
-        answer = await self._send(at, key, ASK_PATH, self._application())
+        answer = await self._send(at, key, routes.ASK_TO_JOIN.path, self._application())
         if answer.invitation is not None:
             if not self._membership.has_missed_removal(key, answer.invitation.locks):
                 await self._accept(answer.invitation, at)
@@ -254,7 +250,7 @@ class Applicant:
         if link:
             signature = sign_with_link(link, proofs.newcomer)
             application = structs.replace(application, link=link_id(code), proof=signature)
-        answer = await self._send(at, key, CODE_PATH, application)
+        answer = await self._send(at, key, routes.JOIN_WITH_CODE.path, application)
         if answer.invitation and not hmac.compare_digest(answer.invitation.proof, proofs.farm):
             return _Answer(0, message=f"The machine at {at.host} does not know this code.")
         # A stranger must not make a member lose its key.
@@ -277,7 +273,7 @@ class Applicant:
         content = bytearray()
         async with (
             asyncio.timeout(ANSWER_TIMEOUT_S),
-            aiohttp.ClientSession() as session,
+            new_session() as session,
             session.post(
                 **options, data=msgspec.json.encode(body), allow_redirects=False
             ) as answer,

@@ -16,7 +16,7 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 from msgspec import structs
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.api.access import has_valid_token, is_from_this_machine, is_own_user, is_proxied
 from flamenco_p2p.api.middleware import error_response
 from flamenco_p2p.api.request_context import (
@@ -34,13 +34,7 @@ from flamenco_p2p.farm.errors import FarmError, Locked, NotAllowed
 from flamenco_p2p.farm.ids import WorkerId, parse_id
 from flamenco_p2p.features.lock.records import Caller, Role
 from flamenco_p2p.features.lock.rules import find_link, is_still_valid, refusal, role_of_link
-from flamenco_p2p.features.lock.wire import (
-    ACCESS_PATH,
-    CALLER_HEADER,
-    LOCKED_HEADER,
-    PROOF_HEADER,
-    parse_caller,
-)
+from flamenco_p2p.features.lock.wire import CALLER_HEADER, LOCKED_HEADER, PROOF_HEADER, parse_caller
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
 
@@ -179,7 +173,7 @@ class Gate:
             with suppress(FarmError):  # the next use is reported again
                 async with Connection(self._farm.url()) as node:
                     for link in tuple(self._used_links):
-                        await node.call("POST", f"{ACCESS_PATH}/links/{link}/used")
+                        await node.call("POST", routes.RECORD_LINK_USE.url(link))
                         self._used_links.discard(link)
             await asyncio.sleep(_REPORT_PAUSE_S)
 

@@ -9,10 +9,6 @@ from msgspec import Meta, Struct
 from flamenco_p2p.features.lock.records import Caller, LinkRole, Role
 from flamenco_p2p.wire.json import Timestamp
 
-ACCESS_PATH: Final = "/api/p2p/v1/access"
-ASK_PATH: Final = f"{ACCESS_PATH}/applications"
-CODE_PATH: Final = f"{ACCESS_PATH}/applications/with-code"
-JOIN_PATH: Final = "/api/p2p/v1/node/join"
 LOCKED_NAME: Final = "Locked farm"  # its name for strangers
 
 PROOF_HEADER: Final = "X-Flamenco-Proof"

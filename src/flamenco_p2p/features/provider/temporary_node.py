@@ -16,6 +16,7 @@ import aiohttp
 from yarl import URL
 
 from flamenco_p2p import clock
+from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.cluster.status import ClusterStatus
@@ -180,8 +181,7 @@ async def wait_for_warning(url: str) -> None:
     """Return once the address warns. One that fails is no warning, and is logged once."""
     headers, logged = {"Metadata-Flavor": "Google"}, ""
     timeout, trust = aiohttp.ClientTimeout(total=_TIMEOUT_S), await trust_for(url)
-    connector = aiohttp.TCPConnector(ssl=trust)
-    async with aiohttp.ClientSession(timeout=timeout, connector=connector) as session:
+    async with new_session(timeout=timeout, ssl=trust) as session:
         while True:
             problem = ""
             try:

@@ -164,7 +164,6 @@ class UpdateRequest(Struct, frozen=True, kw_only=True):
     source: str = ""
 
 
-SOFTWARE_PATH: Final = "/api/p2p/v1/peer/software"
 MAX_LISTING_BYTES: Final = 64 * 1024 * 1024
 
 

@@ -19,11 +19,6 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.farm.workers import Absence, Availability
 
-PATH: Final = "/api/p2p/v1/peer"
-SNAPSHOT_PATH: Final = "/api/p2p/v1/peer/snapshot"
-RELAY_PATH: Final = "/api/p2p/v1/peer/relay"
-CALL_BACK_PATH: Final = "/api/p2p/v1/peer/call-back"
-
 NODE_HEADER: Final = "X-Flamenco-Node"
 ADDRESSEE_HEADER: Final = "X-Flamenco-Addressee"
 SHA256_HEADER: Final = "X-Snapshot-Sha256"

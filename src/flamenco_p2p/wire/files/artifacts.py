@@ -92,8 +92,6 @@ def render_last_rendered(job: JobId) -> JobLastRenderedImageInfo:
 # preview picture is a part of its own, complete once it has the size in its name. The thumbnails of
 # a manager period are in one part, one behind the other.
 
-ARTIFACTS_PATH: Final = "/api/p2p/v1/peer/files"
-ARTIFACT_PATH: Final = "/api/p2p/v1/peer/file"
 
 LOGS: Final = "logs"
 PICTURES: Final = "previews"

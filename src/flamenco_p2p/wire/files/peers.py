@@ -16,11 +16,6 @@ from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import Blob, FolderView, parse_blob
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 
-BLOBS_PATH: Final = "/api/p2p/v1/peer/blobs"
-AVAILABILITY_PATH: Final = f"{BLOBS_PATH}/which"
-BUNDLE_PATH: Final = f"{BLOBS_PATH}/some"
-OFFER_PATH: Final = f"{BLOBS_PATH}/offer"
-EXPECTED_SCENES_PATH: Final = "/api/p2p/v1/peer/expected-scenes"
 MAX_ASKED: Final = 500
 SMALL_BYTES: Final = 256 * 1024
 """Files up to this size are sent together in one answer, in the order of the request."""
@@ -46,11 +41,6 @@ class BlobAvailability(Struct, frozen=True, array_like=True):
 
     busy: Annotated[int, Meta(ge=0)]
     available: list[AvailableParts]
-
-
-def blob_path(blob: Blob) -> str:
-    """Return the path at which a node serves a blob."""
-    return f"{BLOBS_PATH}/{blob.sha}/{blob.size}"
 
 
 def encode_blob_query(blobs: Sequence[Blob]) -> bytes:
@@ -102,8 +92,6 @@ def pack_parts(parts: Sequence[bool]) -> bytes:
 
 # --- The format in which nodes tell each other what they see in a shared folder.
 
-SHARED_FOLDER_PATH: Final = "/api/p2p/v1/peer/shared-folder"
-
 
 class SharedFolder(Struct, frozen=True, kw_only=True):
     """What a node sees in a shared folder: the `marks` of nodes, by their ids.
@@ -121,8 +109,6 @@ def render_view(view: FolderView) -> SharedFolder:
     return SharedFolder(marks=marks, is_empty=view.is_empty)
 
 
-def decode_view(body: bytes) -> FolderView:
-    """Return a view as received. Raises `msgspec.DecodeError`."""
-    sent = msgspec.json.decode(body, type=SharedFolder)
+def parse_view(sent: SharedFolder) -> FolderView:
     marks = {NodeId(id_): mark for text, mark in sent.marks.items() if (id_ := parse_id(text))}
     return FolderView(marks, sent.is_empty)

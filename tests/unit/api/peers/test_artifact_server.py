@@ -11,13 +11,11 @@ import aiohttp
 import msgspec
 import pytest
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.farm.ids import NodeId, TaskKey, format_id
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
 from flamenco_p2p.wire.files.artifacts import (
-    ARTIFACT_PATH,
-    ARTIFACTS_PATH,
     CANNOT_STORE,
     MAX_PIECES_BYTES,
     PartChunk,
@@ -63,7 +61,7 @@ async def test_new_files_are_replicated_automatically(farm: list[Node]) -> None:
     async with asyncio.TaskGroup() as group:
         run = group.create_task(anna.replication.run())
         await anna.logs.append(TASK, "hello")
-        while f"POST {ARTIFACTS_PATH}" != await berta.requests.get():
+        while f"POST {routes.RECEIVE_PIECES.path}" != await berta.requests.get():
             pass
         run.cancel()
     async with anna.replication._peers:
@@ -292,7 +290,7 @@ async def test_a_long_log_is_replicated_in_chunks(farm: list[Node], farm_state: 
     await anna.replication.replicator.replicate()
     assert await berta.stored_parts() == await anna.stored_parts()
     posts = [berta.requests.get_nowait() for _ in range(berta.requests.qsize())]
-    assert posts.count(f"POST {ARTIFACTS_PATH}") >= ENOUGH // MAX_PIECES_BYTES
+    assert posts.count(f"POST {routes.RECEIVE_PIECES.path}") >= ENOUGH // MAX_PIECES_BYTES
     dies(anna)
     farm_state.elect(carl)
     status, body = await carl.reads()
@@ -386,9 +384,13 @@ async def ask(url: str, node: NodeId, path: str, body: bytes | None = None) -> t
 async def test_only_connected_nodes_are_answered(farm: list[Node]) -> None:
     anna, berta, _ = farm
     stranger = NodeId(bytes(16))
-    for path, body in ((ARTIFACTS_PATH, None), (ARTIFACTS_PATH, b"\x90"), (ARTIFACT_PATH, None)):
+    for path, body in (
+        (routes.LIST_PARTS.path, None),
+        (routes.LIST_PARTS.path, b"\x90"),
+        (routes.SERVE_PART.path, None),
+    ):
         assert (await ask(anna.url, stranger, path, body))[0] == 403
-    assert await ask(anna.url, berta.id, ARTIFACTS_PATH) == (200, b"")
+    assert await ask(anna.url, berta.id, routes.LIST_PARTS.path) == (200, b"")
 
 
 @pytest.mark.parametrize(
@@ -407,22 +409,22 @@ async def test_only_log_and_picture_parts_can_be_read_or_written(
     farm: list[Node], path: str
 ) -> None:
     anna, berta, _ = farm
-    assert (await ask(anna.url, berta.id, f"{ARTIFACT_PATH}?part={path}"))[0] == 404
+    assert (await ask(anna.url, berta.id, f"{routes.SERVE_PART.path}?part={path}"))[0] == 404
     body = msgspec.msgpack.encode([PartChunk(path, 0, b"x")])
-    status, answer = await ask(anna.url, berta.id, ARTIFACTS_PATH, body)
+    status, answer = await ask(anna.url, berta.id, routes.LIST_PARTS.path, body)
     assert (status, msgspec.json.decode(answer)) == (200, [CANNOT_STORE])
 
 
 @pytest.mark.parametrize("body", [b"", b"nonsense", msgspec.msgpack.encode([["x", -1, b""]])])
 async def test_invalid_chunks_are_refused(farm: list[Node], body: bytes) -> None:
     anna, berta, _ = farm
-    assert (await ask(anna.url, berta.id, ARTIFACTS_PATH, body))[0] == 400
+    assert (await ask(anna.url, berta.id, routes.LIST_PARTS.path, body))[0] == 400
 
 
 async def test_parts_are_requested_by_valid_ids_only(farm: list[Node]) -> None:
     anna, berta, _ = farm
     for query in ("task=1", "job=1"):
-        assert (await ask(anna.url, berta.id, f"{ARTIFACTS_PATH}?{query}"))[0] == 400
+        assert (await ask(anna.url, berta.id, f"{routes.LIST_PARTS.path}?{query}"))[0] == 400
 
 
 async def test_a_chunk_that_does_not_continue_the_part_is_ignored(

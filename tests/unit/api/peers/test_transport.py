@@ -9,14 +9,9 @@ from pathlib import Path
 import aiohttp
 import pytest
 
+from flamenco_p2p import routes
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.wire.cluster.peer_protocol import (
-    INDEX_HEADER,
-    NODE_HEADER,
-    PATH,
-    SHA256_HEADER,
-    SNAPSHOT_PATH,
-)
+from flamenco_p2p.wire.cluster.peer_protocol import INDEX_HEADER, NODE_HEADER, SHA256_HEADER
 from tests.unit.api.peer_routes import GID, Shelf, connected
 from tests.unit.cluster.connected_nodes import Node, node_id
 
@@ -39,7 +34,7 @@ async def ask(
     }
     async with (
         aiohttp.ClientSession() as session,
-        session.get(url + SNAPSHOT_PATH, params=query, headers=headers) as response,
+        session.get(url + routes.SERVE_SNAPSHOT.path, params=query, headers=headers) as response,
     ):
         return response.status, await response.read(), response
 
@@ -105,7 +100,7 @@ async def test_the_peer_address_accepts_only_websockets(shelf: Shelf) -> None:
     async with (
         connected(shelf) as (url, _, _),
         aiohttp.ClientSession() as session,
-        session.get(url + PATH) as response,
+        session.get(url + routes.CONNECT_PEER.path) as response,
     ):
         assert response.status == 400
         assert "WebSocket" in (await response.json())["message"]

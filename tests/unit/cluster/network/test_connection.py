@@ -7,10 +7,10 @@ from contextlib import asynccontextmanager
 
 import aiohttp
 
+from flamenco_p2p import routes
 from flamenco_p2p.cluster.network.connection import MAX_QUEUED_BYTES, Connection
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.wire.cluster.peer_protocol import (
-    PATH,
     FrameKind,
     Greeting,
     Heartbeat,
@@ -33,7 +33,9 @@ async def slow_peer(node: Node) -> AsyncIterator[aiohttp.ClientWebSocketResponse
     )
     async with (
         aiohttp.ClientSession() as session,
-        session.ws_connect(f"ws://{HOME}:{node.port}{PATH}", max_msg_size=2**21) as websocket,
+        session.ws_connect(
+            f"ws://{HOME}:{node.port}{routes.CONNECT_PEER.path}", max_msg_size=2**21
+        ) as websocket,
     ):
         await websocket.send_bytes(encode_greeting(greeting))
         await websocket.send_bytes(encode_heartbeat(Heartbeat(0.0)))

@@ -11,12 +11,12 @@ from aiohttp import WSMsgType
 from msgspec import structs
 
 import flamenco_p2p.cluster.network.transport as transport_module
+from flamenco_p2p import routes
 from flamenco_p2p.cluster.network.dialler import DialTargets
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.wire.cluster.peer_protocol import (
     MAX_FRAME_BYTES,
-    PATH,
     CloseCode,
     Greeting,
     Heartbeat,
@@ -378,4 +378,6 @@ def _greeting(*, protocol: int = 1, oldest: int = 1) -> Greeting:
 def _connect(
     session: aiohttp.ClientSession, node: Node
 ) -> aiohttp.client._BaseRequestContextManager[aiohttp.ClientWebSocketResponse]:
-    return session.ws_connect(f"ws://{HOME}:{node.port}{PATH}", max_msg_size=MAX_FRAME_BYTES)
+    return session.ws_connect(
+        f"ws://{HOME}:{node.port}{routes.CONNECT_PEER.path}", max_msg_size=MAX_FRAME_BYTES
+    )
