@@ -55,7 +55,7 @@ def test_the_manual_runs_while_the_manager_is_killed(tmp_path: Path, scene: byte
     (home / "shot.blend").write_bytes(scene)
     manual = manual.replace("shot 7", "shot {7}")  # braces stay text in paths and addresses
     blocks = re.findall(r"```python\n(.*?)```", manual, re.DOTALL)
-    with three_nodes(tmp_path, rendering=("ben",)) as farm:
+    with three_nodes(tmp_path, rendering=("ben", "cleo")) as farm:  # either may be the manager
         manager = farm.manager()
         rest = next(name for name in NAMES if name != manager)
         fresh = {"PATH": os.environ["PATH"], "HOME": str(home)}
