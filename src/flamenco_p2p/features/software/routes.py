@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.features.software import records
-from flamenco_p2p.wire.files import peers
 from flamenco_p2p.wire.route import Only, Route, Routing
 
 # fmt: off
@@ -24,7 +23,7 @@ DESCRIBE_SOFTWARE = Route[None, records.MachineSoftware](
     "GET", "/api/p2p/v1/peer/software", "features.software.handlers.describe_software",
     "Get this node's version, and how far its update is.",
     Role.NODE, only=Only.PEERS, errors=(403,))
-LIST_PORTABLE_PROGRAMS = Route[None, peers.PortablePrograms](
+LIST_PORTABLE_PROGRAMS = Route[None, records.PortablePrograms](
     "GET", "/api/p2p/v1/peer/software/portable",
     "features.software.handlers.list_portable_programs",
     "List the Blenders and FFmpegs that can be copied.",
@@ -33,7 +32,7 @@ UPDATE_NODE = Route[records.UpdateOrder, records.MachineSoftware](
     "POST", "/api/p2p/v1/peer/software/update", "features.software.handlers.update_node",
     "Update this node to the version of another one.",
     Role.NODE, only=Only.PEERS, errors=(403,))
-STORE_PROGRAM = Route[None, peers.Storing](
+STORE_PROGRAM = Route[None, records.Storing](
     "POST", "/api/p2p/v1/peer/software/listings/{program}",
     "features.software.handlers.store_program",
     "Make the files of a program available for download.",
