@@ -1,4 +1,4 @@
-"""What a click on the Start menu's entry or on the Mac's app does."""
+"""A start from the Start menu or the Mac's app, where no terminal shows why the node fails."""
 
 from __future__ import annotations
 
@@ -18,6 +18,12 @@ import click
 
 from flamenco_p2p.system.tools import NO_WINDOW
 
+_TITLE: Final = "The render farm cannot run"
+_ALERT: Final = "display alert (item 1 of texts) message (item 2 of texts) as critical"
+_MESSAGE_BOX: Final = (  # with an error's icon, in the foreground
+    "import ctypes, sys; ctypes.windll.user32.MessageBoxW(0, *sys.argv[1:], 0x10010)"
+)
+
 
 def open_app() -> None:
     """Run `flamenco-p2p --open` without a window, and return at once.
@@ -30,15 +36,6 @@ def open_app() -> None:
         stdin=nothing, stdout=nothing, stderr=nothing,
         creationflags=NO_WINDOW, start_new_session=True,
     )  # fmt: skip
-
-
-# --- Shows why the node failed to a person who started it with a double click, without a terminal.
-
-_TITLE: Final = "The render farm cannot run"
-_ALERT: Final = "display alert (item 1 of texts) message (item 2 of texts) as critical"
-_MESSAGE_BOX: Final = (  # with an error's icon, in the foreground
-    "import ctypes, sys; ctypes.windll.user32.MessageBoxW(0, *sys.argv[1:], 0x10010)"
-)
 
 
 def dialog_command(

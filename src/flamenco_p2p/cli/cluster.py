@@ -1,30 +1,35 @@
-"""`nodes`, `accept` and `home`: the farm's nodes, and which machines may join."""
+"""`nodes`, `forget`, `accept` and `home`: the farm's nodes, and which machines may join."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 import click
+from msgspec import to_builtins
 from rich.text import Text
 
+from flamenco_p2p import routes
 from flamenco_p2p.cli.farm_requests import (
-    AnyJson,
+    call,
     call_farm,
+    call_for_result,
     farm_options,
     find_node,
     label,
     yes_option,
 )
-from flamenco_p2p.cli.output import age_text, confirm, print_json, print_line
+from flamenco_p2p.cli.output import age_text, confirm, exit_if_json, print_line, print_lines
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.cli.target import node_options
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library.lookup import NoMatch, match_one
+from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, Networks, StrangeFarm
 
 ROLE_LABELS: Final = {
-    "leader": "manager",
     "voter": "voter: keeps a copy and votes",
     "standby": "standby: keeps a copy, replaces a lost voter",
     "observer": "observer: keeps a copy",
@@ -34,45 +39,40 @@ ROLE_LABELS: Final = {
 
 @click.command()
 @farm_options
-def nodes(*, as_json: bool) -> None:
-    """List the farm's nodes, and why one is offline."""
-    cluster = call_farm(FarmClient.cluster)
-    if as_json:
-        print_json(cluster)
-        return
+def nodes() -> None:
+    """List the farm's nodes, with their roles and connection problems."""
+    cluster = call_for_result(routes.GET_CLUSTER)
     rows = [
         (
-            node["name"],
+            node.name,
             role_label(node, cluster),
-            node["url"],
+            node.url,
             _presence(node),
-            str(node["lag"]) if node["online"] else "",
-            node["version"],
-            node["why"],
+            str(node.lag) if node.online else "",
+            node.version,
+            node.why,
         )
-        for node in cluster["nodes"]
+        for node in cluster.nodes
     ]
     columns = ("node", "role", "address", "seen", "behind", "version", "why")
     print_table(columns, rows, "The farm has no nodes.")
-    for note in cluster["notes"]:
-        print_line(note)
+    print_lines(*cluster.notes)
 
 
-def role_label(node: AnyJson, cluster: AnyJson) -> str:
-    """Return the role of a node, with an explanation."""
-    if node["id"] == (cluster["manager"] or {}).get("id"):
-        return ROLE_LABELS["leader"]
-    if node.get("temporary"):
+def role_label(node: ClusterNode, cluster: Cluster) -> str:
+    if cluster.manager and node.id == cluster.manager.id:
+        return "manager"
+    if node.temporary:
         return "temporary: leaves when it is idle"
     # A former leader is shown as a voter until its new role is known.
-    role = "voter" if node["role"] == "leader" else node["role"]
+    role = "voter" if node.role == "leader" else node.role
     return ROLE_LABELS.get(role, role)
 
 
-def _presence(node: AnyJson) -> Text:
-    if node["online"]:
+def _presence(node: ClusterNode) -> Text:
+    if node.online:
         return coloured("online")
-    return Text("offline" if node["seen_s"] is None else age_text(node["seen_s"]), "dim")
+    return Text("offline" if node.seen_s is None else age_text(node.seen_s), "dim")
 
 
 @click.command()
@@ -83,15 +83,15 @@ def _presence(node: AnyJson) -> Text:
 def forget(*, node: str, yes: bool, lose_results: bool) -> None:
     """Remove the machine NODE, which no longer exists, from the farm.
 
-    It no longer renders, either. If it comes back after all, it joins again; a locked farm wants a
-    code for that. A machine that leaves the farm or is set up anew is removed by itself.
+    If it does come back, it joins again; in a locked farm it then needs an invitation. A machine
+    that leaves the farm or is reinstalled is removed automatically.
     """
     gone = call_farm(find_node, node)
     confirm(f"Remove {label(gone)} from the farm?", yes=yes)
     try:
-        call_farm(FarmClient.forget_machine, gone["id"], lose_results=lose_results)
+        call_farm(FarmClient.forget_machine, gone.id, lose_results=lose_results)
     except FarmSaid as error:
-        if error.answered != 409 or gone["online"] or lose_results:
+        if error.answered != 409 or gone.online or lose_results:
             raise
         raise Refused(error.message, remedy="Then repeat this with --lose-results.") from error
     print_line(f"{label(gone)} is removed.")
@@ -106,17 +106,17 @@ def accept(*, farm: str) -> None:
     FARM is its name, its id or the beginning of the id, as `status` shows them. Accepting on one
     side is enough. All jobs of both farms stay.
     """
-    cluster = call_farm(FarmClient.cluster)
-    other, own = find_other_farm(farm, cluster["strangers"]), cluster["farm"]
-    call_farm(FarmClient.accept_farm, other["farm"], other["name"])
-    print_line(f"“{other['name']}” and “{own}” become one farm as soon as their nodes connect.")
+    cluster = call(routes.GET_CLUSTER)
+    other, own = find_other_farm(farm, cluster.strangers), cluster.farm
+    call_farm(FarmClient.accept_farm, other.farm, other.name)
+    print_line(f"“{other.name}” and “{own}” become one farm as soon as their nodes connect.")
 
 
-def find_other_farm(text: str, strangers: list[AnyJson]) -> AnyJson:
+def find_other_farm(text: str, strangers: Iterable[StrangeFarm]) -> StrangeFarm:
     """Return the other farm with this name or id. Raises `Refused` unless exactly one matches."""
-    farms = {one["farm"]: one | {"id": one["farm"]} for one in strangers}
+    farms = {one.farm: to_builtins(one) | {"id": one.farm} for one in strangers}
     try:
-        return match_one(text, "farm", [*farms.values()])
+        return as_record(match_one(text, "farm", [*farms.values()]), StrangeFarm)
     except NoMatch:
         raise Refused(
             f"No other farm “{text}” was found nearby.",
@@ -127,20 +127,16 @@ def find_other_farm(text: str, strangers: list[AnyJson]) -> AnyJson:
 
 @click.command()
 @farm_options
-def home(*, as_json: bool) -> None:
-    """Trust this node's networks: new machines there join the farm.
+def home() -> None:
+    """Trust this machine's networks, so that new machines on them join the farm.
 
-    Machines join by themselves only on trusted networks: the one on which the farm was created, and
+    Machines join automatically only on trusted networks: the one on which the farm was created, and
     those added with this command.
     """
-    added = call_farm(FarmClient.networks)
-    if not added:
+    answer = {"networks": call_farm(FarmClient.networks)}
+    if not (added := as_record(answer, Networks).networks):
         raise Refused("This node has no network.", remedy="Connect it to one, then try again.")
-    call_farm(
-        FarmClient.add_trusted_networks, sorted({network["fingerprint"] for network in added})
-    )
-    if as_json:
-        print_json({"networks": added})
-        return
+    call_farm(FarmClient.add_trusted_networks, sorted({network.fingerprint for network in added}))
+    exit_if_json(answer)
     for network in added:
-        print_line(f"New machines can join on {network['network']} ({network['interface']}).")
+        print_line(f"New machines can join on {network.network} ({network.interface}).")

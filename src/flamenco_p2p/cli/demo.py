@@ -1,7 +1,8 @@
 """`demo`: renders an example scene on three local nodes, and kills their manager.
 
-The job's files are not copied: all nodes see this machine's disk. So no frame has to be delivered
-by a node that may be killed.
+Each node is a process with its own data folder. They find each other by --join only, so they never
+meet another farm. The job's files are not copied, so no frame has to be delivered by a node that
+may be killed.
 """
 
 from __future__ import annotations
@@ -13,18 +14,17 @@ import signal
 import sys
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
-from types import MappingProxyType
 from typing import BinaryIO, Final, Self
 
 import click
 import psutil
 from PIL import Image
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.bundled_files import example_scene, is_standalone
-from flamenco_p2p.cli.farm_requests import AnyJson, connected_node
+from flamenco_p2p.cli.farm_requests import connected_node
 from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
@@ -39,6 +39,7 @@ from flamenco_p2p.library.submission import prepare_job
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.submit.job_submission import submit_job
 from flamenco_p2p.system.node_search import ADDRESS_FILE, read_address
+from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import (
     LIBRARIES_DEBIAN,
@@ -50,8 +51,24 @@ from flamenco_p2p.worker.programs import (
 
 DEFAULT_FOLDER: Final = "flamenco-demo"
 DEFAULT_FRAMES: Final = "1-16"
-_TYPE: Final = "simple-blender-render"
 _CHUNK: Final = 2  # frames per task: starting Blender takes longer than rendering one
+
+NODE_COUNT: Final = 3
+START_TIMEOUT_S: Final = 120.0  # a virus scanner may read each module first
+FORMATION_TIMEOUT_S: Final = 30.0
+ALL_VOTERS_TIMEOUT_S: Final = 8.0  # after that, two voters are enough to survive the kill
+STOP_TIMEOUT_S: Final = 5.0
+_POLL_INTERVAL_S: Final = 0.05
+_LOCALHOST: Final = "127.0.0.1"
+_PREFIX: Final = "FLAMENCO_P2P_"
+# If the killed node was rendering, its task is requeued sooner than by default.
+_SETTINGS: Final = {f"{_PREFIX}WORKER_TIMEOUT_S": "10"}
+_OUTPUT: Final = "output.txt"
+
+_HOW_TO_GET_BLENDER: Final = (
+    f"Or install Blender as a Python package: `{sys.executable} -m pip install bpy` "
+    "(for Python 3.11 and 3.13)."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,15 +95,15 @@ class Result:
 @click.option("--frames", default=DEFAULT_FRAMES, show_default=True, help="Frames to render.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 def demo(*, keep: Path, frames: str, as_json: bool) -> None:
-    """Render an example scene on a local farm, and kill its manager.
+    """Render an example scene on a temporary farm that survives a crash.
 
-    Three nodes run on this machine for a minute, in a temporary folder. The manager is killed while
-    they render; the other two finish the job. Only the frames and the video stay.
+    Three nodes run on this machine for a minute. Their manager is killed while they render, and the
+    other two finish the job. Only the frames and the video are kept.
     """
     stop_nodes_on_exit()
     request = job_builder.JobRequest(
         file=example_scene(),
-        job_type=_TYPE,
+        job_type="simple-blender-render",
         settings={
             "frames": frames,
             "chunk_size": str(_CHUNK),
@@ -111,14 +128,15 @@ def demo(*, keep: Path, frames: str, as_json: bool) -> None:
         takeover=takeover,
     )
     if as_json:
-        print_json(asdict(result))
+        print_json(result)
     if status != "completed":
         print_note(f"The demo's job {is_or_has(status)}.")
         click.get_current_context().exit(1)
-    if missing := _missing_output(result, count_frames(frames)):
-        raise InternalError(
-            f"The job is completed, but {missing}.", remedy=f"Look at {result.folder}."
-        )
+    missing = "" if result.video else "the video is missing"
+    if len(result.frames) != count_frames(frames):
+        missing = f"only {len(result.frames)} of {count_frames(frames)} frames are complete"
+    if missing:
+        raise InternalError(f"The job is completed, but {missing}.", remedy=f"Look at {folder}.")
     if not as_json:
         print_line(f"Done in {duration(result.seconds)}. The demo farm is removed. Its results:")
         print_line(f"  {len(result.frames)} frames  {result.folder}")
@@ -180,31 +198,6 @@ def picture_size(path: Path) -> tuple[int, int] | None:
         return None
 
 
-def _missing_output(result: Result, wanted: int) -> str:
-    if len(result.frames) != wanted:
-        return f"only {len(result.frames)} of {wanted} frames are complete"
-    return "" if result.video else "the video is missing"
-
-
-# --- Runs nodes on this machine for the demo and the self-test, and kills one of them.
-# Each node is a process with its own data folder. The nodes find each other by --join only, so they
-# never meet another farm.
-
-NODE_COUNT: Final = 3
-START_TIMEOUT_S: Final = 120.0  # a virus scanner may read each module first
-FORMATION_TIMEOUT_S: Final = 30.0
-ALL_VOTERS_TIMEOUT_S: Final = (
-    8.0  # until all three vote; two voters survive the loss of a third node
-)
-STOP_TIMEOUT_S: Final = 5.0
-_POLL_INTERVAL_S: Final = 0.05
-_LOCALHOST: Final = "127.0.0.1"
-_PREFIX: Final = "FLAMENCO_P2P_"
-# If the killed node was rendering, its task is requeued sooner than by default.
-_SETTINGS: Final = {f"{_PREFIX}WORKER_TIMEOUT_S": "10"}
-_OUTPUT: Final = "output.txt"
-
-
 def stop_nodes_on_exit() -> None:
     """Exit as after Ctrl+C on SIGINT and SIGTERM, so that the nodes are stopped."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -221,16 +214,9 @@ class DemoNode:
 
     @classmethod
     async def start(
-        cls,
-        name: str,
-        folder: Path,
-        *options: str,
-        settings: Mapping[str, str] = MappingProxyType({}),
+        cls, name: str, folder: Path, *options: str, settings: Mapping[str, str] = {}
     ) -> Self:
-        """Start or restart a node; it serves after a second or two.
-
-        `settings`: further environment variables.
-        """
+        """Start or restart a node. `settings`: further environment variables."""
         data_dir = folder / name
         environ = {key: text for key, text in os.environ.items() if not key.startswith(_PREFIX)}
         with await asyncio.to_thread(_open_output, data_dir) as output:
@@ -249,7 +235,6 @@ class DemoNode:
 
     @property
     def alive(self) -> bool:
-        """Whether the process runs."""
         return self.process.returncode is None
 
     async def wait_until_ready(self) -> str:
@@ -260,9 +245,8 @@ class DemoNode:
                     if (url := await asyncio.to_thread(read_address, self.data_dir)) is not None:
                         return url
                     await asyncio.sleep(_POLL_INTERVAL_S)
-        raise InternalError(
-            f"The node {self.name} did not start: {await asyncio.to_thread(self._last_line)}"
-        )
+        lines = await asyncio.to_thread(self.output_lines) or ["it printed nothing."]
+        raise InternalError(f"The node {self.name} did not start: {lines[-1]}")
 
     def kill(self) -> None:
         """Kill the node and its child processes at once, as a power cut would. Blocks."""
@@ -287,9 +271,6 @@ class DemoNode:
         """Return the lines that the node has printed. Blocks."""
         lines = (self.data_dir / _OUTPUT).read_text("utf-8", "replace").split("\n")
         return [line for line in lines if line.strip()]
-
-    def _last_line(self) -> str:
-        return next(reversed(self.output_lines()), "it printed nothing.")
 
 
 def _open_output(data_dir: Path) -> BinaryIO:
@@ -320,57 +301,45 @@ class Takeover:
 
 
 class DemoFarm:
-    """The three nodes of the demo."""
-
     def __init__(self, nodes: Sequence[DemoNode]) -> None:
         self.nodes = tuple(nodes)
         self.target = AnyLiveNode(nodes[0].data_dir, nodes=self.nodes)
 
-    async def wait_until_formed(self) -> AnyJson:
-        """Return the farm's status once all nodes are members. Raises `InternalError`."""
+    async def manager(self) -> DemoNode:
+        """Return the manager once all nodes are members. Raises `InternalError`."""
         began_s = clock.steady_s()
         while (waited_s := clock.steady_s() - began_s) < FORMATION_TIMEOUT_S:
             cluster = await self._cluster()
-            if cluster is not None and cluster["manager"] is not None:
-                online = sum(node["online"] for node in cluster["nodes"])
-                voters = len(cluster["voters"])
+            if cluster is not None and cluster.manager is not None:
+                online = sum(node.online for node in cluster.nodes)
+                voters = len(cluster.voters)
                 if online == NODE_COUNT and (
                     voters == NODE_COUNT or (voters > 1 and waited_s > ALL_VOTERS_TIMEOUT_S)
                 ):
-                    return cluster
-            self._require_alive()
+                    return next(node for node in self.nodes if node.name == cluster.manager.name)
+            if dead := [node.name for node in self.nodes if not node.alive]:
+                raise InternalError(f"The demo's node {dead[0]} has stopped unexpectedly.")
             await asyncio.sleep(_POLL_INTERVAL_S)
         raise InternalError(
             f"The demo's nodes did not become one farm within {FORMATION_TIMEOUT_S:.0f} s.",
             remedy="Look for the cause with `flamenco-p2p doctor`.",
         )
 
-    async def manager(self) -> DemoNode:
-        """Return the present manager. Raises `InternalError` if there is none for long."""
-        name = (await self.wait_until_formed())["manager"]["name"]
-        return next(node for node in self.nodes if node.name == name)
-
     async def wait_for_successor(self, killed: DemoNode, since_s: float) -> Takeover:
-        """Return the takeover once another node is the manager."""
         while True:
             cluster = await self._cluster()
-            manager = None if cluster is None else cluster["manager"]
-            if manager is not None and manager["name"] != killed.name:
+            manager = None if cluster is None else cluster.manager
+            if manager is not None and manager.name != killed.name:
                 seconds = round(clock.steady_s() - since_s, 2)
-                return Takeover(killed.name, manager["name"], seconds)
+                return Takeover(killed.name, manager.name, seconds)
             await asyncio.sleep(_POLL_INTERVAL_S)
 
-    async def _cluster(self) -> AnyJson | None:
+    async def _cluster(self) -> Cluster | None:
         try:
             async with FarmClient(await asyncio.to_thread(self.target.url)) as farm:
-                return await farm.cluster()
+                return await farm.call(routes.GET_CLUSTER)
         except FarmError:
             return None
-
-    def _require_alive(self) -> None:
-        for node in self.nodes:
-            if not node.alive:
-                raise InternalError(f"The demo's node {node.name} has stopped unexpectedly.")
 
 
 @asynccontextmanager
@@ -410,29 +379,16 @@ def ignored_interrupts() -> Iterator[None]:
         signal.signal(signal.SIGINT, before)
 
 
-# --- Finds the programs that the demo and the self-test need.
-# As root, missing system libraries are installed with apt-get. A node never does this: it starts
-# without any program, and reports what is missing.
-
-_HOW_TO_GET_BLENDER: Final = (
-    f"Or install Blender as a Python package: `{sys.executable} -m pip install bpy` "
-    "(for Python 3.11 and 3.13)."
-)
-
-
 async def programs_for_scene(scene: Scene) -> tuple[Programs, str]:
-    """Return this machine's programs, and a description of the Blender that fits the scene.
+    """Return this machine's programs, and which Blender fits the scene. Raises `Refused`.
 
-    Raises `Refused` if there is none.
+    As root, this installs missing system libraries with apt-get. A node never does.
     """
     requirement = BlenderRequirement(scene.saved_by, newer_allowed=True)
     programs = await find_programs()
-    choice = programs.choose_blender(requirement)
-    if (
-        isinstance(choice, NoBlender)
-        and programs.libraries_missing
-        and await asyncio.to_thread(_can_install_libraries)
-    ):
+    lacks_blender = isinstance(programs.choose_blender(requirement), NoBlender)
+    is_root = sys.platform != "win32" and os.geteuid() == 0
+    if lacks_blender and programs.libraries_missing and is_root and shutil.which("apt-get"):
         await _install_libraries()
         programs = await find_programs()
     return programs, await require_blender(programs, requirement)
@@ -445,11 +401,6 @@ async def require_blender(programs: Programs, requirement: BlenderRequirement) -
         installable = not (programs.libraries_missing or await asyncio.to_thread(is_standalone))
         raise Refused(choice.reason, remedy=_HOW_TO_GET_BLENDER if installable else "")
     return f"{'.'.join(map(str, choice.version))} ({choice.kind}), {choice.path}"
-
-
-def _can_install_libraries() -> bool:
-    root = sys.platform != "win32" and os.geteuid() == 0
-    return root and shutil.which("apt-get") is not None
 
 
 async def _install_libraries() -> None:

@@ -1,6 +1,7 @@
 """`doctor`: gathers facts about this machine, its firewalls and the farm's nodes.
 
-It gathers facts; rules/doctor judges them. It changes nothing.
+`rules/doctor` judges them. The probes change nothing, need no root and raise nothing: what cannot
+be read in time counts as unknown, and a node that does not answer is a fact. Most of them block.
 """
 
 from __future__ import annotations
@@ -22,17 +23,15 @@ from typing import Final, NamedTuple, TypeVar
 from urllib.parse import urlsplit
 
 import click
-import msgspec
 import psutil
 from msgspec.structs import replace
 
-from flamenco_p2p import __version__, clock
-from flamenco_p2p.cli.farm_requests import AnyJson, as_json_option
+from flamenco_p2p import __version__, clock, routes
 from flamenco_p2p.cli.hints import with_command
-from flamenco_p2p.cli.output import print_json, print_line, print_note
+from flamenco_p2p.cli.output import print_json, print_line, print_note, wants_json
 from flamenco_p2p.cli.summary import wake_command
 from flamenco_p2p.cli.tables import coloured, console
-from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
+from flamenco_p2p.cli.target import TargetNode, data_dir_option, json_option, target_node
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.network.discovery import SERVICE, UDP_PORT
@@ -65,33 +64,52 @@ from flamenco_p2p.rules.firewalls import (
     read_macos_firewall,
     read_windows_firewall,
 )
-from flamenco_p2p.rules.workers.machine_use import Presence
 from flamenco_p2p.system import networks
 from flamenco_p2p.system.disk import mounts, real_path
 from flamenco_p2p.system.errors import connection_error_text, forbids_programs
 from flamenco_p2p.system.sockets import udp_socket
 from flamenco_p2p.system.tools import answer_of, output_of, text_of, user_id
-from flamenco_p2p.wire.farm_info import Cluster, ClusterNode, Reach
+from flamenco_p2p.wire.farm_info import Cluster, ClusterNode
 from flamenco_p2p.worker.blender.devices import with_known_devices
 from flamenco_p2p.worker.programs import find_programs, format_version
 
+ANSWER_TIMEOUT_S: Final = 5.0
+MAX_PEERS: Final = 50  # enough to show a problem of the network
+MAX_CONCURRENT: Final = 10
+T = TypeVar("T")
+
+_ACTIVE_PROFILES_COMMAND: Final = (
+    "powershell", "-NoProfile", "-Command",
+    "(New-Object -ComObject HNetCfg.FwPolicy2).CurrentProfileTypes",
+)  # fmt: skip
+_MACOS_FIREWALL_TOOL: Final = "/usr/libexec/ApplicationFirewall/socketfilterfw"
+
+LISTEN_S: Final = 2.0
+_MDNS_GROUP: Final = "224.0.0.251"
+_AS_RESPONDERS: Final = (
+    [(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)] if sys.platform == "linux" else []
+)
+_MAX_DATAGRAM_BYTES: Final = 9000
+_ID_LABEL: Final = rb"\x20([0-9a-f]{32})"  # a label begins with its length
+_RESPONSE_FLAG: Final = 0x80  # in the third byte of an mDNS message
+
 
 @click.command()
-@as_json_option
+@json_option
 @data_dir_option()
 @click.option(
     "--farm-only", is_flag=True, help="Contact only the farm's own machines, not the network."
 )
-def doctor(*, as_json: bool, farm_only: bool) -> None:
-    """Find out why machines do not find each other, with remedies.
+def doctor(*, farm_only: bool) -> None:
+    """Diagnose problems with this machine and its network.
 
     The doctor checks this machine, its networks and its firewall, and asks the other nodes to
     connect back. The exit status is 1 if there is a problem.
     """
-    if not as_json:
+    if not wants_json():
         print_note("Checking this machine and its networks; this takes a few seconds.")
     findings = run_checks(asyncio.run(_collect_facts(target_node(), farm_only=farm_only)))
-    if as_json:
+    if wants_json():
         print_json({"version": __version__, "findings": findings})
     else:
         _print_findings(findings)
@@ -109,33 +127,30 @@ async def _collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
     if cluster is not None:
         facts = await probe_peers(cluster, facts, responders)
         facts = replace(facts, failing_workers=await _failing_workers(url))
-    return replace(
-        await _with_blenders(facts, target), presence=await _presence(),
-        may_stay_awake=await asyncio.to_thread(may_stay_awake),
-        macos=await asyncio.to_thread(macos_version),
-    )  # fmt: skip
-
-
-async def _failing_workers(url: str) -> tuple[FailingWorker, ...]:
-    """Return the farm's workers that fail what others complete."""
+    sensor = PresenceSensor()
     try:
-        async with asyncio.timeout(ANSWER_TIMEOUT_S), FarmClient(url) as farm:
-            workers = await farm.workers({"search": ""})
-    except (FarmError, TimeoutError):  # other checks report it
-        return ()
-    return tuple(
-        FailingWorker(name=one["name"], trouble=one["trouble"], wake_command=wake_command(one))
-        for one in workers
-        if "trouble" in one
+        facts = replace(facts, presence=await sensor.look(()))
+    finally:
+        await sensor.close()
+    major = (await asyncio.to_thread(platform.mac_ver))[0].partition(".")[0]
+    return replace(
+        await _with_blenders(facts, target),
+        may_stay_awake=await asyncio.to_thread(may_stay_awake),
+        macos=int(major) if major.isdecimal() else 0,
     )
 
 
-async def _presence() -> Presence:
-    sensor = PresenceSensor()
+async def _failing_workers(url: str) -> tuple[FailingWorker, ...]:
     try:
-        return await sensor.look(())
-    finally:
-        await sensor.close()
+        async with asyncio.timeout(ANSWER_TIMEOUT_S), FarmClient(url) as farm:
+            workers = (await farm.call(routes.FETCH_WORKERS, query={"search": ""})).workers
+    except (FarmError, TimeoutError):  # other checks report it
+        return ()
+    return tuple(
+        FailingWorker(name=one.name, trouble=one.trouble, wake_command=wake_command(one))
+        for one in workers
+        if one.trouble
+    )
 
 
 async def _with_blenders(facts: DoctorFacts, target: TargetNode) -> DoctorFacts:
@@ -169,11 +184,6 @@ def _counted(number: int, noun: str) -> str:
     return count_noun(number, noun) if number else f"no {noun}s"
 
 
-# --- Gather the doctor's facts: from this machine, its firewalls and the farm's nodes.
-# These functions block and raise nothing; what cannot be read counts as unknown. They change
-# nothing and need no root.
-
-
 def inspect_machine(
     data_dir: Path, tcp_port: int, *, asks_network: bool = True
 ) -> tuple[DoctorFacts, dict[NodeId, str]]:
@@ -186,7 +196,7 @@ def inspect_machine(
     except OSError:
         interfaces = ()
     farm_interfaces = select_interfaces(interfaces, "")
-    routes = networks.parse_default_routes(text_of("/proc/net/route").splitlines())  # only Linux
+    gateways = networks.parse_default_routes(text_of("/proc/net/route").splitlines())  # only Linux
     searches = _searches(data_dir)
     asks_network &= searches
     asked = farm_interfaces if asks_network else ()
@@ -195,8 +205,8 @@ def inspect_machine(
         all_interfaces=interfaces,
         farm_interfaces=farm_interfaces,
         searches=searches,
-        default_interface=routes[0].interface if routes else "",
-        gateway_answers=_gateway_answers(routes) if asks_network else None,
+        default_interface=gateways[0].interface if gateways else "",
+        gateway_answers=_gateway_answers(gateways) if asks_network else None,
         multicast=multicast,
         broadcast=probe_broadcast(asked) if asked else (),
         firewalls=active_firewalls(tcp_port),
@@ -222,18 +232,14 @@ def may_stay_awake() -> bool | None:
     return output_of("systemd-inhibit", "--what=sleep", "--mode=block", "true") is not None
 
 
-def macos_version() -> int:
-    """Return the major version of macOS; 0 on other systems."""
-    major = platform.mac_ver()[0].partition(".")[0]
-    return int(major) if major.isdecimal() else 0
-
-
-def _gateway_answers(routes: Sequence[networks.Route]) -> bool | None:
-    if not routes:
+def _gateway_answers(gateways: Sequence[networks.Route]) -> bool | None:
+    if not gateways:
         return None
     nearby = networks.find_nearby_networks()  # contacts the gateways
     known = networks.parse_arp_table(text_of("/proc/net/arp").splitlines())
-    return bool(nearby.seen) and any((route.interface, route.gateway) in known for route in routes)
+    return bool(nearby.seen) and any(
+        (route.interface, route.gateway) in known for route in gateways
+    )
 
 
 def _disk(data_dir: Path) -> DataDisk | None:
@@ -248,35 +254,20 @@ def _disk(data_dir: Path) -> DataDisk | None:
     )
 
 
-# --- Gathers the doctor's facts from nodes: this machine's own, and all others of the farm.
-# Each other node is called, and asked to connect back. A node that does not answer is a fact, not
-# an error.
-
-ANSWER_TIMEOUT_S: Final = 5.0
-MAX_PEERS: Final = 50  # enough to show a problem of the network
-MAX_CONCURRENT: Final = 10
-
-T = TypeVar("T")
-
-
 class _NoAnswer(NamedTuple):
     why: str
     status: int = 0
 
 
 def port_of(url: str) -> int:
-    """Return the port of a node's address."""
     return urlsplit(url).port or 80
 
 
 async def query_own_node(url: str) -> Cluster | None:
     """Return the farm as the node at `url` sees it; None if no node answers."""
     async with FarmClient(url) as farm:
-        answer = await _answer_or_error(farm.cluster)
-    try:
-        return None if isinstance(answer, _NoAnswer) else msgspec.convert(answer, Cluster)
-    except msgspec.ValidationError:  # another program, or a much newer one
-        return None
+        answer = await _answer_or_error(farm.call(routes.GET_CLUSTER))
+    return None if isinstance(answer, _NoAnswer) else answer
 
 
 async def probe_peers(
@@ -337,7 +328,7 @@ async def _probe_peer(node: ClusterNode, port: int, heard_at: str) -> OtherNode:
         return known
     async with FarmClient(node.url, addressee=node.id) as farm:
         started_s = clock.steady_s()
-        answer = await _answer_or_error(farm.cluster)
+        answer = await _answer_or_error(farm.call(routes.GET_CLUSTER))
         took_s = clock.steady_s() - started_s
         if isinstance(answer, _NoAnswer):
             if answer.status == Locked.status:  # it tells only other nodes more
@@ -345,18 +336,16 @@ async def _probe_peer(node: ClusterNode, port: int, heard_at: str) -> OtherNode:
             has_moved = answer.status in (WrongNode.status, Unknown.status)  # or a web server
             return replace(known, unreachable_reason=answer.why, has_moved=has_moved)
         known = replace(known, reached=True, clock_skew_s=_clock_skew_s(answer, took_s))
-        reach_answer = await _answer_or_error(lambda: farm.reach(port))
-    try:
-        reach = msgspec.convert(reach_answer, Reach)
-    except msgspec.ValidationError:  # an older node, without this request
+        reach = await _answer_or_error(farm.call(routes.CHECK_REACHABILITY, query={"port": port}))
+    if isinstance(reach, _NoAnswer):  # an older node, without this request
         return known
     return replace(known, can_call_back=reach.reached, call_back_error=reach.why)
 
 
-def _clock_skew_s(cluster: AnyJson, took_s: float) -> float | None:
+def _clock_skew_s(cluster: Cluster, took_s: float) -> float | None:
     """Return how far a node's clock is ahead, assuming that it was read midway through the call."""
     try:
-        theirs = datetime.fromisoformat(cluster.get("now", ""))
+        theirs = datetime.fromisoformat(cluster.now)
     except ValueError:
         return None
     return (theirs - clock.local_now()).total_seconds() + took_s / 2
@@ -368,16 +357,15 @@ async def _unreachable_addresses(interfaces: Sequence[Interface], port: int) -> 
     for address in sorted(each.address for each in interfaces if not each.loopback):
         host = f"[{address}]" if ":" in address else address
         async with FarmClient(f"http://{host}:{port}") as farm:
-            if isinstance(await _answer_or_error(farm.version), _NoAnswer):
+            if isinstance(await _answer_or_error(farm.version()), _NoAnswer):
                 unreachable.append(address)
     return tuple(unreachable)
 
 
-async def _answer_or_error(request: Callable[[], Awaitable[T]]) -> T | _NoAnswer:
-    """Return the answer, or the reason why there is none."""
+async def _answer_or_error(request: Awaitable[T]) -> T | _NoAnswer:
     try:
         async with asyncio.timeout(ANSWER_TIMEOUT_S):
-            return await request()
+            return await request
     except TimeoutError:
         return _NoAnswer("no answer")
     except FarmUnreachable as error:
@@ -393,16 +381,6 @@ def _is_local(node: ClusterNode, addresses: set[str]) -> bool:
 
 def _host(url: str) -> str:
     return urlsplit(url).hostname or ""
-
-
-# --- Queries the firewalls of this machine; rules/firewalls interprets their answers.
-# A firewall that does not answer in time, or only to root, counts as unknown.
-
-_ACTIVE_PROFILES_COMMAND: Final = (
-    "powershell", "-NoProfile", "-Command",
-    "(New-Object -ComObject HNetCfg.FwPolicy2).CurrentProfileTypes",
-)  # fmt: skip
-_MACOS_FIREWALL_TOOL: Final = "/usr/libexec/ApplicationFirewall/socketfilterfw"
 
 
 def active_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
@@ -424,10 +402,12 @@ def active_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
 
 def _linux_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
     active: list[Firewall] = []
-    if _ufw_is_on():
-        active.append(Firewall(kind="ufw", allows=_ufw_allows(tcp_port)))
+    if "enabled=yes" in text_of("/etc/ufw/ufw.conf").replace(" ", "").lower().splitlines():
+        rule = re.search(rf"(?m)^ *{tcp_port}(/tcp)? .*ALLOW", answer_of("ufw", "status"))
+        active.append(Firewall(kind="ufw", allows=bool(rule)))
     if Path("/run/firewalld").exists() and "running" in answer_of("firewall-cmd", "--state"):
-        active.append(Firewall(kind="firewalld", allows=_firewalld_allows(tcp_port)))
+        answer = answer_of("firewall-cmd", "--query-port", f"{tcp_port}/tcp")
+        active.append(Firewall(kind="firewalld", allows=answer.strip() == "yes"))
     if not active and user_id() != 0:
         return None  # only root can read the rules
     if not active:  # ufw and firewalld consist of such rules
@@ -441,39 +421,16 @@ def _linux_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
     return tuple(active)
 
 
-def _ufw_is_on() -> bool:
-    lines = text_of("/etc/ufw/ufw.conf").splitlines()
-    return any(line.replace(" ", "").lower() == "enabled=yes" for line in lines)
-
-
-def _ufw_allows(port: int) -> bool:
-    return any(
-        line.split()[:1] in ([f"{port}"], [f"{port}/tcp"]) and "ALLOW" in line
-        for line in answer_of("ufw", "status").splitlines()
-    )
-
-
-def _firewalld_allows(port: int) -> bool:
-    return answer_of("firewall-cmd", "--query-port", f"{port}/tcp").strip() == "yes"
-
-
 def _windows_firewalls(tcp_port: int) -> tuple[Firewall, ...] | None:
     """Read the registry: unlike the output of commands, it is not translated."""
     own = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
     domain = r"SOFTWARE\Policies\Microsoft\WindowsFirewall"  # overrides the other
     settings = {
-        "Domain": _read_registry(rf"{own}\DomainProfile")
-        | _read_registry(rf"{domain}\DomainProfile"),
-        "Private": _read_registry(rf"{own}\StandardProfile")
-        | _read_registry(rf"{domain}\PrivateProfile"),
-        "Public": _read_registry(rf"{own}\PublicProfile")
-        | _read_registry(rf"{domain}\PublicProfile"),
+        kind: _read_registry(rf"{own}\{name}Profile") | _read_registry(rf"{domain}\{kind}Profile")
+        for kind, name in (("Domain", "Domain"), ("Private", "Standard"), ("Public", "Public"))
     }
-    rules = [
-        str(rule)
-        for key in (own, domain)
-        for rule in _read_registry(rf"{key}\FirewallRules").values()
-    ]
+    keys = (rf"{own}\FirewallRules", rf"{domain}\FirewallRules")
+    rules = [str(rule) for key in keys for rule in _read_registry(key).values()]
     in_use = answer_of(*_ACTIVE_PROFILES_COMMAND).strip()
     return read_windows_firewall(
         settings, rules, int(in_use) if in_use.isdecimal() else 0, _program_path(), tcp_port
@@ -502,20 +459,6 @@ def _program_path() -> str:
         return sys.executable
 
 
-# --- Tests whether multicast and broadcast messages of this machine come back to it.
-# Each test takes two seconds and raises nothing. Other nodes ignore the broadcast, and answer the
-# mDNS query as any other.
-
-LISTEN_S: Final = 2.0
-_MDNS_GROUP: Final = "224.0.0.251"
-_AS_RESPONDERS: Final[list[tuple[int, int, int]]] = []
-if sys.platform == "linux":
-    _AS_RESPONDERS.append((socket.SOL_SOCKET, socket.SO_REUSEPORT, 1))
-_MAX_DATAGRAM_BYTES: Final = 9000
-_ID_LABEL: Final = rb"\x20([0-9a-f]{32})"  # a label begins with its length
-_RESPONSE_FLAG: Final = 0x80  # in the third byte of an mDNS message
-
-
 def probe_multicast(
     interfaces: Sequence[Interface],
 ) -> tuple[tuple[BroadcastEcho, ...], dict[NodeId, str]]:
@@ -540,11 +483,7 @@ def probe_multicast(
                 errors[interface] = connection_error_text(error)
         for data, host in _listen(sockets, lambda: False):
             received.add(data[:2])
-            if (
-                len(data) > 2
-                and data[2] & _RESPONSE_FLAG
-                and SERVICE.split(".")[0].encode() in data
-            ):
+            if SERVICE.split(".")[0].encode() in data and data[2] & _RESPONSE_FLAG:
                 for label in re.findall(_ID_LABEL, data):
                     responders[NodeId(bytes.fromhex(label.decode()))] = host
     echoes = tuple(
@@ -556,8 +495,7 @@ def probe_multicast(
 
 def probe_broadcast(interfaces: Sequence[Interface]) -> tuple[BroadcastEcho, ...]:
     """Send a broadcast that nodes ignore to every network, and listen for it."""
-    tokens = {secrets.token_bytes(16): interface for interface in interfaces if interface.broadcast}
-    tokens = {token: interface for token, interface in tokens.items() if not interface.loopback}
+    tokens = {secrets.token_bytes(16): n for n in interfaces if n.broadcast and not n.loopback}
     received: set[bytes] = set()
     errors: dict[Interface, str] = {}
     try:

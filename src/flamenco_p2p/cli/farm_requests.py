@@ -1,43 +1,61 @@
-"""Requests to the farm, common options, and finding tasks, workers and nodes by name."""
+"""What commands share: options, blocking requests, and finding and completing what people name.
+
+`--json` prints what the node has sent, never a record encoded again: the node may be newer.
+"""
 
 from __future__ import annotations
 
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import Any, Concatenate, Final, ParamSpec, TypeVar
+from functools import wraps
+from typing import Any, Concatenate, Final, ParamSpec, TypeVar, Unpack
 
 import click
+from msgspec import to_builtins
 
+from flamenco_p2p import routes
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.cli.output import short_id
-from flamenco_p2p.cli.target import Command, TargetNode, node_options, target_node, target_node_in
+from flamenco_p2p.cli.output import exit_if_json, short_id
+from flamenco_p2p.cli.target import (
+    Command,
+    TargetNode,
+    json_option,
+    node_options,
+    target_node,
+    target_node_in,
+)
+from flamenco_p2p.client.base_client import AnyJson, CallOptions, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, parse_task_id
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.library.lookup import (
-    NoMatch,
-    connected_node,
-    find_job,
-    find_job_or_deleted,
-    find_tag,
-    match_one,
-    title,
-)
+from flamenco_p2p.library import lookup
+from flamenco_p2p.library.lookup import NoMatch, connected_node, match_one
+from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
+from flamenco_p2p.wire.farm_info import ClusterNode
+from flamenco_p2p.wire.jobs.job_types import AvailableJobType
+from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.jobs.tasks import TaskSummary
+from flamenco_p2p.wire.route import Query, Route
+from flamenco_p2p.wire.workers.workers import Worker, WorkerSummary, WorkerTag
+
+__all__ = ["AnyJson", "connected_node"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
+B = TypeVar("B")
 Request = Callable[Concatenate[FarmClient, P], Awaitable[T]]
 
-as_json_option = click.option(
-    "--json", "as_json", is_flag=True, help="Print JSON, as the API returns it."
-)
 yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+
+_JOB_PART_LENGTH: Final = 30  # characters that a task's id has in common with its job's
+_ID_LENGTH: Final = 36
+_NAMES_AT_ONCE: Final = 500
 
 
 def farm_options(command: Command) -> Command:
     """Add the options `--json`, `--manager` and `--data-dir` to a command."""
-    return as_json_option(node_options(command))
+    return json_option(node_options(command))
 
 
 def call_farm(request: Request[P, T], /, *args: P.args, **more: P.kwargs) -> T:
@@ -55,18 +73,54 @@ def call_node(node: TargetNode, request: Request[P, T], /, *args: P.args, **more
     return asyncio.run(connect_and_request())
 
 
-# --- Finds the task, worker or node that a person names; the library finds jobs and tags.
-
-__all__ = ["NoMatch", "connected_node", "find_job", "find_job_or_deleted", "find_tag", "title"]
-
-_JOB_PART_LENGTH: Final = 30  # characters that a task's id has in common with its job's
-_ID_LENGTH: Final = 36
-_NAMES_AT_ONCE: Final = 500
-
-AnyJson = dict[str, Any]
+def call(route: Route[B, T], *ids: str, body: B | None = None, **more: Unpack[CallOptions]) -> T:
+    return call_farm(lambda farm: farm.call(route, *ids, body=body, **more))
 
 
-async def find_task(farm: FarmClient, text: str) -> tuple[AnyJson, AnyJson]:
+def call_for_result(
+    route: Route[B, T], *ids: str, body: B | None = None, **more: Unpack[CallOptions]
+) -> T:
+    """As `call`; with `--json`, print the answer and end the command."""
+    reply = call_farm(lambda farm: farm.send(route, *ids, body=body, **more))
+    exit_if_json(reply.json)
+    return reply.record
+
+
+def as_result(answer: object, record: type[T]) -> T:
+    """Return plain JSON as a record; with `--json`, print it and end the command."""
+    exit_if_json(answer)
+    return as_record(answer, record)
+
+
+def select(items: Iterable[AnyJson], record: type[T], fits: Callable[[T], object]) -> list[AnyJson]:
+    """Filter plain JSON by a condition on its records."""
+    return [one for one in items if fits(as_record(one, record))]
+
+
+def given(options: Mapping[str, T | None]) -> dict[str, T]:
+    """Return the options that the person has given."""
+    return {name: value for name, value in options.items() if value is not None}
+
+
+def job_argument(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the argument JOB to a command, which gets the job's record."""
+
+    @wraps(command)
+    def with_job(*, job: str, **others: Any) -> None:
+        command(job=call_farm(find_job, job), **others)
+
+    return click.argument("job", shell_complete=complete_job)(with_job)
+
+
+async def find_job(farm: FarmClient, text: str, among: list[AnyJson] | None = None) -> Job:
+    return as_record(await lookup.find_job(farm, text, among), Job)
+
+
+async def find_tag_id(farm: FarmClient, text: str) -> str:
+    return as_record(await lookup.find_tag(farm, text), WorkerTag).id or ""
+
+
+async def find_task(farm: FarmClient, text: str) -> tuple[TaskSummary, Job]:
     """Return the task that `text` names, and its job. Raises `Refused`.
 
     `text` is an id or its beginning, JOB/NUMBER, JOB/NAME, or the name of a task of the newest job.
@@ -77,30 +131,31 @@ async def find_task(farm: FarmClient, text: str) -> tuple[AnyJson, AnyJson]:
     job = await find_job(farm, job_text or "last")
     if slash and task_text.isdecimal():
         number = int(task_text) if len(task_text) < _ID_LENGTH else 0
-        if not (tasks := await _task_with_number(farm, job["id"], number)):
+        if not (tasks := await _task_with_number(farm, job.id, number)):
             raise NoMatch("task", task_text)
-        return tasks[0], job
-    return match_one(task_text, "task", await _task_candidates(farm, job["id"], task_text)), job
+        return as_record(tasks[0], TaskSummary), job
+    tasks = await _task_candidates(farm, job.id, task_text)
+    return as_record(match_one(task_text, "task", tasks), TaskSummary), job
 
 
 async def _task_candidates(farm: FarmClient, job: str, text: str) -> list[AnyJson]:
     """Return the tasks that a name, an id or its beginning may mean."""
     if (key := parse_task_id(text)) is not None:
         return await _task_with_number(farm, job, key.no)
-    found: dict[str, AnyJson] = {}
+    found = []
     for spelling in filter(None, {text, normalize_name(text)}):
         tasks = await farm.job_tasks(job, {"search": spelling})
-        found |= {task["id"]: task for task in tasks if task["name"] == spelling}
+        found += [task for task in tasks if as_record(task, TaskSummary).name == spelling]
     if text and not found and job.startswith(text.lower()[:_JOB_PART_LENGTH]):
         return await farm.job_tasks(job)
-    return [*found.values()]
+    return found
 
 
 async def _task_with_number(farm: FarmClient, job: str, number: int) -> list[AnyJson]:
     if not 0 < number <= MAX_TASK_NUMBER:
         return []
     tasks = await farm.job_tasks(job, {"after": task_id(job, number - 1), "limit": 1})
-    return [task for task in tasks if task["index_in_job"] == number]
+    return select(tasks, TaskSummary, lambda task: task.index_in_job == number)
 
 
 def task_id(job: str, number: int) -> str:
@@ -115,93 +170,73 @@ async def task_names(farm: FarmClient, job: str, ids: Iterable[str]) -> dict[str
         if id_ not in names:
             before = task_id(job, int(id_[_JOB_PART_LENGTH:], 16) - 1)
             page = await farm.job_tasks(job, {"after": before, "limit": _NAMES_AT_ONCE})
-            names |= {task["id"]: task["name"] for task in page}
+            names |= {task.id: task.name for task in as_record(page, list[TaskSummary])}
     return names
 
 
-async def find_worker(farm: FarmClient, text: str) -> AnyJson:
-    """Return the details of the worker with this name, id or beginning of an id."""
-    summary = match_one(text, "machine", await farm.workers())
-    return await farm.worker(summary["id"])
+async def find_worker(farm: FarmClient, text: str) -> Worker:
+    summary = as_record(match_one(text, "machine", await farm.workers()), WorkerSummary)
+    return await farm.call(routes.FETCH_WORKER, summary.id)
 
 
-async def worker_details(
-    farm: FarmClient, query: Mapping[str, str | int] | None = None
-) -> list[AnyJson]:
-    """Return the details of all workers, or of those that match a query."""
-    return [await farm.worker(worker["id"]) for worker in await farm.workers(query)]
+async def worker_details(farm: FarmClient, query: Query | None = None) -> list[AnyJson]:
+    listed = await farm.call(routes.FETCH_WORKERS, query=query)
+    return [await farm.worker(worker.id) for worker in listed.workers]
 
 
-async def find_node(farm: FarmClient, text: str) -> AnyJson:
-    """Return the node with this name, id or beginning of an id. Raises `Refused`."""
-    return match_one(text, "node", (await farm.cluster())["nodes"])
+async def find_node(farm: FarmClient, text: str) -> ClusterNode:
+    nodes = to_builtins((await farm.call(routes.GET_CLUSTER)).nodes)
+    return as_record(match_one(text, "node", nodes), ClusterNode)
 
 
-def label(job: AnyJson) -> str:
-    """Return the name and short id of a job or worker."""
-    return f"{title(job)} ({short_id(job['id'])})"
+def title(named: Job | WorkerSummary | ClusterNode) -> str:
+    """Return a name, and the version if it is one of several jobs: "shot010 v2"."""
+    version = isinstance(named, Job) and named.summary.version
+    return f"{named.name} v{version}" if version else named.name
 
 
-# --- Shell completion: completes the names of jobs, job types, workers, settings and variables.
+def label(named: Job | WorkerSummary | ClusterNode) -> str:
+    return f"{title(named)} ({short_id(named.id)})"
 
 
-def complete_job(context: click.Context, _parameter: click.Parameter, incomplete: str) -> list[str]:
-    """Complete the name or id of a job."""
-    jobs = _request(context, FarmClient.jobs)
-    if jobs is None:
+def complete_job(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    if (jobs := _request(context, FarmClient.jobs, list[Job])) is None:
         return []
-    names = Counter(job["name"] for job in jobs)
-    candidates = ["last", *(name for name, count in names.items() if count == 1)]
-    candidates += [job["id"] for job in jobs] if incomplete else []
-    return _matches(candidates, incomplete)
+    unique = [name for name, count in Counter(job.name for job in jobs).items() if count == 1]
+    return _matches(["last", *unique, *(job.id for job in jobs if start)], start)
 
 
-def complete_job_type(
-    context: click.Context, _parameter: click.Parameter, incomplete: str
-) -> list[str]:
+def complete_job_type(context: click.Context, _: click.Parameter, start: str) -> list[str]:
     """Complete the name of a job type: one of the farm's, or without a farm a bundled one."""
-    job_types = _request(context, FarmClient.job_types)
-    if job_types is None:
-        scripts = bundled_folder("jobtypes").glob("*.js")
-        names = [script.stem.replace("_", "-") for script in scripts]
+    if (known := _request(context, FarmClient.job_types, list[AvailableJobType])) is None:
+        names = [one.stem.replace("_", "-") for one in bundled_folder("jobtypes").glob("*.js")]
     else:
-        names = [job_type["name"] for job_type in job_types]
-    return sorted(_matches(names, incomplete))
+        names = [one.name for one in known]
+    return sorted(_matches(names, start))
 
 
-def complete_worker(
-    context: click.Context, _parameter: click.Parameter, incomplete: str
-) -> list[str]:
-    """Complete the name of a worker."""
-    workers = _request(context, FarmClient.workers) or ()
-    return sorted(_matches({worker["name"] for worker in workers}, incomplete))
+def complete_worker(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    workers = _request(context, FarmClient.workers, list[WorkerSummary]) or ()
+    return sorted(_matches({one.name for one in workers}, start))
 
 
-def complete_setting(
-    context: click.Context, _parameter: click.Parameter, incomplete: str
-) -> list[str]:
-    """Complete the key of a setting."""
-    settings = _request(context, FarmClient.settings) or ()
-    return _matches((setting["key"] for setting in settings), incomplete)
+def complete_setting(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    settings = _request(context, FarmClient.settings, list[ShownSetting]) or ()
+    return _matches((one.key for one in settings), start)
 
 
-def complete_variable(
-    context: click.Context, _parameter: click.Parameter, incomplete: str
-) -> list[str]:
-    """Complete the name of a variable."""
-    variables = _request(context, FarmClient.variables) or ()
-    return _matches((variable["name"] for variable in variables), incomplete)
+def complete_variable(context: click.Context, _: click.Parameter, start: str) -> list[str]:
+    variables = _request(context, FarmClient.variables, list[ShownVariable]) or ()
+    return _matches((one.name for one in variables), start)
 
 
-def _request(
-    context: click.Context, request: Callable[[FarmClient], Awaitable[list[AnyJson]]]
-) -> list[AnyJson] | None:
+def _request(context: click.Context, request: Request[[], object], record: type[T]) -> T | None:
     """Return the node's answer; None after an error, because completion must not print any."""
     try:
-        return call_node(target_node_in(context), request)
+        return as_record(call_node(target_node_in(context), request), record)
     except Exception:
         return None
 
 
-def _matches(candidates: Iterable[str], incomplete: str) -> list[str]:
-    return [candidate for candidate in candidates if candidate.startswith(incomplete)]
+def _matches(candidates: Iterable[str], start: str) -> list[str]:
+    return [one for one in candidates if one.startswith(start)]

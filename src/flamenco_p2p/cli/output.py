@@ -43,12 +43,16 @@ def _escape_character(match: re.Match[str]) -> str:
 
 
 def print_line(text: str) -> None:
-    """Print a line of the result to stdout."""
     click.echo(escape_controls(with_command(text)))
 
 
+def print_lines(*lines: str) -> None:
+    """Print those lines that are not empty."""
+    for line in filter(None, lines):
+        print_line(line)
+
+
 def print_note(text: str) -> None:
-    """Print a line to stderr."""
     click.echo(escape_controls(with_command(text)), err=True)
 
 
@@ -79,7 +83,6 @@ class LogOutput:
         _print_coloured(text[:end])
 
     def flush(self) -> None:
-        """Print what was kept."""
         _print_coloured(self._rest)
         self._rest = ""
 
@@ -102,17 +105,28 @@ def can_ask(*, quiet: bool) -> bool:
 
 
 def print_json(answer: Any) -> None:
-    """Print an answer of the API as indented JSON."""
     text = msgspec.json.format(msgspec.json.encode(answer), indent=2).decode()
     # Control characters occur only in strings, where JSON has an equivalent escape.
     click.echo(_CONTROL_CHARACTERS.sub(lambda found: f"\\u{ord(found[0]):04x}", text))
 
 
-def print_result(answer: Any, text: str, *, as_json: bool) -> None:
-    """Print the result of a command: as JSON, or as a line for people."""
-    if as_json:
+def wants_json() -> bool:
+    """Return whether the running command has got `--json`."""
+    return bool(click.get_current_context().meta.get("flamenco_p2p.as_json"))
+
+
+def exit_if_json(answer: Any) -> None:
+    """With `--json`, print this answer and end the command."""
+    if wants_json():
         print_json(answer)
-    else:
+        click.get_current_context().exit()
+
+
+def print_result(answer: Any, text: str, *, as_json: bool = False) -> None:
+    """Print the result of a command: as JSON, or as text for people."""
+    if as_json or wants_json():
+        print_json(answer)
+    elif text:
         print_line(text)
 
 

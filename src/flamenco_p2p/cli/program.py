@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from importlib import import_module
-from keyword import iskeyword
+from itertools import groupby
 from typing import Any
 
 import click
 
 from flamenco_p2p import __version__
-from flamenco_p2p.cli.command_list import COMMANDS, GROUPS
+from flamenco_p2p.cli.command_list import COMMANDS
 from flamenco_p2p.cli.errors import ErrorReportingGroup
 from flamenco_p2p.cli.interrupts import exit_on_interrupt
 from flamenco_p2p.cli.libraries import lean_imports
@@ -31,7 +31,6 @@ class LazyCommandGroup(ErrorReportingGroup):
     """Imports the module of a command only when it is called, so that commands start fast."""
 
     def list_commands(self, _context: click.Context) -> list[str]:
-        """Return the name of every command."""
         return list(COMMANDS)
 
     def get_command(self, _context: click.Context, name: str) -> click.Command | None:
@@ -42,9 +41,9 @@ class LazyCommandGroup(ErrorReportingGroup):
     def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the commands in groups, and then the options, which fewer people need."""
         width = max(map(len, COMMANDS))
-        for heading, group in GROUPS.items():
+        for heading, group in groupby(COMMANDS.items(), lambda item: item[1].section):
             with formatter.section(heading):
-                formatter.write_dl([(name.ljust(width), summary) for name, _, summary in group])
+                formatter.write_dl([(name.ljust(width), one.summary) for name, one in group])
         click.Command.format_options(self, context, formatter)
 
     def resolve_command(
@@ -56,12 +55,9 @@ class LazyCommandGroup(ErrorReportingGroup):
 
 
 def import_command(name: str) -> click.Command:
-    """Import and return a command."""
-    path = COMMANDS[name].module
-    package = "flamenco_p2p" if path.startswith("features.") else __package__
     with lean_imports():
-        module = import_module(f"{package}.{path}")
-    command: click.Command = getattr(module, name.replace("-", "_") + "_" * iskeyword(name))
+        module = import_module(COMMANDS[name].module)
+    command: click.Command = getattr(module, COMMANDS[name].function)
     return command
 
 
@@ -114,13 +110,17 @@ def _check_hosts(
 @click.option("--no-worker", is_flag=True, help="Do not render on this machine.")
 @click.option("--once", is_flag=True, help="Do one task, if there is one, then stop.")
 @click.option(
-    "--temporary", is_flag=True, help="Never vote; leave the farm when there is nothing to do."
+    "--temporary", is_flag=True, help="Only help to render, and leave when there is no work."
 )
-@click.option("--leave-after", metavar="TIME", help="With --temporary: the idle time. Default: 3m.")
+@click.option(
+    "--leave-after",
+    metavar="TIME",
+    help="With --temporary: leave after this long without work. Default: 3m.",
+)
 @click.option(
     "--warning-url",
     metavar="ADDRESS",
-    help="With --temporary: leave when the provider announces the machine's end there.",
+    help="With --temporary: leave when this address announces that the machine will shut down.",
 )
 @click.option("--open", "open_page", is_flag=True, help="Open the farm's page in the browser.")
 @click.option("--autostarted", is_flag=True, hidden=True, help="The system starts the node.")

@@ -1,4 +1,7 @@
-"""`flamenco-p2p selftest`: tests this machine, and writes a report without private data."""
+"""`selftest`: a local node renders, is killed midway, restarts and delivers.
+
+The node connects to no other. The report is Markdown, without private data.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ import click
 import msgspec
 from msgspec import Raw
 
-from flamenco_p2p import __version__, clock
+from flamenco_p2p import __version__, clock, routes
 from flamenco_p2p.bundled_files import example_scene, is_standalone
 from flamenco_p2p.cli.demo import (
     AnyLiveNode,
@@ -33,11 +36,12 @@ from flamenco_p2p.cli.demo import (
 )
 from flamenco_p2p.cli.doctor import inspect_machine
 from flamenco_p2p.cli.errors import find_farm_error
-from flamenco_p2p.cli.farm_requests import AnyJson, connected_node
+from flamenco_p2p.cli.farm_requests import connected_node
 from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay, TaskFailure
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.output import escape_controls, print_line, print_note
 from flamenco_p2p.cli.target import data_dir_option, target_node
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.config import DEFAULT_PORT, PREFIX, load_config, os_name
 from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.errors import FarmError, InternalError, name_error
@@ -56,9 +60,42 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.system.hardware import hardware
 from flamenco_p2p.system.tools import user_name
+from flamenco_p2p.wire.files.transferred_files import MadeFile
 from flamenco_p2p.wire.jobs.submissions import SubmissionWanted
 from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs, find_programs
+
+FRAME_COUNT: Final = 3
+PICTURE_SIZE: Final = (448, 252)  # of the example scene
+LOG_LINES: Final = 40
+_STEP_TIMEOUT_S: Final = 600.0  # the first start of Blender from a slow disk takes minutes
+_LOG_FETCH_TIMEOUT_S: Final = 5.0
+
+StepName = Literal["machine", "start", "render", "restart", "results", "doctor"]
+STEPS: Final[Mapping[StepName, str]] = {
+    "machine": "This machine has the programs to render",
+    "start": "A node starts",
+    "render": "The node renders",
+    "restart": "The node finishes a job after being killed",
+    "results": "The frames and the video are complete",
+    "doctor": "Other machines can be found from here",
+}
+"""The steps of the test, in order."""
+_GENERIC_NAMES: Final = frozenset(
+    {"admin", "administrator", "blender", "localhost", "node", "render", "root", "user"}
+)
+"""Common names of users and machines; they identify nobody, and the report uses these words."""
+_HOME_FOLDERS: Final = re.compile(r"(?i)(?:\b[a-z]:)?[\\/]+(?:users|home)[\\/]+[^\\/\s:\"'”]+")
+_SECRET: Final = re.compile(r"(?i)(?<![0-9a-z])[0-9a-f]{32,}(?![0-9a-z])")
+_IPV4: Final = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\d)")
+_COLON_ADDRESSES: Final = re.compile(
+    r"(?i)(?<![\w:.])[0-9a-f]{0,4}(?::[0-9a-f]{0,4}){2,7}(?![\w:])"
+)
+_MAC_ADDRESS: Final = re.compile(r"(?i)[0-9a-f]{2}(:[0-9a-f]{2}){5}")
+_REDACTION_NOTE: Final = (
+    "This report leaves out the names of this user and machine, home folders (~), network "
+    "addresses and possible keys."
+)
 
 
 @click.command()
@@ -109,7 +146,6 @@ def _report_paths(chosen: Path | None) -> Iterator[Path]:
 
 
 def _redactions(temporary: str) -> Redactions:
-    """Return the private texts of this machine, with their replacements."""
     folders = {str(real_path(temporary)): "(temporary folder)", temporary: "(temporary folder)"}
     with suppress(RuntimeError):
         home = str(Path.home())
@@ -117,18 +153,6 @@ def _redactions(temporary: str) -> Redactions:
     host = socket.gethostname()
     hosts = {host: "(this machine)", host.partition(".")[0]: "(this machine)"}
     return Redactions(folders, {**hosts, user_name(): "(user)"})
-
-
-# --- Runs the steps of `selftest`: a local node renders, is killed midway, restarts and delivers.
-# The node connects to no other. If a step fails, the steps that depend on it are skipped.
-
-FRAME_COUNT: Final = 3
-PICTURE_SIZE: Final = (448, 252)  # of the example scene
-LOG_LINES: Final = 40
-_STEP_TIMEOUT_S: Final = 600.0  # the first start of Blender from a slow disk takes minutes
-_LOG_FETCH_TIMEOUT_S: Final = 5.0
-_NAME: Final = "selftest"
-_TYPE: Final = "simple-blender-render"
 
 
 class SelfTest:
@@ -151,13 +175,10 @@ class SelfTest:
         try:
             can_render = await self._run_step("machine", self._inspect_machine)
             starts = await self._run_step("start", self._start)
-            if can_render and starts:
-                # Each step needs the one before.
-                _ = (
-                    await self._run_step("render", self._render)
-                    and await self._run_step("restart", self._restart)
-                    and await self._run_step("results", self._check_results)
-                )
+            # Each step needs the one before.
+            has_rendered = can_render and starts and await self._run_step("render", self._render)
+            if has_rendered and await self._run_step("restart", self._restart):
+                await self._run_step("results", self._check_results)
         finally:
             if self._node is not None:
                 with ignored_interrupts():
@@ -229,7 +250,7 @@ class SelfTest:
 
     async def _start(self) -> str:
         settings = {f"{PREFIX}BLENDERS": os.pathsep.join(self._blenders)} if self._blenders else {}
-        self._node = await DemoNode.start(_NAME, self._folder, "--solo", settings=settings)
+        self._node = await DemoNode.start("selftest", self._folder, "--solo", settings=settings)
         await self._node.wait_until_ready()
         return ""
 
@@ -238,7 +259,7 @@ class SelfTest:
         scene = await asyncio.to_thread(_scene)
         request = job_builder.JobRequest(
             file=scene.path,
-            job_type=_TYPE,
+            job_type="simple-blender-render",
             settings={"frames": f"1-{FRAME_COUNT}", "render_output_root": str(self._results)},
         )
         async with (
@@ -277,14 +298,12 @@ class SelfTest:
             self._target, self._job.id, str(self._results), self._display.notice, print_note
         )
         async with connected_node(self._target) as farm:
-            outputs = [one async for one in farm.job_outputs(self._job.id)]
-            remarks = (await farm.job_details(self._job.id)).get("remarks", ())
+            outputs = [as_record(one, MadeFile) async for one in farm.job_outputs(self._job.id)]
+            remarks = (await farm.call(routes.FETCH_JOB_DETAILS, self._job.id)).remarks
         problems = await asyncio.to_thread(find_result_errors, self._results, outputs)
         if problems:
             raise InternalError(" ".join((*problems, *remarks)))
-        return (
-            f"{FRAME_COUNT} frames and a video, {size_text(sum(one['size'] for one in outputs))}."
-        )
+        return f"{FRAME_COUNT} frames and a video, {size_text(sum(one.size for one in outputs))}."
 
     async def _ask_doctor(self) -> str:
         facts, _ = await asyncio.to_thread(inspect_machine, self._data_dir, DEFAULT_PORT)
@@ -318,21 +337,17 @@ class _RecordingDisplay(LineDisplay):
         self.task_failures: list[TaskFailure] = []
 
     def task_failed(self, failure: TaskFailure) -> None:
-        """Print the failure; keep its log for the report."""
         self.task_failures.append(failure)
         print_note(failure.headline())
 
 
-def find_result_errors(folder: Path, outputs: Sequence[AnyJson]) -> list[str]:
-    """Return a sentence for each result that is missing or incomplete. Blocks.
-
-    `outputs`: the farm's records of the results.
-    """
-    newest = {one["path"]: one for one in sorted(outputs, key=lambda one: str(one["at"]))}
+def find_result_errors(folder: Path, outputs: Sequence[MadeFile]) -> list[str]:
+    """Return a sentence for each result that is missing or incomplete. Blocks."""
+    newest = {one.path: one for one in sorted(outputs, key=lambda one: one.at)}
     problems = [
         f"{path} is missing, or differs from the farm's record."
         for path, one in newest.items()
-        if not find_delivered(folder, path, Blob(one["sha"], one["size"]), os_name())
+        if not find_delivered(folder, path, Blob(one.sha, one.size), os_name())
     ]
     frames = [folder / path for path in newest if path.endswith(".png")]
     problems += [
@@ -394,39 +409,6 @@ def _hardware(folder: Path) -> dict[str, str]:
     }
 
 
-# --- Renders the report of `selftest` as Markdown, without private data. Does no I/O.
-
-StepName = Literal["machine", "start", "render", "restart", "results", "doctor"]
-
-STEPS: Final[Mapping[StepName, str]] = {
-    "machine": "This machine has the programs to render",
-    "start": "A node starts",
-    "render": "The node renders",
-    "restart": "The node finishes a job after being killed",
-    "results": "The frames and the video are complete",
-    "doctor": "Other machines can be found from here",
-}
-"""The steps of the test, in order."""
-
-_GENERIC_NAMES: Final = frozenset(
-    {"admin", "administrator", "blender", "localhost", "node", "render", "root", "user"}
-)
-"""Common names of users and machines; they identify nobody, and the report uses these words."""
-
-_HOME_FOLDERS: Final = re.compile(r"(?i)(?:\b[a-z]:)?[\\/]+(?:users|home)[\\/]+[^\\/\s:\"'”]+")
-_SECRET: Final = re.compile(r"(?i)(?<![0-9a-z])[0-9a-f]{32,}(?![0-9a-z])")
-_IPV4: Final = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\d)")
-_COLON_ADDRESSES: Final = re.compile(
-    r"(?i)(?<![\w:.])[0-9a-f]{0,4}(?::[0-9a-f]{0,4}){2,7}(?![\w:])"
-)
-_MAC_ADDRESS: Final = re.compile(r"(?i)[0-9a-f]{2}(:[0-9a-f]{2}){5}")
-
-_REDACTION_NOTE: Final = (
-    "This report leaves out the names of this user and machine, home folders (~), network "
-    "addresses and possible keys."
-)
-
-
 @dataclass(frozen=True, slots=True)
 class Step:
     """The outcome of one of `STEPS`; `remedy` says what to do if it failed."""
@@ -438,7 +420,6 @@ class Step:
     remedy: str = ""
 
     def __str__(self) -> str:
-        """Return the outcome as one line."""
         verdict = "passed" if self.passed else "failed"
         text = f"{self.message} {self.remedy}".strip()
         return f"{verdict}: {STEPS[self.name]} ({self.seconds:.1f} s). {text}".rstrip()
@@ -455,7 +436,6 @@ class Report:
 
     @property
     def passed(self) -> bool:
-        """Whether all steps were run and passed."""
         return len(self.steps) == len(STEPS) and all(step.passed for step in self.steps)
 
 
@@ -468,7 +448,6 @@ class Redactions:
 
 
 def render_report(report: Report, private: Redactions) -> str:
-    """Return the whole report."""
     return "\n".join(redact(escape_controls(line), private) for line in _lines(report)) + "\n"
 
 
@@ -493,25 +472,19 @@ def _lines(report: Report) -> Iterator[str]:
 
 
 def redact(text: str, private: Redactions) -> str:
-    """Replace the private parts of a text."""
     for folder in _longest_first(private.folders):
-        text = _path_pattern(folder).sub(_literal_replacement(private.folders[folder]), text)
+        text = _path_pattern(folder).sub(private.folders[folder], text)
     text = _HOME_FOLDERS.sub("~", text)
     for name in _longest_first(private.names):
         if name.lower() not in _GENERIC_NAMES:
             word = rf"(?i)(?<![^\W_]){re.escape(name)}(?![^\W_])"
-            text = re.sub(word, _literal_replacement(private.names[name]), text)
+            text = re.sub(word, private.names[name], text)
     text = _SECRET.sub("(key)", text)
     return _COLON_ADDRESSES.sub(_redact_address, _IPV4.sub(_redact_address, text))
 
 
 def _longest_first(texts: Iterable[str]) -> list[str]:
     return sorted((text for text in texts if text.strip("\\/")), key=len, reverse=True)
-
-
-def _literal_replacement(text: str) -> Callable[[re.Match[str]], str]:
-    """Return a replacement for `re.sub` that takes backslashes literally."""
-    return lambda _: text
 
 
 def _path_pattern(folder: str) -> re.Pattern[str]:

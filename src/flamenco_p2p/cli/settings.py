@@ -10,17 +10,28 @@ from rich.text import Text
 
 from flamenco_p2p.cli.farm_requests import (
     AnyJson,
+    as_result,
     call_farm,
     complete_setting,
     complete_variable,
     farm_options,
+    given,
+    select,
 )
-from flamenco_p2p.cli.output import print_json, print_line, print_result
+from flamenco_p2p.cli.output import print_line, print_result
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import decode_text, normalize_name
+from flamenco_p2p.wire.configuration import (
+    SettingsList,
+    ShownSetting,
+    ShownVariable,
+    VariablesList,
+    VariableValue,
+)
 from flamenco_p2p.wire.older_nodes import if_new
 
 BOOLEAN_WORDS: Final = {
@@ -41,9 +52,7 @@ PLATFORMS: Final = ("linux", "windows", "darwin", "all")
     help="Reset this setting to its default; may be repeated.",
 )
 @farm_options
-def settings(
-    *, key: str | None, values: tuple[str, ...], reset: tuple[str, ...], as_json: bool
-) -> None:
+def settings(*, key: str | None, values: tuple[str, ...], reset: tuple[str, ...]) -> None:
     """List the farm's settings; show KEY, or set it to VALUE.
 
     A list takes several values; "" empties it. The value "-" is read from standard input or asked
@@ -52,62 +61,48 @@ def settings(
     if reset and key:
         raise click.UsageError("Either KEY or --reset KEY.")
     if key and values:
-        kind = _find_setting(call_farm(FarmClient.settings), key)["kind"]
+        kind = _fetch_setting(key)[0].kind
         value = _parse_value(key, kind, tuple(_read_value(key, each) for each in values))
-        _change({key: value}, as_json=as_json)
+        _change({key: value})
     elif reset:
-        _change(dict.fromkeys(reset), as_json=as_json)
+        _change(dict.fromkeys(reset))
+    elif key is None:
+        _list_settings()
     else:
-        _show(key, as_json=as_json)
+        setting, plain = _fetch_setting(key)
+        print_result(plain, f"{_setting_text(setting)}. {setting.words}")
 
 
-def _show(key: str | None, *, as_json: bool) -> None:
-    all_settings = call_farm(FarmClient.settings)
-    if key is not None:
-        setting = _find_setting(all_settings, key)
-        print_result(setting, f"{_setting_text(setting)} {setting['words']}", as_json=as_json)
-        return
-    if as_json:
-        print_json({"settings": all_settings})
-        return
+def _list_settings() -> None:
     rows = [
         (
-            setting["key"],
-            Text(_value_text(setting), "bold" if setting["is_set"] else ""),
-            _format_value(setting["default"])
-            if setting["is_set"] and not setting["secret"]
-            else "",
-            setting["words"],
+            setting.key,
+            Text(_value_text(setting), "bold" if setting.is_set else ""),
+            _format_value(setting.default) if setting.is_set and not setting.secret else "",
+            setting.words,
         )
-        for setting in all_settings
+        for setting in as_result(
+            {"settings": call_farm(FarmClient.settings)}, SettingsList
+        ).settings
     ]
     print_table(("setting", "value", "default", "description"), rows, "There are no settings.")
 
 
-def _change(changes: AnyJson, *, as_json: bool) -> None:
-    before = call_farm(FarmClient.settings)
-    for key in changes:
-        _find_setting(before, key)
+def _change(changes: AnyJson) -> None:
+    before = {key: _value_text(_fetch_setting(key)[0]) for key in changes}
     call_farm(FarmClient.change_settings, changes)
-    after = call_farm(FarmClient.settings)
-    if as_json:
-        print_json({"settings": [_find_setting(after, key) for key in changes]})
-        return
-    for key in changes:
-        was, now = _value_text(_find_setting(before, key)), _find_setting(after, key)
-        print_line(
-            _setting_text(now)
-            if was == _value_text(now)
-            else f"{_setting_text(now)[:-1]} (was {was})."
-        )
+    after = {"settings": [_fetch_setting(key)[1] for key in changes]}
+    for now in as_result(after, SettingsList).settings:
+        was = "" if before[now.key] == _value_text(now) else f" (was {before[now.key]})"
+        print_line(f"{_setting_text(now)}{was}.")
 
 
-def _find_setting(all_settings: list[AnyJson], key: str) -> AnyJson:
+def _fetch_setting(key: str) -> tuple[ShownSetting, AnyJson]:
     if key.startswith("variables."):
         raise Refused("Variables have their own command.", remedy="Use `flamenco-p2p variables`.")
-    for setting in all_settings:
-        if setting["key"] == key:
-            return setting
+    for plain in call_farm(FarmClient.settings):
+        if (setting := as_record(plain, ShownSetting)).key == key:
+            return setting, plain
     advice = if_new(call_farm(FarmClient.update_advice))
     raise Refused(
         f"There is no setting “{key}”.",
@@ -141,15 +136,15 @@ def _read_value(key: str, text: str) -> str:
     return decode_text(sys.stdin.buffer.readline()).rstrip("\n")
 
 
-def _setting_text(setting: AnyJson) -> str:
-    note = "" if setting["is_set"] else ", the default"
-    return f"{setting['key']} is {_value_text(setting)}{note}."
+def _setting_text(setting: ShownSetting) -> str:
+    note = "" if setting.is_set else ", the default"
+    return f"{setting.key} is {_value_text(setting)}{note}"
 
 
-def _value_text(setting: AnyJson) -> str:
-    if setting["secret"]:
-        return "set" if setting["is_set"] else "not set"
-    return _format_value(setting["value"])
+def _value_text(setting: ShownSetting) -> str:
+    if setting.secret:
+        return "set" if setting.is_set else "not set"
+    return _format_value(setting.value)
 
 
 def _format_value(value: Any) -> str:
@@ -162,7 +157,7 @@ def _format_value(value: Any) -> str:
 @click.group(invoke_without_command=True)
 @farm_options
 @click.pass_context
-def variables(context: click.Context, *, as_json: bool) -> None:
+def variables(context: click.Context) -> None:
     """List, set or remove variables such as {blender}.
 
     A variable has a value for each platform. A two-way variable holds the paths of one shared
@@ -170,20 +165,17 @@ def variables(context: click.Context, *, as_json: bool) -> None:
     """
     if context.invoked_subcommand is not None:
         return
-    all_variables = call_farm(FarmClient.variables)
-    if as_json:
-        print_json({"variables": all_variables})
-        return
+    listed = as_result({"variables": call_farm(FarmClient.variables)}, VariablesList)
     rows = [
         (
-            variable["name"],
-            "two-way" if variable["is_twoway"] else "one-way",
+            variable.name,
+            "two-way" if variable.is_twoway else "one-way",
             " ".join(_platforms(value)),
-            value.get("audience", "all"),
-            value["value"],
+            value.audience or "all",
+            value.value,
         )
-        for variable in all_variables
-        for value in variable["values"]
+        for variable in listed.variables
+        for value in variable.values
     ]
     print_table(("variable", "kind", "platform", "for", "value"), rows, "There are no variables.")
 
@@ -193,7 +185,7 @@ def variables(context: click.Context, *, as_json: bool) -> None:
 @click.option("--linux", help="Value on Linux.")
 @click.option("--windows", help="Value on Windows.")
 @click.option("--darwin", help="Value on macOS.")
-@click.option("--all", "all_", help="Value on all other platforms.")
+@click.option("--all", help="Value on all other platforms.")
 @click.option(
     "--for",
     "audience",
@@ -208,48 +200,34 @@ def variables(context: click.Context, *, as_json: bool) -> None:
     help="Whether the farm recognises these values in submitted paths. New variables: one-way.",
 )
 @farm_options
-def set_variable(
-    *, name: str, audience: str, two_way: bool | None, as_json: bool, **given: str | None
-) -> None:
-    """Set the values of the variable NAME; others of its values stay."""
+def set_variable(*, name: str, audience: str, two_way: bool | None, **options: str | None) -> None:
+    """Set the variable NAME; values for other platforms are kept."""
     name = normalize_name(name)
-    values = {platform: given[platform.replace("all", "all_")] for platform in PLATFORMS}
-    known = _variable(name) or {"values": [], "is_twoway": False}
-    variable = changed_variable(known, values, audience)
-    if two_way is not None:
-        variable["is_twoway"] = two_way
+    values = {platform: options[platform] for platform in PLATFORMS}
+    known = as_record(_variable(name) or {"name": name}, ShownVariable)
+    variable = changed_variable(known, values, audience) | given({"is_twoway": two_way})
     call_farm(FarmClient.change_settings, {f"variables.{name}": variable})
-    changed = _variable(name)
-    if as_json:
-        print_json(changed)
-        return
-    for value in changed["values"]:
-        value_audience = value.get("audience", "all")
-        suffix = "" if value_audience == "all" else f", for {value_audience}"
-        print_line(f"{{{name}}} is {value['value']} on {' and '.join(_platforms(value))}{suffix}.")
+    for value in as_result(_variable(name), ShownVariable).values:
+        suffix = "" if value.audience in ("", "all") else f", for {value.audience}"
+        print_line(f"{{{name}}} is {value.value} on {' and '.join(_platforms(value))}{suffix}.")
 
 
-def changed_variable(known: AnyJson, values: dict[str, str | None], audience: str) -> AnyJson:
+def changed_variable(known: ShownVariable, values: dict[str, str | None], audience: str) -> AnyJson:
     """Return a variable with new values by platform; None keeps the platform's known values.
 
     A value for the audience "all" replaces all values of its platform.
     """
     kept = [
-        {"platform": platform, "value": one["value"], "audience": one.get("audience") or "all"}
-        for one in known["values"]
+        {"platform": platform, "value": one.value, "audience": one.audience or "all"}
+        for one in known.values
         for platform in _platforms(one)
-    ]
-    kept = [
-        one
-        for one in kept
-        if values.get(one["platform"]) is None or audience not in ("all", one["audience"])
+        if values.get(platform) is None or audience not in ("all", one.audience)
     ]
     added = [
         {"platform": platform, "value": value, "audience": audience}
-        for platform, value in values.items()
-        if value is not None
+        for platform, value in given(values).items()
     ]
-    return {"is_twoway": known["is_twoway"], "values": kept + added}
+    return {"is_twoway": known.is_twoway, "values": kept + added}
 
 
 @variables.command("remove")
@@ -257,7 +235,7 @@ def changed_variable(known: AnyJson, values: dict[str, str | None], audience: st
 @node_options
 def remove_variable(*, name: str) -> None:
     """Remove the variable NAME; reset it if it is built in."""
-    if not _variable(name).get("is_set"):
+    if not (known := _variable(name)) or not as_record(known, ShownVariable).is_set:
         raise Refused(
             f"The variable “{name}” is not set.",
             remedy="List all variables with `flamenco-p2p variables`.",
@@ -268,8 +246,9 @@ def remove_variable(*, name: str) -> None:
 
 def _variable(name: str) -> AnyJson:
     """Return a variable of the farm; empty if there is none with this name."""
-    return next((one for one in call_farm(FarmClient.variables) if one["name"] == name), {})
+    found = select(call_farm(FarmClient.variables), ShownVariable, lambda one: one.name == name)
+    return found[0] if found else {}
 
 
-def _platforms(value: AnyJson) -> list[str]:
-    return list(value.get("platforms") or [value["platform"]])
+def _platforms(value: VariableValue) -> list[str]:
+    return list(value.platforms or [value.platform])

@@ -16,31 +16,18 @@ from rich.text import Text
 from flamenco_p2p.cli.output import escape_controls, print_line
 
 STYLES: Final = {
-    "active": "cyan",
-    "rendering": "cyan",
-    "done": "green",
-    "to approve": "bold yellow",
-    "pausing": "blue",
-    "canceling": "yellow",
-    "awake": "green",
-    "completed": "green",
-    "failed": "bold red",
-    "error": "bold red",
-    "soft-failed": "magenta",
-    "paused": "blue",
-    "pause-requested": "blue",
-    "canceled": "dim",
-    "cancel-requested": "yellow",
-    "requeueing": "yellow",
-    "online": "green",
-    "asleep": "blue",
-    "offline": "dim",
-    "off": "dim",
-    "ready": "green",
-    "not responding": "bold red",
-    "ok": "green",
-    "warning": "yellow",
-    "problem": "bold red",
+    word: style
+    for style, words in {
+        "cyan": ("active", "rendering"),
+        "green": ("done", "completed", "awake", "online", "ready", "ok"),
+        "blue": ("pausing", "paused", "pause-requested", "asleep"),
+        "yellow": ("canceling", "cancel-requested", "requeueing", "warning"),
+        "bold yellow": ("to approve",),
+        "bold red": ("failed", "error", "not responding", "problem"),
+        "magenta": ("soft-failed",),
+        "dim": ("canceled", "offline", "off"),
+    }.items()
+    for word in words
 }
 """The colours of statuses and verdicts; others have none."""
 
@@ -140,5 +127,4 @@ def _needed_width(column: str, cells: Sequence[str | Text]) -> int:
 
 
 def coloured(status: str) -> Text:
-    """Return a status in its colour."""
     return Text(status, style=STYLES.get(status, ""))

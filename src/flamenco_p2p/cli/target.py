@@ -49,6 +49,18 @@ def node_options(command: Command) -> Command:
     return manager_option()(data_dir_option()(command))
 
 
+def json_option(command: Command) -> Command:
+    """Add the option `--json`; see `wants_json`."""
+    return click.option(
+        "--json",
+        "as_json",
+        is_flag=True,
+        expose_value="as_json" in command.__annotations__,
+        callback=_store_option,
+        help="Print JSON, as the API returns it.",
+    )(command)
+
+
 def target_node() -> TargetNode:
     """Return the node that the running command is for."""
     return target_node_in(click.get_current_context())
@@ -61,7 +73,8 @@ def target_node_in(context: click.Context) -> TargetNode:
     return TargetNode(folder or default_folder(), manager, is_named=folder is not None)
 
 
-def _store_option(context: click.Context, parameter: click.Parameter, value: Any) -> None:
+def _store_option(context: click.Context, parameter: click.Parameter, value: Any) -> Any:
     if value is not None:
         stored = value.absolute() if isinstance(value, Path) else value
         context.meta[f"{_CONTEXT_KEY_PREFIX}{parameter.name}"] = stored
+    return value

@@ -8,7 +8,9 @@ import pytest
 
 from flamenco_p2p.cli.cluster import find_other_farm, role_label
 from flamenco_p2p.cli.status import status_lines
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.wire.farm_info import Cluster
 
 ANNA = {"id": "a", "name": "anna", "role": "leader", "online": True}
 BERT = {"id": "b", "name": "bert", "role": "voter", "online": True}
@@ -20,13 +22,13 @@ WEST = {
 EAST = {**WEST, "farm": "22222222-0000-4000-8000-000000000000", "name": "East"}
 
 
-def farm(**changes: Any) -> dict[str, Any]:
-    return {
+def farm(**changes: Any) -> Cluster:
+    return as_record({
         "farm": "Studio", "generation": "0123456789abcdef0123456789abcdef", "depth": 0, "term": 3,
         "manager": {"id": "a", "name": "anna", "url": "http://192.168.7.2:8080"},
         "nodes": [ANNA, BERT, CLEO], "voters": ["a", "b"], "sealed": False, "provisional": False,
         "age_s": 0.1, "strangers": [], "notes": [], **changes,
-    }  # fmt: skip
+    }, Cluster)  # fmt: skip
 
 
 def status_text(**changes: Any) -> str:
@@ -57,23 +59,23 @@ def test_each_problem_has_its_own_status_line(changes: Any, line: str) -> None:
 
 
 def test_a_role_is_shown_with_an_explanation() -> None:
-    assert role_label(ANNA, farm()) == "manager"
-    assert role_label(BERT, farm()) == "voter: keeps a copy and votes"
-    assert role_label(ANNA, farm(manager=None)) == "voter: keeps a copy and votes"
+    assert role_label(farm().nodes[0], farm()) == "manager"
+    assert role_label(farm().nodes[1], farm()) == "voter: keeps a copy and votes"
+    assert role_label(farm().nodes[0], farm(manager=None)) == "voter: keeps a copy and votes"
 
 
 @pytest.mark.parametrize("text", ["West", "1111", WEST["farm"]])
 def test_another_farm_is_found_by_name_or_by_the_beginning_of_its_id(text: str) -> None:
     strangers = [WEST, EAST, {**WEST, "node": "x"}]
-    assert find_other_farm(text, strangers)["name"] == "West"
+    assert find_other_farm(text, farm(strangers=strangers).strangers).name == "West"
 
 
 @pytest.mark.parametrize("text", ["", "North", "3"])
 def test_an_unknown_farm_cannot_be_accepted(text: str) -> None:
     with pytest.raises(Refused, match="No other farm"):
-        find_other_farm(text, [WEST, EAST])
+        find_other_farm(text, farm(strangers=[WEST, EAST]).strangers)
 
 
 def test_a_name_of_two_farms_is_refused_with_both_ids() -> None:
     with pytest.raises(Refused, match=f"{WEST['farm']}.*{EAST['farm']}"):
-        find_other_farm("West", [WEST, {**EAST, "name": "West"}])
+        find_other_farm("West", farm(strangers=[WEST, {**EAST, "name": "West"}]).strangers)

@@ -45,7 +45,7 @@ def farm() -> FarmClient:
 
 @pytest.mark.parametrize("text", ["last", "moon", NEW, "01a209b2", NEW.upper()])
 async def test_a_job_is_found_by_name_by_id_or_as_the_last(farm: FarmClient, text: str) -> None:
-    assert (await find_job(farm, text))["id"] == NEW
+    assert (await find_job(farm, text)).id == NEW
 
 
 async def test_an_ambiguous_job_is_refused_with_both_ids(farm: FarmClient) -> None:
@@ -73,8 +73,8 @@ async def test_a_task_is_found_by_number_by_name_or_by_id(
     farm: FarmClient, text: str, found: str
 ) -> None:
     task, job = await find_task(farm, text)
-    assert task["id"] == found
-    assert job["id"][:30] == found[:30]
+    assert task.id == found
+    assert job.id[:30] == found[:30]
 
 
 @pytest.mark.parametrize(

@@ -10,8 +10,10 @@ from click.testing import CliRunner, Result
 
 from flamenco_p2p.cli.program import program
 from flamenco_p2p.cli.settings import changed_variable
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.wire.configuration import ShownVariable
 
 KINDS = {
     "worker_timeout": ("duration", "1m0s"), "tries": ("count", 3), "shaman.enabled": ("flag", True),
@@ -172,13 +174,14 @@ def test_a_variable_is_set_listed_and_removed(fake: FakeSettings) -> None:
 
 
 def test_values_that_are_not_given_are_kept() -> None:
-    known = {
+    stored = {
         "is_twoway": True,
         "values": [
             {"platforms": ["linux", "darwin"], "value": "a"},
             {"platform": "linux", "value": "b", "audience": "users"},
         ],
     }
+    known = as_record(stored, ShownVariable)
     nothing = dict.fromkeys(("linux", "windows", "darwin", "all"))
     linux_a = {"platform": "linux", "value": "a", "audience": "all"}
     linux_b = {"platform": "linux", "value": "b", "audience": "users"}

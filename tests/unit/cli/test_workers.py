@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.cli.workers import _request_text
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.wire.workers.workers import Worker
 
 ANNA = {
     "id": "019c23db-8b14-7000-8000-000000000000", "name": "anna", "status": "awake",
@@ -16,4 +18,5 @@ ANNA = {
     ("task", "when"), [({"status": "active"}, "after its frame"), ({"status": "completed"}, "now")]
 )
 def test_only_a_busy_machine_first_finishes_its_task(task: dict[str, str], when: str) -> None:
-    assert _request_text(ANNA | {"task": task}).endswith(f"falls asleep {when}.")
+    anna = as_record(ANNA | {"task": task}, Worker)
+    assert _request_text(anna).endswith(f"falls asleep {when}.")

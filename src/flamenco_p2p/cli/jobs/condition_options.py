@@ -16,7 +16,7 @@ _OPTIONS: Final = (
         "--after",
         multiple=True,
         metavar="JOB",
-        help="Wait until this job is completed: its name, its id, or last. May be repeated.",
+        help="Wait until JOB (a name, an id or “last”) is completed; may be repeated.",
     ),
     click.option(
         "--by-frame", is_flag=True, help="With --after: each frame only waits for the same frame."
@@ -30,14 +30,14 @@ _OPTIONS: Final = (
         "--max-machines",
         type=click.IntRange(0, 1_000_000),
         metavar="N",
-        help="Use at most so many machines at a time; 0: all.",
+        help="Use at most N machines at a time; 0: no limit.",
     ),
     click.option(
         "--limit",
         "limits",
         multiple=True,
         metavar="NAME",
-        help="Share this limit of the setting `limits` with other jobs. May be repeated.",
+        help="Count the job against this limit from the setting `limits`; may be repeated.",
     ),
 )
 

@@ -3,24 +3,39 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Any, Final
+from typing import Final
 
 import click
+from msgspec import UNSET
 
+from flamenco_p2p import routes
 from flamenco_p2p.cli.farm_requests import (
     AnyJson,
+    as_result,
     call_farm,
+    call_for_result,
     complete_job,
     complete_job_type,
     farm_options,
     find_job,
-    find_tag,
+    find_tag_id,
+    given,
+    job_argument,
     label,
+    select,
     task_id,
     title,
 )
 from flamenco_p2p.cli.jobs.conditions import condition_lines
-from flamenco_p2p.cli.output import ago, duration, print_json, print_line, print_note, short_id
+from flamenco_p2p.cli.output import (
+    ago,
+    duration,
+    print_line,
+    print_lines,
+    print_note,
+    short_id,
+    wants_json,
+)
 from flamenco_p2p.cli.summary import (
     StateFilter,
     activity_text,
@@ -32,8 +47,10 @@ from flamenco_p2p.cli.summary import (
 )
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
+from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.library.job_builder import find_job_type
 from flamenco_p2p.rules.files.placement import delivery_trouble
@@ -45,8 +62,24 @@ from flamenco_p2p.rules.files.transfer_mode import (
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.frames.overrides import describe_overrides
 from flamenco_p2p.rules.jobs.repairs import first_sentence
+from flamenco_p2p.wire.files.artifacts import DoubtfulFrame
+from flamenco_p2p.wire.files.transferred_files import JobFiles
+from flamenco_p2p.wire.jobs.job_reports import JobDetails, JobError, JobMachineTime
+from flamenco_p2p.wire.jobs.job_types import AvailableJobSetting, AvailableJobType
+from flamenco_p2p.wire.jobs.jobs import Job, JobsQueryResult
+from flamenco_p2p.wire.jobs.tasks import JobTasksSummary
 
 _ORDERS: Final = ("oldest", "newest", "priority")
+
+
+class JobReport(JobDetails, frozen=True, kw_only=True):
+    """What `jobs JOB` prints. `output`: the path of the frames; "" if it is unknown here."""
+
+    output: str
+    delivery_trouble: str
+    errors: list[JobError]
+    machine_time: JobMachineTime
+    doubtful_frames: list[DoubtfulFrame]
 
 
 @click.command()
@@ -65,176 +98,136 @@ _ORDERS: Final = ("oldest", "newest", "priority")
 @click.option("--order", type=click.Choice(_ORDERS), help="Jobs to show first. Default: oldest.")
 @click.option("--limit", type=click.IntRange(1, 10_000), metavar="N", help="Show at most N jobs.")
 @farm_options
-def jobs(
-    *, job: str | None, tag: str | None, deleted: bool, as_json: bool, **filters: str | int | None
-) -> None:
+def jobs(*, job: str | None, tag: str | None, deleted: bool, **filters: str | int | None) -> None:
     """List all jobs, newest last; or show the details of JOB.
 
-    JOB is a name, an id or its beginning, or "last" for the newest job.
+    JOB is a name, an id or the start of an id, or "last" for the newest job.
     """
     if job is not None:
-        _print_details(job, as_json=as_json)
+        _print_details(job)
         return
-    query = {name: value for name, value in filters.items() if value is not None}
-    wanted = StateFilter(str(filters["status"])) if filters["status"] else None
-    if wanted is not None:
+    query = given(filters)
+    if wanted := StateFilter(str(filters["status"])) if filters["status"] else None:
         query["status"] = wanted.statuses
     limit = None if wanted is None or wanted.is_exact else int(query.pop("limit", 0)) or None
     if deleted:
         query["bin"] = "true"
     if tag is not None:
-        query["tag"] = call_farm(find_tag, tag)["id"]
+        query["tag"] = call_farm(find_tag_id, tag)
     found = call_farm(FarmClient.jobs, query)
-    matches = [job for job in found if wanted is None or wanted.fits(job)][:limit]
-    if as_json:
-        print_json({"jobs": matches})
-        return
+    matches = select(found, Job, wanted.fits)[:limit] if wanted else found
     rows = [
         (
-            short_id(job["id"]),
+            short_id(job.id),
             title(job),
             coloured(state_text(job)),
             progress_text(job),
-            str(job["priority"]),
-            job["type"],
-            ago(job["updated"]),
+            str(job.priority),
+            job.type,
+            ago(job.updated),
         )
-        for job in matches
+        for job in as_result({"jobs": matches}, JobsQueryResult).jobs
     ]
     columns = ("job", "name", "status", "progress", "priority", "type", "changed")
     no_jobs = "There are no jobs. Submit one: flamenco-p2p submit FILE.blend"
     print_table(columns, rows, "There are no such jobs." if query else no_jobs)
 
 
-def _print_details(text: str, *, as_json: bool) -> None:
-    token = local_node_token(target_node()) or ""
-
-    async def request(farm: FarmClient) -> AnyJson:
-        job = await farm.job_details((await find_job(farm, text))["id"])
-        files = await farm.job_files(job["id"], token)
-        has_errors = job.get("summary", {}).get("failures") or _is_failing(job)
-        errors = await farm.job_errors(job["id"]) if has_errors else {}
-        return job | {
-            "output": files.get("scripted_folder") or output_path(job, files.get("folder", "")),
-            "delivery_trouble": delivery_trouble(files, is_done=job["status"] == "completed"),
-            "errors": errors.get("errors", []),
-            "machine_time": await farm.machine_time(job["id"]),
-            "doubtful_frames": await farm.doubtful_frames(job["id"]),
-        }
-
-    job = call_farm(request)
-    if as_json:
-        print_json(job)
-        return
-    for line in (
-        *detail_lines(job),
-        *filter(None, [job["delivery_trouble"]]),
-        *failure_lines(job, job["errors"]),
-        *_retry_lines(job),
-        *condition_lines(job),
-        *doubtful_frame_lines(job["doubtful_frames"]),
-        *machine_time_lines(job["machine_time"]),
-        *speed_up_lines(job),
-    ):
-        print_line(line)
-    if job["status"] not in ("completed", "canceled", "failed") and not job["at_work"]:
-        print_note(f"To see why it waits: flamenco-p2p why {short_id(job['id'])}")
-
-
-def _is_failing(job: AnyJson) -> bool:
-    return bool(job.get("eta", {}).get("is_failing"))
-
-
-def _retry_lines(job: AnyJson) -> Iterator[str]:
-    """Yield the errors of frames that are still being tried."""
-    for error in job["errors"] if _is_failing(job) else ():
-        if not error.get("failure") and not error.get("is_consequence"):
-            yield f"Being tried again after: {first_sentence(error['example']['message'])}"
-
-
-def output_path(job: AnyJson, folder: str) -> str:
-    """Return the full path of a job's frames; "" if only another machine knows it.
-
-    `folder`: the job's output folder on this machine, if it is here.
-    """
-    settings = job["settings"]
+async def _collect_report(farm: FarmClient, text: str, token: str) -> AnyJson:
+    details = await farm.job_details((await find_job(farm, text)).id)
+    job = as_record(details, JobDetails)
+    plain_files = await farm.job_files(job.id, token)
+    files, settings = as_record(plain_files, JobFiles), as_record(job.settings, AnyJson)
     path = str(settings.get("video_folder") or settings.get(OUTPUT_PATH_SETTING) or "")
-    known = local_path(path, folder)
-    return "" if known.startswith(OUTPUTS_REFERENCE) else known
+    path = files.scripted_folder or local_path(path, files.folder or "")
+    has_errors = job.summary.failures or (job.eta and job.eta.is_failing)
+    return details | {
+        "output": "" if path.startswith(OUTPUTS_REFERENCE) else path,
+        "delivery_trouble": delivery_trouble(plain_files, is_done=job.status == "completed"),
+        "errors": (await farm.job_errors(job.id))["errors"] if has_errors else [],
+        "machine_time": await farm.machine_time(job.id),
+        "doubtful_frames": await farm.doubtful_frames(job.id),
+    }
 
 
-def detail_lines(job: AnyJson) -> Iterator[str]:
-    """Yield the details of a job as lines."""
-    activity = "" if job["status"] == "failed" and "summary" in job else activity_text(job)
+def _print_details(text: str) -> None:
+    token = local_node_token(target_node()) or ""
+    job = as_result(call_farm(_collect_report, text, token), JobReport)
+    print_lines(*detail_lines(job), job.delivery_trouble, *failure_lines(job, job.errors))
+    for error in job.errors if job.eta and job.eta.is_failing else ():
+        if not error.failure and not error.is_consequence:
+            print_line(f"Being tried again after: {first_sentence(error.example.message)}")
+    print_lines(*condition_lines(job), *doubtful_frame_lines(job.doubtful_frames))
+    print_lines(*machine_time_lines(job.machine_time), *speed_up_lines(job))
+    if job.status not in ("completed", "canceled", "failed") and not job.at_work:
+        print_note(f"To see why it waits: flamenco-p2p why {short_id(job.id)}")
+
+
+def detail_lines(job: JobReport) -> Iterator[str]:
+    activity = "" if job.status == "failed" and job.summary.state else activity_text(job)
     yield f"{label(job)}, {state_text(job)}, {progress_text(job)}. {activity}".rstrip()
-    if job.get("summary", {}).get("noun") != "frame":
-        counted = ", ".join(f"{number} {status}" for status, number in job["tasks"].items())
+    if job.summary.noun != "frame":
+        counted = ", ".join(f"{number} {status}" for status, number in job.tasks.items())
         yield f"Tasks: {counted or 'none'}."
-    if job["at_work"]:
-        yield f"Active machines: {', '.join(worker['name'] for worker in job['at_work'])}."
-    if "eta" in job:
-        yield _estimate_text(job["eta"])
-    if job["blocklist"]:
-        blocked = [f"{one['worker_name']} ({one['task_type']})" for one in job["blocklist"]]
+    if job.at_work:
+        yield f"Active machines: {', '.join(worker.name for worker in job.at_work)}."
+    if job.eta:
+        yield _estimate_text(job.eta)
+    if job.blocklist:
+        blocked = [f"{one.worker_name} ({one.task_type})" for one in job.blocklist]
         yield f"Blocked after failing too often: {', '.join(blocked)}."
-    yield f"Type {job['type']}, priority {job['priority']}{_blender_requirement(job)}."
-    if output := job.get("output"):
-        yield f"Video in: {output}" if job["settings"].get("video_folder") else f"Frames: {output}"
-    if overrides := job.get("overrides"):
+    yield f"Type {job.type}, priority {job.priority}{_blender_requirement(job)}."
+    if job.output:
+        is_video = as_record(job.settings, AnyJson).get("video_folder")
+        yield f"{'Video in' if is_video else 'Frames'}: {job.output}"
+    if overrides := job.overrides:
         yield f"Overrides: {describe_overrides(overrides)}"
-    if who := job.get("submitter", ""):
-        yield f"Submitted by {who} {ago(job['created'])}."
-    yield from (f"Warning: {warning}" for warning in job.get("warnings", ()))
-    yield from (f"Note: {remark}" for remark in job.get("remarks", ()))
-    if comment := job.get("comment", ""):
+    if who := job.submitter:
+        yield f"Submitted by {who} {ago(job.created)}."
+    yield from (f"Warning: {warning}" for warning in job.warnings)
+    yield from (f"Note: {remark}" for remark in job.remarks)
+    if comment := job.comment:
         yield f"Comment: {comment}"
 
 
-def doubtful_frame_lines(frames: Iterable[AnyJson]) -> Iterator[str]:
-    """Yield which frames look wrong, and why."""
+def doubtful_frame_lines(frames: Iterable[DoubtfulFrame]) -> Iterator[str]:
     by_fault: dict[str, list[int]] = {}
     for one in frames:
-        by_fault.setdefault(one["fault"], []).append(one["frame"])
+        by_fault.setdefault(one.fault, []).append(one.frame)
     if by_fault:
         described = (f"{format_frames(some)} ({fault})" for fault, some in by_fault.items())
         yield f"Suspicious frames: {', '.join(described)}."
 
 
-def machine_time_lines(time: AnyJson) -> Iterator[str]:
+def machine_time_lines(time: JobMachineTime) -> Iterator[str]:
     """Yield how long machines worked on a job, and how much of that was rendering."""
-    if not time["seconds"]:
+    if not time.seconds:
         return
-    summary = f", {time['summary']}" if "summary" in time else ""
-    yield f"Machine time {duration(time['seconds'])}{summary}."
-    if "advice" in time:
-        yield time["advice"]
+    summary = f", {time.summary}" if time.summary else ""
+    yield f"Machine time {duration(time.seconds)}{summary}."
+    if time.advice:
+        yield time.advice
 
 
-def _estimate_text(eta: AnyJson) -> str:
-    if "likely_s" not in eta and "latest_s" in eta:
-        earliest, latest = duration(eta["earliest_s"]), duration(eta["latest_s"])
-        return f"Estimated time left: between {earliest} and {latest}. {eta['why']}"
-    if "likely_s" not in eta:
-        return f"The time left cannot be estimated: {eta['why']}"
-    likely, earliest, latest = (
-        duration(eta[f"{which}_s"]) for which in ("likely", "earliest", "latest")
-    )
-    return f"Estimated time left: {likely} (between {earliest} and {latest})."
+def _estimate_text(eta: JobEstimate) -> str:
+    if eta.earliest_s is None or eta.latest_s is None:
+        return f"The time left cannot be estimated: {eta.why}"
+    span = f"between {duration(eta.earliest_s)} and {duration(eta.latest_s)}"
+    if eta.likely_s is None:
+        return f"Estimated time left: {span}. {eta.why}"
+    return f"Estimated time left: {duration(eta.likely_s)} ({span})."
 
 
-def _blender_requirement(job: AnyJson) -> str:
-    if (blender := job.get("blender")) is None:
+def _blender_requirement(job: Job) -> str:
+    if not (blender := job.blender):
         return ""
-    if "chosen" in blender:
-        return f", Blender {blender['chosen']}"
-    return f", Blender {blender['version']}{' or newer' if blender['newer_allowed'] else ''}"
-
-
-# --- `flamenco-p2p tasks`: lists the tasks of a job.
+    if blender.chosen:
+        return f", Blender {blender.chosen}"
+    return f", Blender {blender.version}{' or newer' if blender.newer_allowed else ''}"
 
 
 @click.command()
-@click.argument("job", shell_complete=complete_job)
+@job_argument
 @click.option(
     "--status", "statuses", multiple=True, type=click.Choice([str(one) for one in TaskStatus]),
     help="Only tasks with this status; may be repeated.",
@@ -244,35 +237,30 @@ def _blender_requirement(job: AnyJson) -> str:
     help="Only tasks after the one with this number.",
 )  # fmt: skip
 @farm_options
-def tasks(*, job: str, statuses: tuple[str, ...], after: int, as_json: bool) -> None:
+def tasks(*, job: Job, statuses: tuple[str, ...], after: int) -> None:
     """List the tasks of JOB.
 
-    JOB is a name, an id or its beginning, or "last" for the newest job. A terminal gets the first
-    500 tasks; a pipe, a file and --json get all.
+    JOB is a name, an id or the start of an id, or "last" for the newest job. A terminal gets the
+    first 500 tasks; a pipe, a file and --json get all.
     """
-    limit = None if as_json else rows_for_reader()
-    job_data = call_farm(find_job, job)
+    limit = None if wants_json() else rows_for_reader()
     query: dict[str, str | int] = {
         "status": ",".join(statuses),
-        "after": task_id(job_data["id"], after),
+        "after": task_id(job.id, after),
         "limit": "" if limit is None else limit + 1,
     }
-    job_tasks = call_farm(FarmClient.job_tasks, job_data["id"], query)
-    if as_json:
-        print_json({"tasks": job_tasks})
-        return
-    why = call_farm(why_waiting, job_data["id"]) if job_data["status"] == "queued" else ""
-    print_line(
-        f"{title(job_data)}, {state_text(job_data)}. {why or activity_text(job_data)}".rstrip()
-    )
+    answer = {"tasks": call_farm(FarmClient.job_tasks, job.id, query)}
+    job_tasks = as_result(answer, JobTasksSummary).tasks
+    why = call_farm(why_waiting, job.id) if job.status == "queued" else ""
+    print_line(f"{title(job)}, {state_text(job)}. {why or activity_text(job)}".rstrip())
     rows = [
         (
-            str(task["index_in_job"]),
-            task["name"],
-            coloured(task["status"]),
-            f"{task['steps_completed']}/{task['steps_total']}",
-            task["worker"]["name"],
-            ago(task["updated"]),
+            str(task.index_in_job),
+            task.name,
+            coloured(task.status),
+            f"{task.steps_completed}/{task.steps_total}",
+            task.worker.name,
+            ago(task.updated),
         )
         for task in job_tasks[:limit]
     ]
@@ -282,40 +270,27 @@ def tasks(*, job: str, statuses: tuple[str, ...], after: int, as_json: bool) -> 
         print_note(f"There are more tasks. Add --after {rows[-1][0]} or --status, or use a pipe.")
 
 
-# --- `flamenco-p2p job-types`: lists the job types and their settings.
-
-
-@click.command("job-types")
+@click.command()
 @click.argument("name", required=False, shell_complete=complete_job_type)
 @farm_options
-def job_types(*, name: str | None, as_json: bool) -> None:
+def job_types(*, name: str | None) -> None:
     """List the job types, or the settings of the job type NAME."""
     if name is None:
-        all_types = call_farm(FarmClient.job_types)
-        if as_json:
-            print_json({"job_types": all_types})
-            return
-        rows = [(one["name"], one["label"], one.get("description", "")) for one in all_types]
+        known = as_record(call_for_result(routes.GET_JOB_TYPES).job_types, list[AvailableJobType])
+        rows = [(one.name, one.label, one.description or "") for one in known]
         print_table(("name", "label", "description"), rows, "The farm has no job types.")
         return
-    job_type = call_farm(find_job_type, name)
-    if as_json:
-        print_json(job_type)
-        return
-    print_line(f"{job_type['label']}. {job_type.get('description', '')}".rstrip())
-    settings = [_setting_row(one) for one in job_type.get("settings") or ()]
+    job_type = as_result(call_farm(find_job_type, name), AvailableJobType)
+    print_line(f"{job_type.label}. {job_type.description or ''}".rstrip())
+    settings = [_setting_row(one) for one in job_type.settings]
     print_table(("setting", "type", "default", "description"), settings, "It has no settings.")
 
 
-def _setting_row(setting: AnyJson) -> tuple[str, str, str, str]:
-    kind = " | ".join(setting["choices"]) if setting.get("choices") else setting["type"]
-    return setting["key"], kind, _default_text(setting), setting.get("description", "")
-
-
-def _default_text(setting: AnyJson) -> str:
-    if setting.get("eval"):
-        return "from the scene"
-    default: Any = setting.get("default")
-    if default is not None:
-        return str(default).lower() if isinstance(default, bool) else str(default)
-    return "required" if setting.get("required") else ""
+def _setting_row(setting: AvailableJobSetting) -> tuple[str, str, str, str]:
+    default = "required" if setting.required else ""
+    if setting.eval:
+        default = "from the scene"
+    elif (value := setting.default) not in (None, UNSET):
+        default = str(value).lower() if isinstance(value, bool) else str(value)
+    kind = " | ".join(setting.choices or [setting.type])
+    return setting.key, kind, default, setting.description or ""

@@ -11,10 +11,9 @@ from typing import Final
 
 import click
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.farm_requests import (
     AnyJson,
-    NoMatch,
     call_farm,
     complete_job,
     farm_options,
@@ -22,14 +21,18 @@ from flamenco_p2p.cli.farm_requests import (
     find_task,
     task_names,
 )
-from flamenco_p2p.cli.output import LogOutput, print_json, print_note
+from flamenco_p2p.cli.output import LogOutput, exit_if_json, print_note, wants_json
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode, target_node
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.library.lookup import NoMatch
 from flamenco_p2p.library.members import NO_NODE_NOTICE, polling_pause_s
 from flamenco_p2p.library.results import read_log
+from flamenco_p2p.wire.files.artifacts import TaskSaid
+from flamenco_p2p.wire.jobs.tasks import TaskSummary
 
 _STATUS_PREFERENCE: Final = ("failed", "soft-failed", "active", "completed", "canceled")
 _UNFINISHED: Final = frozenset({"active", "queued", "soft-failed", "paused"})
@@ -56,87 +59,78 @@ _POLL_INTERVAL_S: Final = 1.0
     help="List the tasks of a job whose logs contain this text, ignoring case.",
 )
 @farm_options
-def log(
-    *,
-    task: str,
-    follow: bool,
-    grep: str | None,
-    attempt: int | None,
-    who: str | None,
-    as_json: bool,
-) -> None:
-    """Show the log of a job.
+def log(*, task: str, follow: bool, grep: str | None, attempt: int | None, who: str | None) -> None:
+    """Show the log of a job or a task.
 
-    TASK is a job: then its failed task is shown, or else the active one, or else the last one. A
-    single task is JOB/NUMBER, JOB/NAME, or an id or its beginning.
+    For a job, this shows its failed task, or else the running one, or else the last one. To choose
+    a task, give JOB/NUMBER, JOB/NAME, an id or the start of an id.
     """
     if who is not None:
-        _list_matching_tasks(task, who, as_json=as_json)
+        _list_matching_tasks(task, who)
         return
     if follow and attempt is not None:
         raise Refused(
             "The log of a single attempt cannot be followed.", remedy="Leave out --follow."
         )
     line_filter = LineFilter(grep)
-    task_data = call_farm(_find_task_to_show, task, follow=follow)
-    if not as_json:
-        print_note(f"{task_data['name']}, {task_data['status']}:")
-    if as_json or attempt is not None:
+    found = call_farm(_find_task_to_show, task, follow=follow)
+    if not wants_json():
+        print_note(f"{found.name}, {found.status}:")
+    if wants_json() or attempt is not None:
         read = read_log if attempt is None else partial(_read_attempt_log, number=attempt)
-        text = call_farm(read, task_data["id"])
+        text = call_farm(read, found.id)
         text = line_filter.feed(text) + line_filter.flush()
-        if as_json:
-            print_json({"task_id": task_data["id"], "status": task_data["status"], "log": text})
-        else:
-            output = LogOutput()
-            output.write(text)
-            output.flush()
+        exit_if_json({"task_id": found.id, "status": found.status, "log": text})
+        output = LogOutput()
+        output.write(text)
+        output.flush()
     else:
-        with closing(_Tail(task_data["id"], line_filter)) as tail:
+        with closing(_Tail(found.id, line_filter)) as tail:
             if call_farm(tail.print_new) and follow:
                 asyncio.run(_follow_log(target_node(), tail))
-                print_note(f"{task_data['name']} has ended. Each task has a log of its own.")
+                print_note(f"{found.name} has ended. Each task has a log of its own.")
 
 
-def _list_matching_tasks(job: str, text: str, *, as_json: bool) -> None:
+class _Match(TaskSaid, frozen=True, kw_only=True):
+    name: str
+
+
+def _list_matching_tasks(job: str, text: str) -> None:
     async def request(farm: FarmClient) -> list[AnyJson]:
-        job_data = await find_job(farm, job)
-        matches = [one async for one in farm.said_in_logs(job_data["id"], text)]
-        names = await task_names(farm, job_data["id"], (one["task_id"] for one in matches))
-        return [one | {"name": names.get(one["task_id"], "")} for one in matches]
+        job_id = (await find_job(farm, job)).id
+        matches = {
+            as_record(one, TaskSaid).task_id: one async for one in farm.said_in_logs(job_id, text)
+        }
+        names = await task_names(farm, job_id, matches)
+        return [one | {"name": names.get(task, "")} for task, one in matches.items()]
 
-    tasks = call_farm(request)
-    if as_json:
-        print_json({"tasks": tasks})
-        return
-    rows = [(one["name"], str(one["count"]), one["line"]) for one in tasks]
+    exit_if_json({"tasks": (tasks := call_farm(request))})
+    rows = [(one.name, str(one.count), one.line) for one in as_record(tasks, list[_Match])]
     print_table(("task", "lines", "first line"), rows, "No log contains this text.")
 
 
-async def _find_task_to_show(farm: FarmClient, text: str, *, follow: bool) -> AnyJson:
+async def _find_task_to_show(farm: FarmClient, text: str, *, follow: bool) -> TaskSummary:
     try:
         job = await find_job(farm, text)
     except NoMatch:
         return (await find_task(farm, text))[0]
     for status in _STATUS_PREFERENCE:
         # An older node does not know `newest`, and sends all.
-        if matches := await farm.job_tasks(job["id"], {"status": status, "newest": 1}):
-            return max(matches, key=lambda task: str(task["updated"]))
-    if follow and (tasks := await farm.job_tasks(job["id"], {"limit": 1})):
-        return tasks[0]
-    raise Refused(
-        f"No task of {job['name']} has started.", remedy="Wait until a machine takes one."
-    )
+        if matches := await farm.job_tasks(job.id, {"status": status, "newest": 1}):
+            return max(as_record(matches, list[TaskSummary]), key=lambda task: task.updated)
+    if follow and (tasks := await farm.job_tasks(job.id, {"limit": 1})):
+        return as_record(tasks[0], TaskSummary)
+    raise Refused(f"No task of {job.name} has started.", remedy="Wait until a machine takes one.")
 
 
 async def _read_attempt_log(farm: FarmClient, task_id: str, number: int) -> str:
-    attempts = await farm.task_attempts(task_id)
+    attempts = (await farm.call(routes.FETCH_TASK_ATTEMPTS, task_id)).attempts
     if number > len(attempts):
         raise Refused(
             f"There were {len(attempts)} attempts at this task.",
             remedy="List them with `flamenco-p2p attempts TASK`.",
         )
-    return await farm.attempt_log(task_id, attempts[number - 1]["id"])
+    return await farm.attempt_log(task_id, attempts[number - 1].id)
 
 
 async def _follow_log(target: TargetNode, tail: _Tail) -> None:
@@ -195,8 +189,8 @@ class _Tail:
 
     async def print_new(self, farm: FarmClient) -> bool:
         """Print new text; return whether more may follow."""
-        status = (await farm.task(self._task))["status"]
-        info = await farm.task_log(self._task)
+        status = (await farm.call(routes.FETCH_TASK, self._task)).status
+        info = await farm.call(routes.FETCH_TASK_LOG_INFO, self._task)
         if info is not None and info.size < self._shown:
             self._shown = 0  # the log was restarted
         if info is not None and info.size > self._shown:

@@ -13,6 +13,7 @@ from typing import Any, Final
 from flamenco_p2p import clock
 from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, Display, JobProgress, Task, TaskFailure
 from flamenco_p2p.cli.summary import offers_speed_up, speed_up_lines, why_waiting
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text
@@ -22,6 +23,7 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.library.members import NO_NODE_NOTICE, Event, event_queue, polling_pause_s
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.rules.errors import cause_in
+from flamenco_p2p.wire.jobs.jobs import Job
 
 MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are followed
 
@@ -74,7 +76,7 @@ class _Watcher:
                 is_waiting = self.job.state in (JobStatus.QUEUED, JobState.WAITING) and is_late
                 is_waiting |= self.job.state == JobState.APPROVAL
                 self._display.notice(await why_waiting(farm, self.job.id) if is_waiting else "")
-                self._offer_speed_up(details)
+                self._offer_speed_up(as_record(details, Job))
         except FarmSaid as error:
             if error.answered == 404:
                 self.job.update_status("deleted")
@@ -87,7 +89,7 @@ class _Watcher:
         self._show()
         return self.job.is_finished
 
-    def _offer_speed_up(self, job: dict[str, Any]) -> None:
+    def _offer_speed_up(self, job: Job) -> None:
         if offers_speed_up(job) and not self._has_offered and not self.job.is_finished:
             self._has_offered = True
             self._display.message("".join(speed_up_lines(job)))

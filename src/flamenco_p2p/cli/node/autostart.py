@@ -9,9 +9,8 @@ from typing import Final
 import click
 
 from flamenco_p2p.autostart import switch
-from flamenco_p2p.cli.farm_requests import as_json_option
-from flamenco_p2p.cli.output import print_json, print_line, print_note
-from flamenco_p2p.cli.target import data_dir_option, target_node
+from flamenco_p2p.cli.output import print_json, print_line, print_note, wants_json
+from flamenco_p2p.cli.target import data_dir_option, json_option, target_node
 from flamenco_p2p.data_folder import read_start_options
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE
@@ -27,12 +26,12 @@ _WINDOWS_BEFORE_LOGIN: Final = (
 @click.command()
 @click.argument("state", type=click.Choice(["on", "off"]), required=False)
 @click.option("--boot", is_flag=True, help="With “on”: start before anyone logs in, for servers.")
-@as_json_option
+@json_option
 @data_dir_option()
-def autostart(*, state: str | None, boot: bool, as_json: bool) -> None:
-    """Start this machine's node when you log in.
+def autostart(*, state: str | None, boot: bool) -> None:
+    """Start this machine's node automatically when you log in.
 
-    Without an argument: show whether it starts by itself.
+    Without “on” or “off”, this shows the current setting.
     """
     target = target_node()
     if target.manager is not None:
@@ -44,7 +43,7 @@ def autostart(*, state: str | None, boot: bool, as_json: bool) -> None:
     elif state == "off":
         switch.switch_off()
     now = switch.read_state()
-    if as_json:
+    if wants_json():
         print_json(now)
     elif now.is_on:
         when = "with the machine" if now.at_boot else "when you log in"

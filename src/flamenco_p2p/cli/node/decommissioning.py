@@ -18,7 +18,7 @@ from typing import Final
 import click
 import psutil
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.autostart import switch
 from flamenco_p2p.bundled_files import standalone_folder
 from flamenco_p2p.cli.addon import find_installed_blenders, remove_addon
@@ -39,9 +39,43 @@ from flamenco_p2p.system.node_search import OWN_FOLDER, read_address, read_token
 _START_TIMEOUT_S: Final = 30.0
 _STOP_TIMEOUT_S: Final = 60.0
 _POLL_INTERVAL_S: Final = 0.2
-# Version 0.1.0 lacks the request, and a node whose files were replaced may fail to load it.
-_CANNOT_STOP: Final = (404, 405, 500)
 _LOSE_RESULTS_FLAG: Final = "--lose-results"
+
+_CACHES: Final = ("blenders", "devices", "python")
+
+# What this program writes in a data folder. `uninstall` deletes only this: people may have put
+# their own files there, such as scenes, job types or delivered frames.
+_ID: Final = r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
+_DATABASE: Final = r"(farm|raft|homes|digests)\.db"
+_SIDE: Final = r"(-wal|-shm|-journal)?"
+_SHA: Final = r"[0-9a-f]{64}"
+_TEMPORARY: Final = r"(flamenco-p2p-[^/]+|tmp[a-z0-9_]{8})"
+_OWN: Final = re.compile(
+    "|".join(
+        (
+            r"(address|format|program|reserve|token|node\.json|peers\.json|flamenco-p2p\.toml"
+            r"|shared-folders\.json|addons-to-copy\.json|data-was-lost\.txt|write-failed"
+            r"|start-options\.json|temporary|admitted\.json|provider-call"
+            r"|built-anew-for|left-the-farm|left-farms|differs-from-the-farm)(\.old)?(\.part)?",
+            rf"{_DATABASE}(\.new)?{_SIDE}",
+            rf"(attic|worker/attic)/({_DATABASE}|outbox\.sqlite)\.[0-9]+{_SIDE}",
+            rf"snapshots/([0-9]{{19}}\.{_SHA}\.db|unfinished){_SIDE}",
+            rf"incoming/{_SHA}\.(db|part){_SIDE}",
+            r"hooks/([a-z0-9_-]+|commands/running)\.json(\.part)?",
+            r"logs/(node\.log(\.[0-9]+)?|last-failure\.txt)",
+            rf"worker/(outbox\.sqlite{_SIDE}|(credentials|running)\.json(\.part)?)",
+            rf"job-files/job-[0-9a-f]{{4}}/{_ID}",
+            rf"work/(inputs/[0-9a-f]{{16}}(~[0-9]+)?|outputs/{_ID}|{_TEMPORARY})",
+            r"programs/(blender-[0-9.]+|ffmpeg)-[0-9a-f]{16}",
+            r"updates/(lock|state\.json(\.part)?|[0-9][^/]*-[0-9a-f]{16})",
+            rf"submitting/{_TEMPORARY}",
+            r"shared-storage/file-store/stored/[0-9a-f]{2}/[0-9a-f]{62}",
+            r"shared-storage/file-store/uploading/.+\.tmp",
+            rf"shared-storage/file-store/partly/{_SHA}-[0-9]+\.(blob|parts)",
+            rf"shared-storage/file-store/checkouts/{_SHA}\.json(\.new)?",
+        )
+    )
+)
 
 
 @click.command()
@@ -66,7 +100,7 @@ def leave(*, yes: bool, lose_results: bool) -> None:
     node, token = _local_node("remove")
     confirm("Remove this machine from the farm?", yes=yes)
     try:
-        name = call_node(node, FarmClient.cluster)["farm"]
+        name = call_node(node, lambda farm: farm.call(routes.GET_CLUSTER)).farm
         call_node(node, FarmClient.leave, token, lose_results=lose_results)
     except FarmError as error:
         if lose_results:
@@ -127,8 +161,10 @@ def _last_copy_warning(data_dir: Path) -> str:
     is_last = None if (data_dir / PEERS_FILE).exists() else True
     if (url := read_address(data_dir)) is not None:
         with suppress(FarmError):
-            cluster = call_node(TargetNode(data_dir, url), FarmClient.cluster)
-            is_last = len(cluster["nodes"]) <= 1
+            cluster = call_node(
+                TargetNode(data_dir, url), lambda farm: farm.call(routes.GET_CLUSTER)
+            )
+            is_last = len(cluster.nodes) <= 1
     if is_last is None:
         return f"If the farm has no other machine, {loss}"
     return f"The farm has no other machine: {loss}" if is_last else ""
@@ -153,17 +189,17 @@ def _leave_and_stop(target: TargetNode, *, lose_results: bool) -> DataFolder:
 async def _leave_farm(farm: FarmClient, token: str, *, lose_results: bool) -> None:
     """Leave the farm, if it has other nodes. Raises `FarmError` if frames would be lost."""
     own = (await farm.needed_files([])).node
-    for job in [] if lose_results else (await farm.node_files())["kept"]:
+    for job in [] if lose_results else (await farm.call(routes.FETCH_NODE_FILES)).kept:
         lost = 0
-        if job["results_bytes"]:
-            async for output in farm.job_outputs(job["job_id"]):
-                lost += not output["home"] and not {*output["holders"]} - {own}
+        if job.results_bytes:
+            async for page in farm.pages(routes.FETCH_JOB_OUTPUTS, job.job_id, fresh=True):
+                lost += sum(not one.home and {*one.holders} <= {own} for one in page.record.outputs)
         if lost:
             raise Refused(
-                f"{lost} results of “{job['name']}” are on this machine only.",
-                remedy=f"Get them: flamenco-p2p fetch {job['job_id']}",
+                f"{lost} results of “{job.name}” are on this machine only.",
+                remedy=f"Get them: flamenco-p2p fetch {job.job_id}",
             )
-    if len((await farm.cluster())["nodes"]) > 1:
+    if len((await farm.call(routes.GET_CLUSTER)).nodes) > 1:
         await farm.leave(token, lose_results=lose_results)
 
 
@@ -235,7 +271,8 @@ def _request_stop(node: TargetNode, token: str) -> bool:
     try:
         call_node(node, FarmClient.stop, token)
     except FarmSaid as error:
-        if error.answered in _CANNOT_STOP:
+        # Version 0.1.0 lacks the request, and a node whose files were replaced may fail to load it.
+        if error.answered in (404, 405, 500):
             _end_process(node.data_dir)
             return True
         if error.answered == HTTPStatus.FORBIDDEN:
@@ -261,13 +298,6 @@ def _end_process(data_dir: Path) -> None:
     )
 
 
-# --- Deletes this machine's node data and the program itself, for `uninstall`.
-# Delivered frames, the user's own job types and any other file of people are never deleted.
-
-_LOCK: Final = "lock"
-_CACHES: Final = ("blenders", "devices", "python")
-
-
 def removal_summary(data_dir: Path, blenders: Sequence[str]) -> Iterator[str]:
     """Yield what will be deleted, as lines."""
     if (data_dir / NODE_FILE).exists():
@@ -291,7 +321,7 @@ def remove_data(folder: DataFolder) -> list[Path]:
         Checkouts(storage / "jobs", BlobStore(storage / "file-store", "", threads)).remove_all()
     _delete_own_files(path, "")
     folder.release()
-    _delete(path / _LOCK)
+    _delete(path / LOCK_FILE)
     with suppress(OSError):
         path.rmdir()
     remaining = [each for each in path.rglob("*") if not each.is_dir() or each.is_symlink()]
@@ -380,47 +410,6 @@ def _delete(path: Path) -> None:
         path.unlink(missing_ok=True)
 
 
-# --- Which files in a data folder this program has written.
-# `uninstall` deletes only these: people may have put files of their own beside them, such as
-# scenes.
-
-_ID: Final = r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
-_DATABASE: Final = r"(farm|raft|homes|digests)\.db"
-_SIDE: Final = r"(-wal|-shm|-journal)?"
-_SHA: Final = r"[0-9a-f]{64}"
-_TEMPORARY: Final = r"(flamenco-p2p-[^/]+|tmp[a-z0-9_]{8})"
-
-_OWN: Final = re.compile(
-    "|".join(
-        (
-            r"(address|format|program|reserve|token|node\.json|peers\.json|flamenco-p2p\.toml"
-            r"|shared-folders\.json|addons-to-copy\.json|data-was-lost\.txt|write-failed"
-            r"|start-options\.json|temporary|admitted\.json|provider-call"
-            r"|built-anew-for|left-the-farm|left-farms|differs-from-the-farm)(\.old)?(\.part)?",
-            rf"{_DATABASE}(\.new)?{_SIDE}",
-            rf"(attic|worker/attic)/({_DATABASE}|outbox\.sqlite)\.[0-9]+{_SIDE}",
-            rf"snapshots/([0-9]{{19}}\.{_SHA}\.db|unfinished){_SIDE}",
-            rf"incoming/{_SHA}\.(db|part){_SIDE}",
-            r"hooks/([a-z0-9_-]+|commands/running)\.json(\.part)?",
-            r"logs/(node\.log(\.[0-9]+)?|last-failure\.txt)",
-            rf"worker/(outbox\.sqlite{_SIDE}|(credentials|running)\.json(\.part)?)",
-            rf"job-files/job-[0-9a-f]{{4}}/{_ID}",
-            rf"work/(inputs/[0-9a-f]{{16}}(~[0-9]+)?|outputs/{_ID}|{_TEMPORARY})",
-            r"programs/(blender-[0-9.]+|ffmpeg)-[0-9a-f]{16}",
-            r"updates/(lock|state\.json(\.part)?|[0-9][^/]*-[0-9a-f]{16})",
-            rf"submitting/{_TEMPORARY}",
-            r"shared-storage/file-store/stored/[0-9a-f]{2}/[0-9a-f]{62}",
-            r"shared-storage/file-store/uploading/.+\.tmp",
-            rf"shared-storage/file-store/partly/{_SHA}-[0-9]+\.(blob|parts)",
-            rf"shared-storage/file-store/checkouts/{_SHA}\.json(\.new)?",
-        )
-    )
-)
-
-
 def is_own(path: str) -> bool:
-    """Return whether this program has written a file, or a folder with all that is in it.
-
-    `path`: below the data folder, with slashes.
-    """
+    """Return whether this program has written a file or a whole folder, by its relative path."""
     return _OWN.fullmatch(path) is not None

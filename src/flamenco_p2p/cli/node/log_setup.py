@@ -51,11 +51,8 @@ def node_log(folder: Path, level: str) -> Iterator[Path]:
     except OSError:
         handlers = [_Terminal(everything=True)]
     records: queue.SimpleQueue[logging.LogRecord] = queue.SimpleQueue()
-    root, package, handler = (
-        logging.getLogger(),
-        logging.getLogger(PACKAGE_LOGGER),
-        QueueHandler(records),
-    )
+    root, package = logging.getLogger(), logging.getLogger(PACKAGE_LOGGER)
+    handler = QueueHandler(records)
     handler.addFilter(_is_relevant)
     before = package.level
     listener = QueueListener(records, *handlers)

@@ -69,21 +69,17 @@ _FARM_WAIT_S = 15.0
 _OTHER_START_S = 60.0
 _ANSWER_S = 12.0  # a node that starts may hold a request for ten seconds
 
+MARK: Final = "temporary"
+
 
 class RestartLimit:
-    """Limits restarts that follow each other quickly.
-
-    A node that runs for months may restart often; one that always fails soon gives up. Times are in
-    seconds of the steady clock.
-    """
+    """Lets a node restart often over months, but not one that always fails soon after its start."""
 
     def __init__(self, now_s: float) -> None:
-        """Begin with the first start, at `now_s`."""
         self._began_s = now_s
         self._failed_starts = 0
 
     def allows_restart(self, now_s: float) -> bool:
-        """Return whether the node may restart, now that it has stopped."""
         ran_well = now_s - self._began_s >= STABLE_AFTER_S
         self._failed_starts = 0 if ran_well else self._failed_starts + 1
         self._began_s = now_s
@@ -268,6 +264,58 @@ def open_data_folder(data_dir: Path) -> Iterator[DataFolder]:
         folder.release()
 
 
+def adopt_data_folder(folder: Path) -> None:
+    """Take over the folder of an earlier system, if this is the default one and does not exist.
+
+    The default folder has its own name under each system, as machines may share a home folder.
+    """
+    if folder.exists() or folder.parent.name != OWN_FOLDER or folder != default_folder():
+        return
+    for path in sorted(folder.parent.glob(f"*/{NODE_FILE}")):
+        if was_on_this_computer(path.parent) and not _is_in_use(path.parent):
+            disk.replace(path.parent, folder)
+            print_note("This computer's node continues with the data of the earlier system.")
+            return
+
+
+def _is_in_use(folder: Path) -> bool:
+    """Return whether a node runs there, such as that of the host of a container."""
+    file = (folder / LOCK_FILE).open("a+b")
+    try:
+        return not disk.lock(file)
+    finally:
+        disk.unlock(file)
+
+
+def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) -> None:
+    """Refuse a temporary node that could not work, or would harm a farm; else mark its folder."""
+    mark = data_dir / MARK
+    if not config.temporary:
+        if flags.get("leave_after") or flags.get("warning_url"):
+            raise Refused(
+                "--leave-after and --warning-url are for temporary nodes.",
+                remedy="Add --temporary.",
+            )
+        mark.unlink(missing_ok=True)
+        return
+    if not config.worker:
+        raise Refused(
+            "A temporary node is only there to render.",
+            remedy="Leave out --no-worker, or correct the setting that forbids rendering.",
+        )
+    if config.solo or not (config.discovery or config.join):
+        raise Refused(
+            "A temporary node needs a farm to join.",
+            remedy="Name one of its machines with --join HOST, and leave out --solo.",
+        )
+    if (data_dir / "farm.db").exists() and not mark.exists():
+        raise Refused(  # the farm may count on its vote and its copies
+            f"The data folder {data_dir} belongs to a permanent node.",
+            remedy="Give the temporary one a folder of its own with --data-dir.",
+        )
+    mark.touch()
+
+
 def _unusable(data_dir: Path, error: OSError) -> Refused:
     return Refused(
         f"The data folder {data_dir} cannot be used: {error.strerror}.",
@@ -318,14 +366,21 @@ async def _run_node(
             Thread(target=click.launch, args=[node.url], daemon=True).start()
         async with background(_introduce(config, node)) as group:
             stop = group.create_task(node.stop_requested.wait())
-            await asyncio.wait([stop, *_own_ends(node)], return_when=asyncio.FIRST_COMPLETED)
+            ends: list[asyncio.Future[Any]] = [stop, node.fatal_error, node.update]
+            ends += [node.worker.node_exit_status] if node.worker else []
+            ends += [node.temporary.reason] if node.temporary else []
+            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
             stop.cancel()
         if node.fatal_error.done():
             return node.fatal_error.result()
         if node.worker is not None and node.worker.node_exit_status.done():
             return node.worker.node_exit_status.result()
         if node.temporary is not None and node.temporary.reason.done():
-            return _announce_leaving(node.temporary.reason.result())
+            if isinstance(reason := node.temporary.reason.result(), FarmError):
+                print_note(str(reason))
+                return EXIT_NO_FARM
+            print_line(f"Leaving the farm: {reason}.")
+            return 0
         if signals.has_come or not node.update.done():
             print_note(
                 "Stopping; running frames are requeued. Press Ctrl+C again to stop at once, "
@@ -336,24 +391,6 @@ async def _run_node(
     return _Update(
         node.update.result(), () if config.port == node.port else (f"--port={node.port}",)
     )
-
-
-def _own_ends(node: RunningNode) -> Iterator[asyncio.Future[Any]]:
-    """Yield what ends a node without a person's request."""
-    yield from (node.fatal_error, node.update)
-    if node.worker is not None:
-        yield node.worker.node_exit_status
-    if node.temporary is not None:
-        yield node.temporary.reason
-
-
-def _announce_leaving(reason: FarmError | str) -> int:
-    """Print why a temporary node ends; return its exit status."""
-    if isinstance(reason, FarmError):
-        print_note(str(reason))
-        return EXIT_NO_FARM
-    print_line(f"Leaving the farm: {reason}.")
-    return 0
 
 
 def _startup_lines(
@@ -409,9 +446,6 @@ def _lan_addresses() -> list[str]:
     ]
 
 
-# --- Tells a person who starts a node which farm it belongs to, or why it is alone.
-
-
 def farm_line(
     view: ClusterView, others: Sequence[NodeView], join: Sequence[str], host: str = ""
 ) -> str:
@@ -439,61 +473,3 @@ def farm_line(
     if why := why_unreachable(host):
         return f"“{view.farm}”, alone. {why}"
     return f"“{view.farm}”, alone until other machines start flamenco-p2p"
-
-
-# --- Refuses to start a temporary node that could not work, or that would harm a farm.
-
-MARK: Final = "temporary"
-
-
-def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) -> None:
-    """Mark the data folder of a temporary node. Raises `Refused`."""
-    mark = data_dir / MARK
-    if not config.temporary:
-        if flags.get("leave_after") or flags.get("warning_url"):
-            raise Refused(
-                "--leave-after and --warning-url are for temporary nodes.",
-                remedy="Add --temporary.",
-            )
-        mark.unlink(missing_ok=True)
-        return
-    if not config.worker:
-        raise Refused(
-            "A temporary node is only there to render.",
-            remedy="Leave out --no-worker, or correct the setting that forbids rendering.",
-        )
-    if config.solo or not (config.discovery or config.join):
-        raise Refused(
-            "A temporary node needs a farm to join.",
-            remedy="Name one of its machines with --join HOST, and leave out --solo.",
-        )
-    if (data_dir / "farm.db").exists() and not mark.exists():
-        raise Refused(  # the farm may count on its vote and its copies
-            f"The data folder {data_dir} belongs to a permanent node.",
-            remedy="Give the temporary one a folder of its own with --data-dir.",
-        )
-    mark.touch()
-
-
-# --- Continues with the data folder of an earlier system on this computer.
-# The default folder has a name of its own under each system, as machines may share a home folder.
-
-
-def adopt_data_folder(folder: Path) -> None:
-    """Rename an earlier system's folder to this one, if this is the default and does not exist."""
-    if folder.exists() or folder.parent.name != OWN_FOLDER or folder != default_folder():
-        return
-    for path in sorted(folder.parent.glob(f"*/{NODE_FILE}")):
-        if was_on_this_computer(path.parent) and not _is_in_use(path.parent):
-            disk.replace(path.parent, folder)
-            print_note("This computer's node continues with the data of the earlier system.")
-            return
-
-
-def _is_in_use(folder: Path) -> bool:
-    """Return whether a node runs there, such as that of the host of a container."""
-    file = (folder / LOCK_FILE).open("a+b")
-    try:
-        return not disk.lock(file)
-    finally:
-        disk.unlock(file)

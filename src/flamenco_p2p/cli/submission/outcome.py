@@ -9,7 +9,7 @@ from contextlib import suppress
 import click
 import msgspec
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.farm_requests import call_node, connected_node
 from flamenco_p2p.cli.hints import typed_command
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
@@ -68,10 +68,11 @@ async def _remarks(target: TargetNode, final: JobProgress) -> list[str]:
         return []
     try:
         async with connected_node(target) as farm:
-            job = await farm.job_details(final.id)
+            job = await farm.call(routes.FETCH_JOB_DETAILS, final.id)
             if final.status == "completed":
-                return [*job.get("remarks", ()), *speed_up_lines(job)]
-            return list(failure_lines(job, (await farm.job_errors(final.id))["errors"]))
+                return [*job.remarks, *speed_up_lines(job)]
+            failures = await farm.call(routes.FETCH_JOB_ERRORS, final.id)
+            return list(failure_lines(job, failures.errors))
     except FarmError:  # these are only remarks
         return []
 

@@ -113,7 +113,7 @@ def hook_for(
     timeout: str | None,
 ) -> Hook:
     """Return the hook for an address, or for a command, which this stores. Raises `Refused`."""
-    node = "" if machine is None else call_farm(find_node, machine)["id"]
+    node = "" if machine is None else call_farm(find_node, machine).id
     hook = Hook(node=node, headers=dict(map(_header, headers)), timeout_s=_seconds(timeout))
     if len(receiver) == 1 and "://" in receiver[0] and " " not in receiver[0]:
         return check_hook(msgspec.structs.replace(hook, address=receiver[0]))

@@ -17,6 +17,8 @@ from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay
 from flamenco_p2p.cli.output import short_id
 from flamenco_p2p.cli.summary import state_phrase
 from flamenco_p2p.cli.target import TargetNode
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.wire.jobs.jobs import Job
 from tests.integration.api.requests import V3, Farm
 from tests.integration.api.shapes import JOB, TASK_SUMMARY, fits
 
@@ -181,7 +183,8 @@ def test_a_followed_job_has_its_version_and_says_how_to_approve_it(
     asyncio.run(watch._Watcher(TargetNode(tmp_path, own_farm.url), followed, screen).poll())
     assert f"flamenco-p2p resume {short_id(job)}" in screen.last_notice
     assert followed.title == "shot v2"
-    assert state_phrase({"summary": {"state": followed.state}}) == "waiting for approval"
+    listed = as_record({"summary": {"state": followed.state}}, Job)
+    assert state_phrase(listed) == "waiting for approval"
 
 
 def test_an_unknown_job_has_no_tasks(farm: Farm) -> None:

@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
-from flamenco_p2p.cli.jobs.listing import detail_lines, doubtful_frame_lines, machine_time_lines
+from flamenco_p2p.cli.jobs.listing import (
+    JobReport,
+    detail_lines,
+    doubtful_frame_lines,
+    machine_time_lines,
+)
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.wire.files.artifacts import DoubtfulFrame
+from flamenco_p2p.wire.jobs.job_reports import JobMachineTime
 
 JOB: dict[str, Any] = {
     "id": "019c23db-8b14-7000-8000-000000000000", "name": "shot7", "status": "active",
@@ -16,7 +24,7 @@ JOB: dict[str, Any] = {
 
 
 def test_a_plain_job_has_two_lines() -> None:
-    assert list(detail_lines(JOB)) == [
+    assert list(detail_lines(as_record(JOB, JobReport))) == [
         "shot7 (019c23db-8b14), rendering, 12 of 100 frames.",
         "Type simple-blender-render, priority 50.",
     ]
@@ -31,7 +39,7 @@ def test_all_known_details_are_shown() -> None:
         "submitter": "rosa",
         "comment": "last try",
     }
-    text = "\n".join(detail_lines(JOB | more))
+    text = "\n".join(detail_lines(as_record(JOB | more, JobReport)))
     assert "Active machines: anna, berta." in text
     assert "time left: 12:30 (between 10:00 and 1:02:03)" in text
     assert "carla (blender)" in text
@@ -42,17 +50,21 @@ def test_all_known_details_are_shown() -> None:
 
 def test_the_blender_of_all_frames_is_shown_once_it_is_chosen() -> None:
     blender = {"version": "4.2", "newer_allowed": True, "chosen": "5.0"}
-    assert "Blender 5.0." in "\n".join(detail_lines(JOB | {"blender": blender}))
+    assert "Blender 5.0." in "\n".join(
+        detail_lines(as_record(JOB | {"blender": blender}, JobReport))
+    )
 
 
 def test_a_missing_estimate_is_explained() -> None:
-    text = "\n".join(detail_lines(JOB | {"eta": {"why": "The job is paused."}}))
+    text = "\n".join(
+        detail_lines(as_record(JOB | {"eta": {"why": "The job is paused."}}, JobReport))
+    )
     assert "cannot be estimated: The job is paused." in text
 
 
 def test_suspicious_frames_are_listed_by_their_fault() -> None:
     frames = [{"frame": n, "fault": "black" if n < 9 else "another size"} for n in (3, 4, 5, 7, 9)]
-    assert list(doubtful_frame_lines(frames)) == [
+    assert list(doubtful_frame_lines(as_record(frames, list[DoubtfulFrame]))) == [
         "Suspicious frames: 3-5,7 (black), 9 (another size)."
     ]
     assert not list(doubtful_frame_lines([]))
@@ -60,9 +72,11 @@ def test_suspicious_frames_are_listed_by_their_fault() -> None:
 
 def test_the_machine_time_says_how_much_was_rendering_if_that_is_known() -> None:
     known = {"seconds": 750.2, "summary": "41 % of it rendering", "advice": "50 % went into …"}
-    assert list(machine_time_lines(known)) == [
+    assert list(machine_time_lines(as_record(known, JobMachineTime))) == [
         "Machine time 12:30, 41 % of it rendering.",
         "50 % went into …",
     ]
-    assert list(machine_time_lines({"seconds": 750.2})) == ["Machine time 12:30."]
-    assert not list(machine_time_lines({"seconds": 0}))
+    assert list(machine_time_lines(as_record({"seconds": 750.2}, JobMachineTime))) == [
+        "Machine time 12:30."
+    ]
+    assert not list(machine_time_lines(as_record({"seconds": 0}, JobMachineTime)))

@@ -6,6 +6,8 @@ import pytest
 
 from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.summary import progress_text
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.wire.jobs.jobs import Job
 
 
 @pytest.mark.parametrize(
@@ -22,4 +24,6 @@ def test_a_job_that_waits_with_all_its_frames_says_what_is_left(
     summary = {"state": state, "done": done, "total": 3, "noun": "frame", "machines": 0}
     followed = JobProgress("1", "shot")
     followed.update_status("active", summary)
-    assert followed.progress_text() == progress_text({"summary": summary}) == expected
+    assert (
+        followed.progress_text() == progress_text(as_record({"summary": summary}, Job)) == expected
+    )

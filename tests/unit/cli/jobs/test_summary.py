@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from flamenco_p2p.cli.summary import StateFilter, failure_lines, progress_text, state_text
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.wire.jobs.job_reports import JobError
+from flamenco_p2p.wire.jobs.jobs import Job
 
 
-def job(status: str, state: str = "") -> dict[str, object]:
+def job(status: str, state: str = "") -> Job:
     known = {"state": state, "done": 1000, "total": 2000, "noun": "frame", "machines": 0}
-    return {"status": status, "steps_completed": 3, "steps_total": 5} | (
-        {"summary": known} if state else {}
-    )
+    steps = {"status": status, "steps_completed": 3, "steps_total": 5}
+    return as_record(steps | ({"summary": known} if state else {}), Job)
 
 
 def test_a_node_of_version_0_1_0_tells_only_the_status_and_steps() -> None:
@@ -35,7 +37,7 @@ def test_what_failed_is_followed_by_the_command_to_try_only_that_again() -> None
         {"failure": "Frames 7, 9: The disk is full.", "remedy": "Free disk space."},
         {"example": {"message": "It was only once."}},
     ]
-    assert list(failure_lines(failed, errors)) == [
+    assert list(failure_lines(as_record(failed, Job), as_record(errors, list[JobError]))) == [
         "Frames 7, 9: The disk is full.",
         "  Free disk space.",
         "To try only what failed again: flamenco-p2p requeue 019c23db-8b14",
@@ -48,7 +50,7 @@ def test_a_repair_takes_the_place_of_longer_advice() -> None:
         "failure": "The scene has no camera.",
         "repair": {"kind": "camera", "label": "Use the camera “Left”"}, "can_retry": True,
     }  # fmt: skip
-    assert list(failure_lines({"id": "1", "summary": summary}, [])) == [
+    assert list(failure_lines(as_record({"id": "1", "summary": summary}, Job), [])) == [
         "The scene has no camera.",
         "Use the camera “Left”: flamenco-p2p repair 1",
     ]
@@ -56,4 +58,4 @@ def test_a_repair_takes_the_place_of_longer_advice() -> None:
 
 def test_a_scene_that_needs_a_new_file_is_not_tried_again() -> None:
     stopped = {"id": "1", "summary": {"reason": "The scene “Shot” has no camera."}}
-    assert list(failure_lines(stopped, [])) == ["The scene “Shot” has no camera."]
+    assert list(failure_lines(as_record(stopped, Job), [])) == ["The scene “Shot” has no camera."]

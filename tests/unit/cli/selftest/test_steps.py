@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import hashlib
 from pathlib import Path
-from typing import Any
 
 import pytest
 from PIL import Image
 
 from flamenco_p2p.cli.selftest import FRAME_COUNT, PICTURE_SIZE, find_result_errors
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.wire.files.transferred_files import MadeFile
 
 VIDEO = b"".join(
     (8 + len(part)).to_bytes(4, "big") + kind + part
@@ -17,17 +18,18 @@ VIDEO = b"".join(
 )
 
 
-def records(folder: Path) -> list[dict[str, Any]]:
+def records(folder: Path) -> list[MadeFile]:
     """Return the farm's records of the files in a folder."""
-    return [
+    files = [
         {
             "path": path.name,
             "sha": hashlib.sha256(path.read_bytes()).hexdigest(),
             "size": path.stat().st_size,
-            "at": "",
+            "at": 0,
         }
         for path in sorted(folder.iterdir())
     ]
+    return as_record(files, list[MadeFile])
 
 
 @pytest.fixture
