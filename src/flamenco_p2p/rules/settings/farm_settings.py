@@ -64,45 +64,45 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
 
     # fmt: off
     manager_name: str = _flamenco("", "manager_name", _Kind.TEXT,
-        "The farm's name; empty: the name with which it was founded.")
+        "The farm's name; empty: the name it was created with.")
     is_paused: bool = _extension(False, FARM_PAUSED, _Kind.FLAG,
-        "Whether the whole farm is paused: running frames finish, no others start.")
+        "Whether the whole farm is paused: running frames finish, and no new ones start.")
     short_version: str = _extension("3.8.5", "short_version", _Kind.TEXT,
-        "The version of Flamenco that the farm reports. Unless it is set, Flamenco's add-on is "
-        "told its own.")
+        "The Flamenco version that the farm reports. If this is not set, the farm always matches "
+        "the version of Flamenco's add-on.")
     shared_storage_path: str = _flamenco("", SHARED_STORAGE, _Kind.FOLDER,
-        "A folder that all machines can access, as its path on one of them; empty: none.")
+        "A folder that all machines can access. Give its path on any one of them; empty: none.")
     shaman_enabled: bool = _flamenco(True, "shaman.enabled", _Kind.FLAG,
         "Whether Flamenco's add-on sends files to the farm (Shaman).")
     shaman_period_ms: int = _flamenco(
         24 * 3_600_000, "shaman.garbageCollect.period", _Kind.DURATION,
         "How often unused files are deleted; 0s: never.")
     shaman_age_ms: int = _flamenco(744 * 3_600_000, "shaman.garbageCollect.maxAge", _Kind.DURATION,
-        "How long files are kept that no job uses.")
+        "How long to keep files that no job uses.")
     worker_timeout_ms: int = _flamenco(60_000, "worker_timeout", _Kind.DURATION,
-        "Requeue the frames of a machine that is silent for longer than this; 0s: never.")
+        "Requeue a machine's frames if it does not respond for this long; 0s: never.")
     task_timeout_ms: int = _flamenco(600_000, "task_timeout", _Kind.DURATION,
-        "Fail frames that are silent for longer than this; 0s: never.")
+        "Fail a frame that shows no activity for this long; 0s: never.")
     run_limit_ms: int = _extension(0, "task_run_limit", _Kind.DURATION,
-        "Fail frames that run for longer than this; 0s: no limit.")
+        "Fail a frame that renders for longer than this; 0s: no limit.")
     freeze_factor: int = _extension(20, "task_freeze_factor", _Kind.COUNT,
-        "Fail frames without progress for this many times the usual frame time; 0: never.")
+        "Fail a frame that makes no progress for this many times the usual frame time; 0: never.")
     pause_limit_ms: int = _extension(0, "pause_limit", _Kind.DURATION,
         "Resume a job after this time if nobody approves its test frames; 0s: never.")
     max_failed_workers: int = _flamenco(3, "task_fail_after_softfail_count", _Kind.COUNT,
-        "After how many failed tries a frame fails; other machines come first.", minimum=1)
+        "How often a frame is tried before it fails. Retries go to other machines first.",
+        minimum=1)
     blocklist_threshold: int = _flamenco(3, "blocklist_threshold", _Kind.COUNT,
-        "After this many failed frames that others complete, a machine gets no more of them in "
-        "that job, if it can do other jobs.", minimum=1)
+        "Block a machine from a job after it fails this many frames that others can render, "
+        "provided that it can render other jobs.", minimum=1)
     keep_deleted_ms: int = _extension(7 * 24 * 3_600_000, "jobs.keep_deleted", _Kind.DURATION,
         "How long deleted jobs can be restored.")
     lost_after_ms: int = _extension(600_000, "files.lost_after", _Kind.DURATION,
-        "Re-render frames whose machines are all off for longer than this; 0s: never.")
+        "Re-render a frame if all machines that have it are offline for this long; 0s: never.")
     copy_programs: bool = _extension(True, "copy_programs", _Kind.FLAG,
-        "Whether machines copy the Blender or FFmpeg that they lack from each other.", level=9)
+        "Whether a machine that lacks Blender or FFmpeg copies it from another one.", level=9)
     update_trial_ms: int = _extension(300_000, "update_trial", _Kind.DURATION,
-        "A machine goes back to its former version if the new one crashes within this time.",
-        level=9)
+        "Roll back a machine's update if the new version crashes within this time.", level=9)
     update_to: str = _extension("", UPDATE_TO, _Kind.TEXT,
         "The build to which machines are updated; `flamenco-p2p update` sets it.", level=9)
     machine_watts: int = _extension(0, "machine_watts", _Kind.COUNT,
@@ -112,33 +112,32 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
     energy_price: int = _extension(0, "energy_price", _Kind.COUNT,
         "The price of a kWh, in hundredths of your currency; 0: unknown.")
     fair_shares: bool = _extension(True, "fair_shares", _Kind.FLAG,
-        "Whether people share the farm's time; otherwise the oldest job of a priority is next.",
-        level=9)
+        "Whether render time is shared fairly between people. If not, jobs with the same priority "
+        "render in the order of submission.", level=9)
     agreed_shares: str = _extension("", "agreed_shares", _Kind.TEXT,
-        "Percent of the farm's time for people or projects, such as: ana 60, Fern 40.")
+        "Shares of render time for people or projects, in percent, such as: ana 60, Fern 40.")
     limits: str = _extension("", "limits", _Kind.AMOUNTS,
-        "How many machines the jobs with a limit use together, such as: denoiser 3, nas 10.",
+        "Named limits on how many machines jobs may use together, such as: denoiser 3, nas 10.",
         level=9)
     provider_max_machines: int = _extension(10, "provider.max_machines", _Kind.COUNT,
-        "How many temporary machines the provider may run at once; 0: ask for none.", level=9)
+        "How many temporary machines the provider may run at once; 0: none.", level=9)
     provider_hours: int = _extension(0, PROVIDER_HOURS, _Kind.COUNT,
-        "How many hours a day all temporary machines may run together; 0: no limit. A new provider "
-        "sets it to 48.", level=10)
+        "Daily budget for all temporary machines, in machine hours; 0: no limit. Setting up a "
+        "provider changes it to 48.", level=10)
     provider_finish_ms: int = _extension(900_000, "provider.finish_within", _Kind.DURATION,
-        "Ask for as many machines as finish the queue in this time; 0s: one for each task.",
-        level=9)
+        "Request enough machines to finish the queue within this time; 0s: one per task.", level=9)
     provider_cooling_ms: int = _extension(120_000, "provider.cooling_time", _Kind.DURATION,
-        "The least time between two requests to the provider.", level=9)
+        "The minimum time between two requests to the provider.", level=9)
     provider_start_ms: int = _extension(600_000, "provider.start_time", _Kind.DURATION,
-        "How long requested machines may take to join; no others are requested meanwhile.", level=9)
+        "How long to wait for requested machines to join before requesting more.", level=9)
     autodiscoverable: bool = _flamenco(True, "autodiscoverable", _Kind.FLAG,
         "Whether Flamenco's own workers find the farm automatically (SSDP).")
     database_check_period_ms: int = _flamenco(600_000, "database_check_period", _Kind.DURATION,
         "How often each node checks its database for damage; 0s: only at start.")
     allowed_networks: tuple[str, ...] = _extension((), ALLOWED_NETWORKS, _Kind.NETWORKS,
-        "Additional allowed networks: machines on them may use the farm.")
+        "Additional networks from which the farm may be used.")
     visitors_read_only: bool = _extension(False, "guests_only_look", _Kind.FLAG,
-        "Whether computers outside the farm can only view it.")
+        "Whether computers outside the farm have read-only access.")
     chat_webhook: str = _extension("", "chat.webhook", _Kind.WEBHOOK,
         "The webhook of a chat room that is notified of finished and failed jobs.", secret=True)
     mail_server: str = _extension("", "mail.server", _Kind.MAIL_SERVER,
@@ -149,7 +148,7 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
     mail_to: str = _extension("", "mail.to", _Kind.ADDRESSES,
         "Who gets mail about jobs whose owner has no known mail address.")
     quiet_hours: str = _extension("", "quiet_hours", _Kind.HOURS,
-        "When no notifications are sent, such as 22:00-07:00; mail and chat follow afterwards.")
+        "Hours without notifications, such as 22:00-07:00; mail and chat are sent afterwards.")
     mqtt_enabled: bool = _flamenco(False, "mqtt.client.enabled", _Kind.FLAG,
         "Whether events are sent to an MQTT broker.")
     mqtt_broker: str = _flamenco("", MQTT_BROKER, _Kind.BROKER,
