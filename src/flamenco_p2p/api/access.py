@@ -1,4 +1,4 @@
-"""Decide which machines and web pages may use the API, and which may only read.
+"""Decide who may use the API: which machines and web pages, who only reads, and who is local.
 
 Allowed are this machine, its networks, those of the farm's members, and those in the setting
 `callers`. The request must address this machine by one of its names, and must not come from a page
@@ -37,6 +37,49 @@ from flamenco_p2p.rules.secrets import without_quotes
 from flamenco_p2p.system.networks import Networks
 from flamenco_p2p.system.tools import runs_on, user_id
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
+
+LOOKUP_TIMEOUT_S: Final = 5.0
+REMEMBER_S: Final = 3600.0
+MAX_ALIASES: Final = 100
+
+# The Internet has no such domains: RFC 6761, 6762 (with appendix G) and 8375.
+_PRIVATE_DOMAINS: Final = (
+    *(".local", ".localhost", ".localdomain", ".home.arpa", ".internal", ".intranet"),
+    *(".private", ".corp", ".home", ".lan"),
+)
+# A page can change some of them, but it cannot make its browser leave out all.
+_HEADERS_OF_BROWSERS: Final = ("Origin", "Referer", "Sec-Fetch-Site", "Accept-Language")
+
+SAFE_METHODS: Final = frozenset({hdrs.METH_GET, hdrs.METH_HEAD, hdrs.METH_OPTIONS})
+CROSS_ORIGIN_ROUTES: Final = frozenset({"getVersion"})
+"""Routes that pages of all sites may request, without reading the response. The farm's page uses
+them to find another node when its own node is off."""
+
+_DEV_SERVER_PORT: Final = 8081
+_ALLOWED_METHODS: Final = "POST,GET,OPTIONS,PUT,DELETE"
+_ALLOWED_HEADERS: Final = (
+    "Accept,Accept-Encoding,Accept-Language,Authorization,Cache-Control,Content-Language,"
+    "Content-Length,Content-Type,Idempotency-Key,Origin,Prefer,X-CSRF-Token,X-Requested-With"
+)
+_DEFAULT_PORTS: Final = {"http": ":80", "https": ":443"}
+_SEC_FETCH_SITE: Final = "Sec-Fetch-Site"
+_SEC_FETCH_MODE: Final = "Sec-Fetch-Mode"
+_SEC_FETCH_DEST: Final = "Sec-Fetch-Dest"
+_RESOURCE_POLICY: Final = "Cross-Origin-Resource-Policy"
+
+WRITE_OPERATIONS: Final = frozenset(
+    op.operation_id
+    for op in ROUTES
+    if op.method not in SAFE_METHODS and not op.worker_auth and not op.read_only
+)
+
+_PROXY_HEADERS: Final = (
+    "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP",
+)  # fmt: skip
+_READINGS: Final = 3  # a line may be missed while the list changes
+_ANSWERS: Final[WeakKeyDictionary[asyncio.BaseTransport, bool]] = WeakKeyDictionary()
+
+End = tuple[str, int]
 
 
 class NetworkAccess:
@@ -79,8 +122,6 @@ def is_on_same_network(address: str, host: str) -> bool:
 def network_access_middleware(
     origins: CrossOriginPolicy, names: HostNames, is_allowed: Callable[[str], bool]
 ) -> Middleware:
-    """Return the middleware."""
-
     @web.middleware
     async def check_access(request: web.Request, handler: Handler) -> web.StreamResponse:
         remote = request.remote
@@ -111,24 +152,6 @@ def network_access_middleware(
     return check_access
 
 
-# --- Decide whether the header `Host` of a request names this machine.
-# This prevents DNS rebinding: a page whose domain points at this machine sends that domain, and its
-# browser lets it read the responses. Only browsers can be misled in this way, and only with a
-# domain that anybody can register.
-
-LOOKUP_TIMEOUT_S: Final = 5.0
-REMEMBER_S: Final = 3600.0
-MAX_ALIASES: Final = 100
-
-# The Internet has no such domains: RFC 6761, 6762 (with appendix G) and 8375.
-_PRIVATE_DOMAINS: Final = (
-    *(".local", ".localhost", ".localdomain", ".home.arpa", ".internal", ".intranet"),
-    *(".private", ".corp", ".home", ".lan"),
-)
-# A page can change some of them, but it cannot make its browser leave out all.
-_HEADERS_OF_BROWSERS: Final = ("Origin", "Referer", "Sec-Fetch-Site", "Accept-Language")
-
-
 @lru_cache(maxsize=100)
 def is_local_host_name(host: str, names: frozenset[str]) -> bool:
     """Return whether a Host header names a machine of this network, not a site on the Internet."""
@@ -151,6 +174,10 @@ class HostNames:
     """The names of this machine.
 
     `names`: those that it knows, in lower case. `is_own`: whether an IP address belongs to it.
+
+    This prevents DNS rebinding: a page whose domain points at this machine sends that domain, and
+    its browser lets it read the responses. Only browsers can be misled in this way, and only with a
+    domain that anybody can register.
     """
 
     def __init__(self, names: frozenset[str], is_own: Callable[[str], bool]) -> None:
@@ -190,29 +217,6 @@ def _name_in(host: str) -> str:
     return name.strip("[]").rstrip(".").lower()
 
 
-# --- Recognise requests from web pages of other sites, and answer OPTIONS requests.
-# `CrossOriginPolicy` applies to every route, WebSockets and event streams included. As in Flamenco,
-# only pages of its web developers may use the API from another origin: those from port 8081 of this
-# machine.
-
-SAFE_METHODS: Final = frozenset({hdrs.METH_GET, hdrs.METH_HEAD, hdrs.METH_OPTIONS})
-CROSS_ORIGIN_ROUTES: Final = frozenset({"getVersion"})
-"""Routes that pages of all sites may request, without reading the response. The farm's page uses
-them to find another node when its own node is off."""
-
-_DEV_SERVER_PORT: Final = 8081
-_ALLOWED_METHODS: Final = "POST,GET,OPTIONS,PUT,DELETE"
-_ALLOWED_HEADERS: Final = (
-    "Accept,Accept-Encoding,Accept-Language,Authorization,Cache-Control,Content-Language,"
-    "Content-Length,Content-Type,Idempotency-Key,Origin,Prefer,X-CSRF-Token,X-Requested-With"
-)
-_DEFAULT_PORTS: Final = {"http": ":80", "https": ":443"}
-_SEC_FETCH_SITE: Final = "Sec-Fetch-Site"
-_SEC_FETCH_MODE: Final = "Sec-Fetch-Mode"
-_SEC_FETCH_DEST: Final = "Sec-Fetch-Dest"
-_RESOURCE_POLICY: Final = "Cross-Origin-Resource-Policy"
-
-
 class CrossOriginPolicy:
     """Tells the farm's own page from pages of other sites.
 
@@ -220,6 +224,9 @@ class CrossOriginPolicy:
     each write and each event stream of another site. They send `Sec-Fetch-Site` with every request,
     but only over HTTPS or on the same machine. Requests for pictures and scripts over plain HTTP
     have neither header, so the response forbids the browser to use it on another site.
+
+    It applies to every route, WebSockets and event streams included. As in Flamenco, only pages of
+    its web developers may use the API from another origin: those from port 8081 of this machine.
     """
 
     def __init__(self, networks: Networks, names: frozenset[str]) -> None:
@@ -292,25 +299,17 @@ def _host_of(origin: str) -> str:
         return "?"
 
 
-# --- Refuse changes by read-only visitors: machines outside the farm, if a setting says so.
-# They have the role `look`. A locked farm has no such visitors; there, links have roles.
-
-WRITE_OPERATIONS: Final = frozenset(
-    op.operation_id
-    for op in ROUTES
-    if op.method not in SAFE_METHODS and not op.worker_auth and not op.read_only
-)
-
-
 class ReadOnlyVisitors:
-    """Recognises read-only visitors, and refuses their changes."""
+    """Recognises read-only visitors, and refuses their changes.
+
+    They have the role `look`. A locked farm has no such visitors; there, links have roles.
+    """
 
     def __init__(self, farm: Farm, networks: Networks) -> None:
         self._farm = farm
         self._networks = networks
 
     def is_read_only(self, request: web.Request) -> bool:
-        """Return whether a request comes from a read-only visitor."""
         if (caller := caller_of(request)).checked:
             return caller.role <= Role.LOOK
         manager, address = self._farm.manager, context_of(request).client_address
@@ -323,7 +322,6 @@ class ReadOnlyVisitors:
 
     @web.middleware
     async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Raise `NotAllowed` for changes by read-only visitors."""
         if has_valid_token(request):
             context_of(request).client_address = "127.0.0.1"  # the token makes it a local client
         is_change = request.match_info.route.name in WRITE_OPERATIONS
@@ -336,9 +334,7 @@ class ReadOnlyVisitors:
         return await handler(request)
 
 
-READ_ONLY_VISITORS: web.AppKey[ReadOnlyVisitors] = web.AppKey(
-    "read_only_visitors", ReadOnlyVisitors
-)
+READ_ONLY_VISITORS: Final = web.AppKey("read_only_visitors", ReadOnlyVisitors)
 
 
 def only_looks(request: web.Request) -> bool:
@@ -351,12 +347,7 @@ def failure_for(request: web.Request, failure: str) -> str:
     return without_quotes(failure) if only_looks(request) else failure
 
 
-# --- Recognise requests from this machine's user.
-# They come from this machine, with the token in the node's data folder.
-
-
 def is_local_user(request: web.Request) -> bool:
-    """Return whether a request comes from this machine's user."""
     return is_from_this_machine(request) and has_valid_token(request)
 
 
@@ -379,7 +370,6 @@ def has_valid_token(request: web.Request) -> bool:
 
 
 def require_local_user(request: web.Request) -> None:
-    """Raise `NotAllowed` unless a request comes from this machine's user."""
     if not is_local_user(request):
         raise NotAllowed(
             "Only this machine's user may do that.",
@@ -388,26 +378,17 @@ def require_local_user(request: web.Request) -> None:
         )
 
 
-# --- Tell the node's own user from others whose requests come from its machine.
-# A reverse proxy there makes every stranger look local. Most of them say so in a header. On Linux
-# the system names the user at the other end of a connection, which also reveals the silent ones.
-
-_PROXY_HEADERS: Final = (
-    "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP",
-)  # fmt: skip
-_READINGS: Final = 3  # a line may be missed while the list changes
-_ANSWERS: Final[WeakKeyDictionary[asyncio.BaseTransport, bool]] = WeakKeyDictionary()
-
-End = tuple[str, int]
-
-
 def is_proxied(request: web.Request) -> bool:
     """Return whether a request shows signs of a proxy; nginx speaks HTTP/1.0 by default."""
     return request.version < HttpVersion11 or any(one in request.headers for one in _PROXY_HEADERS)
 
 
 async def is_own_user(request: web.Request) -> bool:
-    """Return whether a request from this machine is from the node's user, as far as is known."""
+    """Return whether a request from this machine is from the node's user, as far as is known.
+
+    A reverse proxy there makes every stranger look local. Most of them say so in a header. On Linux
+    the system names the user at the other end of a connection, which also reveals the silent ones.
+    """
     if (transport := request.transport) is None:
         return False
     if not runs_on("linux"):

@@ -11,26 +11,9 @@ from typing import Any, Final
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from flamenco_p2p.api.access import (
-    READ_ONLY_VISITORS,
-    CrossOriginPolicy,
-    HostNames,
-    NetworkAccess,
-    ReadOnlyVisitors,
-    network_access_middleware,
-    require_local_user,
-    require_peer,
-)
+from flamenco_p2p.api import access, events, membership, middleware  # noqa: F401 -- see `handler`
 from flamenco_p2p.api.forwarding import Forwarding, add_age_header
-from flamenco_p2p.api.middleware import (
-    addressee_middleware,
-    error_middleware,
-    masking_middleware,
-    options_middleware,
-    pretty_json_middleware,
-    requester_middleware,
-)
-from flamenco_p2p.api.other_nodes import monitoring_context
+from flamenco_p2p.api.other_nodes import forward_to_node, monitoring_context, node_url
 from flamenco_p2p.api.pages import addon_and_redirects, farm_page
 from flamenco_p2p.api.request_context import (
     ARTIFACT_ROUTE,
@@ -41,9 +24,10 @@ from flamenco_p2p.api.request_context import (
     STORAGE_CHECKS,
     Farm,
     empty_response,
-    job_in_path,
     json_response,
+    read_job_id,
     read_record,
+    request_id,
     task_in_path,
     worker_credentials,
 )
@@ -55,7 +39,7 @@ from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.system.networks import Networks
 from flamenco_p2p.transfers.shared_storage import StorageChecks
 from flamenco_p2p.wire.files.artifacts import URL_PREFIX
-from flamenco_p2p.wire.route import EventStream, Only, Route
+from flamenco_p2p.wire.route import EventStream, Only, Route, Routing
 
 PAGES: Final = {
     "/api/v3/openapi3.json": "meta.get_flamenco_openapi",
@@ -70,7 +54,8 @@ PAGES: Final = {
 ARGUMENTS: Final[dict[str, Callable[[web.Request], object]]] = {
     "request": lambda request: request,
     "farm": lambda request: request.app[FARM],
-    "job_id": job_in_path,
+    "key": request_id,
+    "job_id": lambda request: read_job_id(request.match_info["job_id"]),
     "task_id": task_in_path,
 }
 """What a handler gets by the name of its parameter, beside `body` and `worker`."""
@@ -87,31 +72,30 @@ def route_of(path: str) -> str:
 
 
 def make_app(farm: Farm) -> web.Application:
-    """Return the application."""
     forwarding = Forwarding(farm)
     networks = Networks()
-    network_access = NetworkAccess(networks, farm.cluster, farm.manager.settings)
-    visitors = ReadOnlyVisitors(farm, networks)
-    origins = CrossOriginPolicy(networks, farm.host_names)
-    names = HostNames(farm.host_names, networks.is_own)
-    access_middleware = network_access_middleware(origins, names, network_access)
+    network_access = access.NetworkAccess(networks, farm.cluster, farm.manager.settings)
+    visitors = access.ReadOnlyVisitors(farm, networks)
+    origins = access.CrossOriginPolicy(networks, farm.host_names)
+    names = access.HostNames(farm.host_names, networks.is_own)
+    access_middleware = access.network_access_middleware(origins, names, network_access)
     gate = Gate(farm)
     app = web.Application(
         middlewares=[
-            pretty_json_middleware,
-            error_middleware,
-            addressee_middleware,  # ids are no secret: nodes announce them
+            middleware.pretty_json_middleware,
+            middleware.error_middleware,
+            middleware.addressee_middleware,  # ids are no secret: nodes announce them
             gate.middleware,
             access_middleware,
-            options_middleware,
+            middleware.options_middleware,
             visitors.middleware,
-            masking_middleware,
+            middleware.masking_middleware,
             forwarding.middleware,
-            requester_middleware,
+            middleware.requester_middleware,
         ],
         handler_args={"access_log": None, "auto_decompress": False},
     )
-    app[FARM], app[READ_ONLY_VISITORS], app[RESPONSE_CACHE] = farm, visitors, ResponseCache()
+    app[FARM], app[access.READ_ONLY_VISITORS], app[RESPONSE_CACHE] = farm, visitors, ResponseCache()
     app[STORAGE_CHECKS], app[CONVERTING] = StorageChecks(), asyncio.Lock()
     for route in ROUTES:
         add_route(app, route)
@@ -148,6 +132,7 @@ def handler(path: str) -> Handler:
     """Return a handler that imports the function at this path with its first request.
 
     Most nodes answer few kinds of requests, and importing all handlers takes a part of their start.
+    Events and `stop` are imported at once: they must work after the program's files were replaced.
     """
     loaded: Handler | None = None
 
@@ -188,9 +173,11 @@ def _responding(handle: Callable[..., Awaitable[object]], route: Route[Any, Any]
             sessions = request.app[FARM].manager.worker_sessions
             known["worker"] = sessions.authenticate(*worker_credentials(request))
         elif only is Only.PEERS:
-            require_peer(request)
+            access.require_peer(request)
         elif only is Only.LOCAL_USER:
-            require_local_user(request)
+            access.require_local_user(request)
+        if route and route.routing is Routing.NAMED_NODE and (url := node_url(request)):
+            return await forward_to_node(request, url)
         if route and "body" in names:
             known["body"] = await read_record(request, route.body, route.body_name)
         answer = await handle(*(known[n] if n in known else ARGUMENTS[n](request) for n in names))
@@ -204,7 +191,6 @@ def _responding(handle: Callable[..., Awaitable[object]], route: Route[Any, Any]
 
 
 async def _remove_content_type(request: web.Request, response: web.StreamResponse) -> None:
-    """Remove the content type of responses without a body."""
     if (
         response.status == 204
         or (request.match_info.route.name, response.status) in EMPTY_RESPONSES

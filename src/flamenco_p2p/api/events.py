@@ -16,25 +16,31 @@ from msgspec import UNSET, UnsetType, structs
 from flamenco_p2p import clock
 from flamenco_p2p.api.access import only_looks
 from flamenco_p2p.api.forwarding import format_log_position, parse_log_position
-from flamenco_p2p.api.membership import render_cluster as render_cluster
+from flamenco_p2p.api.membership import render_cluster
 from flamenco_p2p.api.pages.farm_page import read_page
-from flamenco_p2p.api.queries import read_task_query
 from flamenco_p2p.api.request_context import Farm, context_of, read_job_id
-from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, send_chunks, stream_json_list
+from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, send_chunks
 from flamenco_p2p.event_bus import EventStream
-from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.manager.state_sync import ChangeSet, event_payloads
-from flamenco_p2p.store.reads.lists import TaskQuery
 from flamenco_p2p.wire.events import News
 from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.wire.json import encode
 
 ALWAYS_SENT_TOPICS = frozenset({"/lifecycle", "/status"})
 KEEP_ALIVE_S = 15.0  # proxies close a silent connection, most after a minute
+_KEEP_ALIVE: Final = b": still here\n\n"
 WRITE_TIMEOUT_S = 20.0
 GATHER_S = 0.05
 """Events of this time are sent together: a frame causes several."""
+
+MIN_INTERVAL_S: Final = 0.1
+"""The shortest time between two events; changes in between are sent together."""
+
+MANAGER_POLL_S: Final = 0.2  # how soon a new manager is noticed
+CLUSTER_POLL_S: Final = 1.0  # how soon other changes without an event are noticed
+CLUSTER_REFRESH_S: Final = 5.0
+NO_POSITION: Final = "none"  # a client that continues from here gets the full state
 
 
 async def stream_events(request: web.Request, farm: Farm) -> web.StreamResponse:
@@ -50,41 +56,22 @@ async def stream_events(request: web.Request, farm: Farm) -> web.StreamResponse:
 
 async def _lines(farm: Farm, stream: EventStream, topics: Set[str] | None) -> AsyncIterator[bytes]:
     yield b"retry: 1000\n: hello\n\n"
-    while (batch := await _next_batch(stream)) is not None:
+    while True:
+        try:
+            async with asyncio.timeout(KEEP_ALIVE_S):
+                if (first := await stream.next()) is None:
+                    return
+        except TimeoutError:
+            yield _KEEP_ALIVE
+            continue
+        await asyncio.sleep(GATHER_S)
         lines = b"".join(
             b"event: %s\ndata: %s\n\n" % (message.name.encode(), message.payload)
-            for event in batch
+            for event in (first, *stream.drain())
             for message in event_payloads(event, farm.manager.live_state)
             if topics is None or message.topic in topics
         )
-        yield lines or b": still here\n\n"
-
-
-async def _next_batch(stream: EventStream) -> list[Event] | None:
-    """Return the next events; empty if there are none for a while, None when the stream ends."""
-    try:
-        async with asyncio.timeout(KEEP_ALIVE_S):
-            first = await stream.next()
-    except TimeoutError:
-        return []
-    if first is None:
-        return None
-    await asyncio.sleep(GATHER_S)
-    return [first, *stream.drain()]
-
-
-# --- Stream the farm's state to a page: first all of it, then the changes.
-# The id of each event is a position in the farm's log. After a lost connection, a page continues
-# from there, on any node.
-
-MIN_INTERVAL_S: Final = 0.1
-"""The shortest time between two events; changes in between are sent together."""
-
-MANAGER_POLL_S: Final = 0.2  # how soon a new manager is noticed
-CLUSTER_POLL_S: Final = 1.0  # how soon other changes without an event are noticed
-CLUSTER_REFRESH_S: Final = 5.0
-PAGE_SIZE: Final = 1000
-NO_POSITION: Final = "none"  # a client that continues from here gets the full state
+        yield lines or _KEEP_ALIVE
 
 
 async def stream_state(request: web.Request, farm: Farm) -> web.StreamResponse:
@@ -103,7 +90,11 @@ async def stream_state(request: web.Request, farm: Farm) -> web.StreamResponse:
 
 
 class _StateStream:
-    """The events for one client. `page`: the version of the page that it should have, or ""."""
+    """The events for one client. `page`: the version of the page that it should have, or "".
+
+    The id of each event is a position in the farm's log. After a lost connection, a page continues
+    from there, on any node.
+    """
 
     def __init__(
         self, farm: Farm, request: web.Request, stream: EventStream, job: JobId | None, page: str
@@ -134,7 +125,6 @@ class _StateStream:
         )
 
     async def events(self, first: bytes) -> AsyncIterator[bytes]:
-        """Yield the first event, and all that follow."""
         yield first
         while (event := await self._next_event()) is not None:
             yield event
@@ -214,27 +204,3 @@ class _StateStream:
                 guest=only_looks(self._request),
             )  # fmt: skip
         return b"id: %s\ndata: %s\n" % (self._position.encode(), encode(news))
-
-
-async def fetch_task_summaries(
-    request: web.Request, farm: Farm, job_id: JobId
-) -> web.StreamResponse:
-    job = await farm.manager.job_control.job(job_id)
-    query = read_task_query(request.query) or TaskQuery()
-    return await stream_json_list(
-        request, "cells", _task_summaries(farm, job.id, query), job.tally.total
-    )
-
-
-async def _task_summaries(farm: Farm, job: JobId, query: TaskQuery) -> AsyncIterator[bytes]:
-    after, left = query.after, query.limit
-    while left != 0:
-        page = await farm.manager.state_sync.task_summaries(
-            job, after, min(left or PAGE_SIZE, PAGE_SIZE)
-        )
-        if not page:
-            return
-        for cell in page:
-            yield encode(cell)[:-1]
-        after = page[-1].no
-        left = None if left is None else left - len(page)

@@ -13,6 +13,7 @@ import socket
 import struct
 import sys
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from typing import Final
 
 import aiohttp
@@ -56,10 +57,34 @@ from flamenco_p2p.wire.route import Routing
 
 MANAGER_WAIT_S = 10.0
 RETRY_DELAY_S = 0.05
+_READS: Final = (Routing.FRESH_REPLICA, Routing.MANAGER_READ)
+_WITHOUT_ERRORS: Final = (Routing.WORKER_REPORT, Routing.WORKER_POLL, Routing.WORKER_KEEP_ALIVE)
+
+NOT_MANAGER: Final = "X-Flamenco-Not-Manager"
+APPLIED_INDEX: Final = "X-Farm-Index"
+"""The index up to which the manager had applied the log when it answered a change."""
+
+DISCONNECT_POLL_S = 1.0  # how soon a disconnected client is noticed
+CATCH_UP_TIMEOUT_S = 1.0
+CONNECT_TIMEOUT_S = 5.0
+
+FORWARDED_REQUEST_HEADERS: Final = (
+    hdrs.AUTHORIZATION, hdrs.CONTENT_TYPE, hdrs.CONTENT_ENCODING, hdrs.ACCEPT, hdrs.RANGE,
+    hdrs.IF_RANGE, hdrs.IF_NONE_MATCH, hdrs.IF_MODIFIED_SINCE, hdrs.USER_AGENT,
+    hdrs.FROM, hdrs.CACHE_CONTROL,
+    "Last-Event-ID", "X-Shaman-Can-Defer-Upload", "X-Shaman-Original-Filename",
+)  # fmt: skip
+DROPPED_RESPONSE_HEADERS: Final = frozenset(
+    name.lower()
+    for name in (hdrs.CONNECTION, hdrs.KEEP_ALIVE, hdrs.TRANSFER_ENCODING, hdrs.DATE, hdrs.SERVER,
+                 APPLIED_INDEX)
+)  # fmt: skip
+
+LOG_POSITION_HEADER: Final = "X-Farm-Known"
+"""The id of a client's last state event: the node that answers must have applied as much."""
 
 
 def no_manager_error() -> TemporarilyUnavailable:
-    """Return the error for a request that waited for a manager in vain."""
     return TemporarilyUnavailable(
         "The farm is choosing a new manager.",
         remedy="Try again in a few seconds; nothing that was accepted is lost.",
@@ -75,17 +100,14 @@ class Forwarding:
 
     @web.middleware
     async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Answer a request here, or forward it to the manager."""
         policy = routing_of(request.match_info.route.name)
-        if policy is Routing.THIS_NODE:
+        if policy in (Routing.THIS_NODE, Routing.NAMED_NODE):
             return await handler(request)
         if context_of(request).forwarded:
             return await self._answer_member(request, handler, policy)
-        if policy in (Routing.FRESH_REPLICA, Routing.MANAGER_READ):
+        if policy in _READS:
             return await self._handle_read(request, handler, policy)
         return await self._handle_on_manager(request, handler, policy)
-
-    # --- forwarded requests
 
     async def _answer_member(
         self, request: web.Request, handler: Handler, policy: Routing
@@ -93,8 +115,7 @@ class Forwarding:
         manager = self._cluster.manager()
         if manager is None or not manager.here:
             return _not_manager_response()
-        is_read = policy in (Routing.FRESH_REPLICA, Routing.MANAGER_READ)
-        if is_read and _wants_latest(request) and not await self._has_latest_state():
+        if policy in _READS and _wants_latest(request) and not await self._has_latest_state():
             return _not_manager_response()
         try:
             response = await handler(request)
@@ -103,8 +124,6 @@ class Forwarding:
         if policy is Routing.MANAGER_WRITE:
             response.headers[APPLIED_INDEX] = str(self._cluster.replica.applied_index)
         return response
-
-    # --- reads
 
     async def _handle_read(
         self, request: web.Request, handler: Handler, policy: Routing
@@ -142,8 +161,6 @@ class Forwarding:
             index, CATCH_UP_TIMEOUT_S
         )
 
-    # --- changes
-
     async def _handle_on_manager(
         self, request: web.Request, handler: Handler, policy: Routing
     ) -> web.StreamResponse:
@@ -163,12 +180,12 @@ class Forwarding:
                 start_s = clock.steady_s()
                 manager = await self._wait_for_manager(request, patience_s, failed)
                 patience_s -= clock.steady_s() - start_s
-            response = await (
-                self._handle_locally(request, handler)
-                if manager.here
-                else self._forward(request, manager, policy)
-            )
-            if response is not None:
+            if manager.here:
+                with suppress(NotManager):
+                    return await handler(request)
+            elif (response := await self.client.send(manager, request)) is not None:
+                if response.status == 503 and policy in _WITHOUT_ERRORS:
+                    raise TemporarilyUnavailable(_error_message(response))
                 return response
             if context.body_started:
                 raise no_manager_error()  # the start of the body was not kept
@@ -185,24 +202,6 @@ class Forwarding:
                     await asyncio.sleep(RETRY_DELAY_S)  # do not flood a failing manager
                 return manager
         raise no_manager_error()
-
-    async def _handle_locally(
-        self, request: web.Request, handler: Handler
-    ) -> web.StreamResponse | None:
-        try:
-            return await handler(request)
-        except NotManager:
-            return None
-
-    async def _forward(
-        self, request: web.Request, manager: Manager, policy: Routing
-    ) -> web.StreamResponse | None:
-        response = await self.client.send(manager, request)
-        if response is not None and response.status == 503 and policy in (
-            Routing.WORKER_REPORT, Routing.WORKER_POLL, Routing.WORKER_KEEP_ALIVE,
-        ):  # fmt: skip
-            raise TemporarilyUnavailable(_error_message(response))
-        return response
 
 
 async def add_age_header(request: web.Request, response: web.StreamResponse) -> None:
@@ -223,37 +222,11 @@ def _not_manager_response() -> web.Response:
 
 
 def _error_message(answer: web.StreamResponse) -> str:
-    """Return the error message in the manager's response."""
     try:
         body = answer.body if isinstance(answer, web.Response) else None
         return json.decode(body if isinstance(body, bytes) else b"", type=Error).message
     except DecodeError:
         return "The farm's manager cannot do this now."
-
-
-# --- Send one request on to the manager, and relay its response; see `forwarding`.
-# Bodies are kept as bytes until there is a response. Long responses are streamed, and so are long
-# uploads, which can be sent only once.
-
-NOT_MANAGER: Final = "X-Flamenco-Not-Manager"
-APPLIED_INDEX: Final = "X-Farm-Index"
-"""The index up to which the manager had applied the log when it answered a change."""
-
-DISCONNECT_POLL_S = 1.0  # how soon a disconnected client is noticed
-CATCH_UP_TIMEOUT_S = 1.0
-CONNECT_TIMEOUT_S = 5.0
-
-FORWARDED_REQUEST_HEADERS: Final = (
-    hdrs.AUTHORIZATION, hdrs.CONTENT_TYPE, hdrs.CONTENT_ENCODING, hdrs.ACCEPT, hdrs.RANGE,
-    hdrs.IF_RANGE, hdrs.IF_NONE_MATCH, hdrs.IF_MODIFIED_SINCE, hdrs.USER_AGENT,
-    hdrs.FROM, hdrs.CACHE_CONTROL,
-    "Last-Event-ID", "X-Shaman-Can-Defer-Upload", "X-Shaman-Original-Filename",
-)  # fmt: skip
-DROPPED_RESPONSE_HEADERS: Final = frozenset(
-    name.lower()
-    for name in (hdrs.CONNECTION, hdrs.KEEP_ALIVE, hdrs.TRANSFER_ENCODING, hdrs.DATE, hdrs.SERVER,
-                 APPLIED_INDEX)
-)  # fmt: skip
 
 
 class _ForwardedRequest(Struct, eq=False):
@@ -266,7 +239,11 @@ class _ForwardedRequest(Struct, eq=False):
 
 
 class ManagerClient:
-    """This node's requests to the manager."""
+    """This node's requests to the manager.
+
+    Bodies are kept as bytes until there is a response. Long responses are streamed, and so are long
+    uploads, which can be sent only once.
+    """
 
     def __init__(self, farm: Farm) -> None:
         self._cluster = farm.cluster
@@ -322,7 +299,8 @@ class ManagerClient:
     ) -> web.StreamResponse | None:
         if answer.status == 421:  # it is not the manager, or another node has its address
             return None
-        if _is_short_response(answer):
+        length = answer.content_length
+        if answer.status in (204, 304) or (length is not None and length <= CHUNK_BYTES):
             body = await relayed_body(answer, self._cluster, forwarded.manager.id)
             short = web.Response(body=body, status=answer.status)
             short.headers.update(response_headers(answer))
@@ -415,11 +393,6 @@ def _has_streamed_body(request: web.Request) -> bool:
     return request.content_length is None or request.content_length > MAX_JSON_BYTES
 
 
-def _is_short_response(answer: aiohttp.ClientResponse) -> bool:
-    length = answer.content_length
-    return answer.status in (204, 304) or (length is not None and length <= CHUNK_BYTES)
-
-
 def response_headers(answer: aiohttp.ClientResponse) -> dict[str, str]:
     """Return the headers of another node's answer that are passed on."""
     return {
@@ -429,12 +402,7 @@ def response_headers(answer: aiohttp.ClientResponse) -> dict[str, str]:
     }
 
 
-LOG_POSITION_HEADER: Final = "X-Farm-Known"
-"""The id of a client's last state event: the node that answers must have applied as much."""
-
-
 def format_log_position(cluster: ClusterStatus, index: int) -> str:
-    """Return the text for an index in the log."""
     return f"{cluster.view().generation.hex()}-{index}"
 
 

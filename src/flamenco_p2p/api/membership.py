@@ -12,36 +12,29 @@ from aiohttp import web
 from flamenco_p2p import clock, routes
 from flamenco_p2p.api.access import failure_for, is_from_this_machine, is_own_user, is_proxied
 from flamenco_p2p.api.queries import parse_number
-from flamenco_p2p.api.request_context import FARM, Farm, read_id, request_id
+from flamenco_p2p.api.request_context import FARM, Farm, read_id
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView
 from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused
-from flamenco_p2p.farm.ids import FarmId, NodeId, format_id, parse_id
+from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, format_id, parse_id
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
 from flamenco_p2p.system import networks
 from flamenco_p2p.system.errors import connection_error_text
+from flamenco_p2p.wire import farm_info as wire
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
-from flamenco_p2p.wire.farm_info import (
-    Cluster,
-    ClusterNode,
-    FarmAcceptance,
-    HomeNetworks,
-    ManagerNode,
-    Network,
-    Networks,
-    Reach,
-    StrangeFarm,
-)
 from flamenco_p2p.wire.json import rfc3339
 
 _GOODBYE_S: Final = 3.0
 
+CONNECT_TIMEOUT_S: Final = 3.0
+_LARGEST_PORT: Final = 65535
 
-async def get_cluster(request: web.Request) -> Cluster:
+
+async def get_cluster(request: web.Request) -> wire.Cluster:
     return render_cluster(request)
 
 
-def render_cluster(request: web.Request) -> Cluster:
+def render_cluster(request: web.Request) -> wire.Cluster:
     """Return the farm's nodes and state, as this caller sees them."""
     farm = request.app[FARM]
     view = farm.cluster.view()
@@ -50,8 +43,8 @@ def render_cluster(request: web.Request) -> Cluster:
         for node in view.nodes
     )
     manager = None if view.manager is None else format_id(view.manager)
-    managers = (ManagerNode(id=n.id, name=n.name, url=n.url) for n in nodes if n.id == manager)
-    return Cluster(
+    managers = (wire.ManagerNode(id=n.id, name=n.name, url=n.url) for n in nodes if n.id == manager)
+    return wire.Cluster(
         farm=view.farm,
         farm_id=None if view.farm_id is None else format_id(view.farm_id),
         generation=format_id(view.generation),
@@ -73,42 +66,42 @@ def render_cluster(request: web.Request) -> Cluster:
     )
 
 
-def _render_node(node: NodeView, *, own: bool, requested_host: str) -> ClusterNode:
+def _render_node(node: NodeView, *, own: bool, requested_host: str) -> wire.ClusterNode:
     """Return a node; the URL of this node has the address the client used."""
     url = f"http://{requested_host}/" if own else "" if node.relayed else node.url
-    return ClusterNode(
+    return wire.ClusterNode(
         id=format_id(node.id), name=node.name, url=url,
         role=node.role, online=node.responds, applied=node.applied, lag=node.lag,
         seen_s=node.seen_s, version=node.version, why=node.why, temporary=node.temporary,
     )  # fmt: skip
 
 
-def _render_unknown_farm(stranger: ForeignFarmView) -> StrangeFarm:
-    return StrangeFarm(
+def _render_unknown_farm(stranger: ForeignFarmView) -> wire.StrangeFarm:
+    return wire.StrangeFarm(
         farm=format_id(stranger.farm), name=stranger.name, node=format_id(stranger.node),
         node_name=stranger.node_name, url=stranger.url, seen_s=stranger.seen_s,
     )  # fmt: skip
 
 
-async def accept_farm(request: web.Request, farm: Farm, body: FarmAcceptance) -> None:
+async def accept_farm(farm: Farm, body: wire.FarmAcceptance, key: RequestId) -> None:
     """The request may have the farm's name, because the manager may not know that farm."""
     other_farm = FarmId(read_id(body.farm, "farm", "`flamenco-p2p status`"))
     met = {stranger.farm: stranger for stranger in farm.cluster.view().strangers}.get(other_farm)
     name = body.name or ("" if met is None else met.name)
     await farm.applicant.require_open(other_farm, "" if met is None else met.url)
-    await farm.manager.job_control.accept_farm(other_farm, name, request_id(request))
+    await farm.manager.job_control.accept_farm(other_farm, name, key)
 
 
-async def add_trusted_networks(request: web.Request, farm: Farm, body: HomeNetworks) -> None:
-    await farm.manager.job_control.trust_networks(body.fingerprints, request_id(request))
+async def add_trusted_networks(farm: Farm, body: wire.HomeNetworks, key: RequestId) -> None:
+    await farm.manager.job_control.trust_networks(body.fingerprints, key)
 
 
-async def fetch_networks(farm: Farm) -> Networks:
+async def fetch_networks(farm: Farm) -> wire.Networks:
     nearby = await asyncio.to_thread(networks.find_nearby_networks)
-    return Networks(
+    return wire.Networks(
         url=await asyncio.to_thread(networks.url_for_others, farm.host, farm.url()),
         networks=tuple(
-            Network(
+            wire.Network(
                 interface=interface.name, address=interface.address,
                 network=str(interface.network), fingerprint=fingerprint,
             )
@@ -158,15 +151,8 @@ async def forget_machine(request: web.Request, farm: Farm) -> None:
             await farm.manager.access.remove(key)
 
 
-# --- Tell the doctor on another machine whether this node can connect to it.
-# The node connects only to the address of the caller, so nobody can make it probe other machines.
-
-CONNECT_TIMEOUT_S: Final = 3.0
-_LARGEST_PORT: Final = 65535
-
-
-async def check_reachability(request: web.Request) -> Reach:
-    """`host`, if given, must be the address of the caller."""
+async def check_reachability(request: web.Request) -> wire.Reach:
+    """Connect only to the caller's address, so that nobody can make this node probe others."""
     caller = request.remote or ""
     if request.query.get("host", caller) != caller:
         raise NotAllowed(
@@ -178,16 +164,11 @@ async def check_reachability(request: web.Request) -> Reach:
         raise Refused(
             "The `port` must be a number from 1 to 65535.", remedy="Example: `port=8080`."
         )
-    return await _try_connect(caller, port)
-
-
-async def _try_connect(address: str, port: int) -> Reach:
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
-            _, writer = await asyncio.open_connection(address, port)
-    except TimeoutError:
-        return Reach(address=address, reached=False, why="no answer")
+            _, writer = await asyncio.open_connection(caller, port)
     except OSError as error:
-        return Reach(address=address, reached=False, why=connection_error_text(error))
+        why = "no answer" if isinstance(error, TimeoutError) else connection_error_text(error)
+        return wire.Reach(address=caller, reached=False, why=why)
     writer.close()
-    return Reach(address=address, reached=True)
+    return wire.Reach(address=caller, reached=True)

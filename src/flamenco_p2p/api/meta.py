@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import csv
+import io
 import re
+from collections.abc import Iterable
 from typing import Final
 
 from aiohttp import hdrs, web
@@ -17,10 +20,14 @@ from flamenco_p2p.farm.journal import JournalEntry
 from flamenco_p2p.features.lock.wire import LOCKED_NAME
 from flamenco_p2p.rules.journal import MAX_ENTRIES
 from flamenco_p2p.store.reads.journal import Journal
-from flamenco_p2p.wire.farm_info import FarmStatusReport, FlamencoVersion
-from flamenco_p2p.wire.journal import JournalLines, journal_csv, render_line
+from flamenco_p2p.wire.farm_info import FarmStatusReport, FlamencoVersion, JournalLines, render_line
 
 _FLAMENCOS_ADDON: Final = re.compile(r"Flamenco/([0-9][\w.+-]{0,40}) \(Blender add-on\)")
+
+PAGE_SIZE: Final = 100
+
+_COLUMNS: Final = ("time", "who", "name", "machine", "what", "deed", "about")
+_FORMULAS: Final = ("=", "+", "-", "@", "\t", "\r")  # a spreadsheet would calculate these cells
 
 
 async def get_version(request: web.Request, farm: Farm) -> FlamencoVersion:
@@ -48,14 +55,8 @@ async def get_openapi(farm: Farm) -> web.Response:
 
 
 async def get_flamenco_openapi(request: web.Request) -> web.Response:
-    """GET /api/v3/openapi3.json"""
     body = await asyncio.to_thread(flamenco_document, request.app[FARM].version)
     return web.Response(body=body, content_type="application/json")
-
-
-# --- Handlers for the farm's journal, as JSON in pages or as CSV.
-
-PAGE_SIZE: Final = 100
 
 
 async def _entries(request: web.Request, limit: int) -> list[JournalEntry]:
@@ -75,3 +76,14 @@ async def export_journal(request: web.Request) -> web.Response:
         content_type="text/csv",
         headers={hdrs.CONTENT_DISPOSITION: 'attachment; filename="journal.csv"'},
     )
+
+
+def journal_csv(lines: Iterable[JournalEntry]) -> str:
+    """Return entries as a table for spreadsheets."""
+    text = io.StringIO()
+    table = csv.writer(text)
+    table.writerow(_COLUMNS)
+    for line in map(render_line, lines):
+        cells = [str(getattr(line, column)) for column in _COLUMNS]
+        table.writerow(["'" + cell if cell.startswith(_FORMULAS) else cell for cell in cells])
+    return text.getvalue()

@@ -53,10 +53,14 @@ HTTP_ERROR_MESSAGES = {
     413: "The request is too large.",
 }
 
+_REPORTS: Final = frozenset({"taskUpdate", "reportAvailability"})
+_OUTPUT_FIELDS: Final = frozenset({"log", "activity", "remarks", "reason", "batch", "batch_logs"})
+
+MAX_NAME_LENGTH: Final = 80
+
 
 @web.middleware
 async def error_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Turn the exception of a handler into a response."""
     try:
         return await handler(request)
     except TemporarilyUnavailable as error:
@@ -104,7 +108,6 @@ def _unavailable_response(request: web.Request, error: TemporarilyUnavailable) -
 
 
 def error_response(status: int, message: str) -> web.Response:
-    """Return an error as JSON."""
     return json_response(Error(code=status, message=message), status=status)
 
 
@@ -150,16 +153,12 @@ async def pretty_json_middleware(request: web.Request, handler: Handler) -> web.
     return response
 
 
-# --- Mask secrets in what workers report, before it is forwarded, stored or published.
-# Each node on the way does it: only the worker's own node knows the secrets of that machine.
-
-_REPORTS: Final = frozenset({"taskUpdate", "reportAvailability"})
-_OUTPUT_FIELDS: Final = frozenset({"log", "activity", "remarks", "reason", "batch", "batch_logs"})
-
-
 @web.middleware
 async def masking_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Replace the body of a report that contains secrets."""
+    """Replace the body of a report that contains secrets.
+
+    Each node on the way does it: only the worker's own node knows the secrets of that machine.
+    """
     if request.match_info.route.name in _REPORTS and request.content_type == "application/json":
         with suppress(NotAllowed, BadBody, RecursionError):  # the handler refuses these
             _, password = worker_credentials(request)
@@ -183,16 +182,13 @@ def _masked(value: object, secrets: Secrets, field: str = "") -> object:
             return value
 
 
-# --- Record who requests a change, for the farm's journal.
-# The journal gets the machine, and the name in the header `From`. That name is not checked; in a
-# locked farm, the name of the link stands for the machine.
-
-MAX_NAME_LENGTH: Final = 80
-
-
 @web.middleware
 async def requester_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Make the requester known to the decisions of this request."""
+    """Make the requester known to the decisions of this request.
+
+    The journal gets the machine, and the name in the header `From`. That name is not checked; in a
+    locked farm, the name of the link stands for the machine.
+    """
     if routing_of(request.match_info.route.name) is not Routing.MANAGER_WRITE:
         return await handler(request)
     token = CURRENT_REQUESTER.set(Requester(_requester_name(request), _requester_machine(request)))

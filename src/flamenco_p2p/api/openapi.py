@@ -1,4 +1,4 @@
-"""Render the table of operations and the wire records as an OpenAPI 3.1 document."""
+"""Render the routes and their records as an OpenAPI document."""
 
 from __future__ import annotations
 
@@ -58,10 +58,45 @@ _LINKED_IDS: Final = {
 }
 _SCHEMA_REF: Final = "#/components/schemas/{name}"
 
+Schema = dict[str, Any]
+
+_SCHEMAS: Final = "#/components/schemas/"
+_NAMED_SCHEMAS: Final[dict[str, Schema]] = {
+    "JobSettings": {"type": "object", "additionalProperties": True},
+    "JobMetadata": {"type": "object", "additionalProperties": {"type": "string"}},
+    "ManagerVariableAudience": {"type": "string", "enum": ["workers", "users"]},
+}
+_NAMED_FIELDS: Final = {
+    **{(job, "settings"): "JobSettings" for job in ("Job", "SubmittedJob")},
+    **{(job, "metadata"): "JobMetadata" for job in ("Job", "SubmittedJob")},
+    ("SharedStorageLocation", "audience"): "ManagerVariableAudience",
+}
+_PARAMETER_SCHEMAS: Final[dict[str, Schema]] = {
+    "audience": {"$ref": f"{_SCHEMAS}ManagerVariableAudience"},
+    "filesize": {"type": "integer"},
+}
+_UPLOAD_HEADERS: Final = {
+    "X-Shaman-Can-Defer-Upload": "boolean",
+    "X-Shaman-Original-Filename": "string",
+}
+_MEDIA_SCHEMAS: Final[dict[str, Schema]] = {
+    "application/json": {"type": "object", "additionalProperties": True},
+    "text/plain": {"type": "string"},
+}
+_BINARY: Final[Schema] = {"type": "string", "format": "binary"}
+_LEFT_OUT: Final = frozenset(
+    (
+        *("contentEncoding", "prefixItems", "propertyNames"),  # only in OpenAPI 3.1
+        *("exclusiveMinimum", "exclusiveMaximum"),  # numbers there, but switches in 3.0
+        "default",  # the generator writes invalid code for some, and sends the others
+        "pattern",  # it fails to make examples for some
+    )
+)
+
 
 @functools.cache
 def openapi_document(version: str) -> bytes:
-    """Return the document as JSON; `version` is the program's."""
+    """Return the document in OpenAPI 3.1, as JSON; `version` is the program's."""
     paths: dict[str, dict[str, Any]] = {}
     for operation in ROUTES:
         paths.setdefault(operation.path, {})[operation.method.lower()] = _describe_operation(
@@ -181,49 +216,13 @@ def _schemas() -> dict[str, Any]:
     return dict(sorted(schemas.items()))
 
 
-# --- Describe the API in OpenAPI 3.0, with the names that Flamenco's generated clients use.
-# Flamenco generates its clients with OpenAPI Generator 5, which cannot read OpenAPI 3.1. Its add-on
-# imports schemas by their names, and the generated code checks the type of each argument.
-
-Schema = dict[str, Any]
-
-_SCHEMAS: Final = "#/components/schemas/"
-_NAMED_SCHEMAS: Final[dict[str, Schema]] = {
-    "JobSettings": {"type": "object", "additionalProperties": True},
-    "JobMetadata": {"type": "object", "additionalProperties": {"type": "string"}},
-    "ManagerVariableAudience": {"type": "string", "enum": ["workers", "users"]},
-}
-_NAMED_FIELDS: Final = {
-    **{(job, "settings"): "JobSettings" for job in ("Job", "SubmittedJob")},
-    **{(job, "metadata"): "JobMetadata" for job in ("Job", "SubmittedJob")},
-    ("SharedStorageLocation", "audience"): "ManagerVariableAudience",
-}
-_PARAMETER_SCHEMAS: Final[dict[str, Schema]] = {
-    "audience": {"$ref": f"{_SCHEMAS}ManagerVariableAudience"},
-    "filesize": {"type": "integer"},
-}
-_UPLOAD_HEADERS: Final = {
-    "X-Shaman-Can-Defer-Upload": "boolean",
-    "X-Shaman-Original-Filename": "string",
-}
-_MEDIA_SCHEMAS: Final[dict[str, Schema]] = {
-    "application/json": {"type": "object", "additionalProperties": True},
-    "text/plain": {"type": "string"},
-}
-_BINARY: Final[Schema] = {"type": "string", "format": "binary"}
-_LEFT_OUT: Final = frozenset(
-    (
-        *("contentEncoding", "prefixItems", "propertyNames"),  # only in OpenAPI 3.1
-        *("exclusiveMinimum", "exclusiveMaximum"),  # numbers there, but switches in 3.0
-        "default",  # the generator writes invalid code for some, and sends the others
-        "pattern",  # it fails to make examples for some
-    )
-)
-
-
 @functools.cache
 def flamenco_document(version: str) -> bytes:
-    """Return the document as JSON; `version` is the program's."""
+    """Return the document in OpenAPI 3.0; `version` is the program's.
+
+    Flamenco generates its clients with OpenAPI Generator 5, which cannot read OpenAPI 3.1. Its
+    add-on imports schemas by their names, and the generated code checks the type of each argument.
+    """
     whole = msgspec.json.decode(openapi_document(version))
     paths = {
         path: {method: _convert_operation(operation) for method, operation in methods.items()}

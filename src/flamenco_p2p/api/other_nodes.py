@@ -30,6 +30,13 @@ from flamenco_p2p.wire.workers.machines import Busy, Hardware, Load, MachinePast
 CONNECT_TIMEOUT_S: Final = 2.0
 COMMAND_TIMEOUT_S: Final = 150.0
 
+SAMPLE_INTERVAL_S: Final = 15
+MAX_SAMPLES: Final = 80  # twenty minutes
+GPU_SAMPLING_S: Final = 120.0  # how long the GPU is measured after a request for the history
+
+COMMAND_LOCK: Final = web.AppKey("command_lock", asyncio.Lock)
+NODE_CLIENT: Final = web.AppKey("node_client", aiohttp.ClientSession)
+
 
 def node_url(request: web.Request) -> str | None:
     """Return the URL of the node in the path; None if it is this node. Raises `Unknown`."""
@@ -97,13 +104,6 @@ async def first_success(
     return response
 
 
-# --- The load of this machine in the last minutes, and what the handlers for machines share.
-
-SAMPLE_INTERVAL_S: Final = 15
-MAX_SAMPLES: Final = 80  # twenty minutes
-GPU_SAMPLING_S: Final = 120.0  # how long the GPU is measured after a request for the history
-
-
 class LoadHistory:
     """The load of this machine in the last minutes. `folder`: on the disk to measure."""
 
@@ -120,7 +120,6 @@ class LoadHistory:
                 self._loads.append(await self._sample())
 
     async def current(self) -> Load:
-        """Return the latest load."""
         if not self._loads:
             self._loads.append(await self._sample())
         return self._loads[-1]
@@ -143,20 +142,12 @@ def _render_sample(load: Load, machine_hardware: Hardware) -> Busy:
         round(load.processor),
         round(100 - 100 * load.memory_free_bytes / machine_hardware.memory_bytes),
         round(100 - 100 * load.disk_free_bytes / machine_hardware.disk_bytes),
-        _rounded_percent(load.graphics),
-        _rounded_percent(load.graphics_memory),
+        -1 if load.graphics is None else round(load.graphics),
+        -1 if load.graphics_memory is None else round(load.graphics_memory),
     )
 
 
-def _rounded_percent(percent: float | None) -> int:
-    return -1 if percent is None else round(percent)
-
-
-COMMAND_LOCK: Final[web.AppKey[asyncio.Lock]] = web.AppKey("command_lock", asyncio.Lock)
-NODE_CLIENT: Final[web.AppKey[aiohttp.ClientSession]] = web.AppKey(
-    "node_client", aiohttp.ClientSession
-)
-LOAD_HISTORY: Final[web.AppKey[LoadHistory]] = web.AppKey("load_history", LoadHistory)
+LOAD_HISTORY: Final = web.AppKey("load_history", LoadHistory)
 
 
 async def monitoring_context(app: web.Application) -> AsyncIterator[None]:

@@ -13,6 +13,7 @@ from socket import SHUT_RDWR
 import msgspec
 from aiohttp import hdrs, web
 
+from flamenco_p2p.api import streaming
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import (
     FARM,
@@ -23,16 +24,7 @@ from flamenco_p2p.api.request_context import (
     read_body,
     read_job_id,
 )
-from flamenco_p2p.api.streaming import (
-    FileResponse,
-    blob_response,
-    disconnect,
-    has_range,
-    requested_range,
-    send_chunks,
-)
 from flamenco_p2p.cluster.network.relay import Relay
-from flamenco_p2p.cluster.snapshots import SnapshotStream
 from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId, parse_id, parse_task_id
@@ -40,12 +32,7 @@ from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.system.background import run_cancellable
 from flamenco_p2p.transfers.uploads import PIECE_BYTES, OpenFile
-from flamenco_p2p.wire.cluster.peer_protocol import (
-    INDEX_HEADER,
-    MAX_FRAME_BYTES,
-    NODE_HEADER,
-    SHA256_HEADER,
-)
+from flamenco_p2p.wire.cluster import peer_protocol
 from flamenco_p2p.wire.files.artifacts import (
     PartChunk,
     StoredPart,
@@ -64,6 +51,10 @@ log = logging.getLogger(__name__)
 CLOSE_TIMEOUT_S = 1.0
 WRITE_TIMEOUT_S = 20.0
 GENERATION_ID_BYTES = 16
+
+_WRITE_BYTES = 256 * 1024
+
+ARTIFACT_WRITE_TIMEOUT_S = 60.0  # for a page of the list; the client downloads files in between
 
 
 async def connect_peer(request: web.Request, farm: Farm) -> web.StreamResponse:
@@ -95,7 +86,10 @@ def _relay(request: web.Request) -> Relay:
 
 async def _open_websocket(request: web.Request) -> web.WebSocketResponse:
     websocket = web.WebSocketResponse(
-        autoping=False, compress=False, max_msg_size=MAX_FRAME_BYTES, timeout=CLOSE_TIMEOUT_S
+        autoping=False,
+        compress=False,
+        max_msg_size=peer_protocol.MAX_FRAME_BYTES,
+        timeout=CLOSE_TIMEOUT_S,
     )
     if not websocket.can_prepare(request).ok:
         raise Refused(
@@ -109,35 +103,31 @@ async def _open_websocket(request: web.Request) -> web.WebSocketResponse:
 async def serve_snapshot(request: web.Request, farm: Farm) -> web.StreamResponse:
     gid, least = _requested_snapshot(request)
     async with farm.snapshots.serve(gid, least) as snapshot_stream:
-        return await _send_snapshot(request, snapshot_stream)
-
-
-async def _send_snapshot(
-    request: web.Request, snapshot_stream: SnapshotStream
-) -> web.StreamResponse:
-    sha256, size = snapshot_stream.snapshot.sha256, snapshot_stream.size
-    start = _range_start(request, f'"{sha256}"', size)
-    response = web.StreamResponse(
-        status=206 if start else 200,
-        headers={
-            hdrs.CONTENT_TYPE: "application/octet-stream",
-            hdrs.CONTENT_LENGTH: str(size - start),
-            hdrs.ACCEPT_RANGES: "bytes",
-            hdrs.ETAG: f'"{sha256}"',
-            SHA256_HEADER: sha256,
-            INDEX_HEADER: str(snapshot_stream.snapshot.index),
-        },
-    )
-    if start:
-        response.headers[hdrs.CONTENT_RANGE] = f"bytes {start}-{size - 1}/{size}"
-    # Other nodes wait for their turn.
-    await send_chunks(request, response, snapshot_stream.chunks(start), WRITE_TIMEOUT_S)
-    return response
+        sha256, size = snapshot_stream.snapshot.sha256, snapshot_stream.size
+        start = _range_start(request, f'"{sha256}"', size)
+        response = web.StreamResponse(
+            status=206 if start else 200,
+            headers={
+                hdrs.CONTENT_TYPE: "application/octet-stream",
+                hdrs.CONTENT_LENGTH: str(size - start),
+                hdrs.ACCEPT_RANGES: "bytes",
+                hdrs.ETAG: f'"{sha256}"',
+                peer_protocol.SHA256_HEADER: sha256,
+                peer_protocol.INDEX_HEADER: str(snapshot_stream.snapshot.index),
+            },
+        )
+        if start:
+            response.headers[hdrs.CONTENT_RANGE] = f"bytes {start}-{size - 1}/{size}"
+        # Other nodes wait for their turn.
+        await streaming.send_chunks(
+            request, response, snapshot_stream.chunks(start), WRITE_TIMEOUT_S
+        )
+        return response
 
 
 def _range_start(request: web.Request, tag: str, size: int) -> int:
     """Return the first requested byte. Raises 416 if the file is shorter."""
-    if request.headers.get(hdrs.IF_RANGE, tag) != tag or not has_range(request):
+    if request.headers.get(hdrs.IF_RANGE, tag) != tag or not streaming.has_range(request):
         return 0
     start = request.http_range.start or 0
     if start < 0 or (start and start >= size):
@@ -156,11 +146,6 @@ def _requested_snapshot(request: web.Request) -> tuple[bytes, int]:
     return raw, least
 
 
-# --- Handlers for other nodes that download job files.
-
-_WRITE_BYTES = 256 * 1024
-
-
 async def list_available_blobs(request: web.Request, farm: Farm) -> web.Response:
     uploads, blobs = farm.transfers.uploads, await _read_blobs(request)
     offer = msgspec.msgpack.encode(await uploads.offer(blobs))
@@ -172,7 +157,7 @@ async def serve_small_blobs(request: web.Request, farm: Farm) -> web.StreamRespo
     async with uploads.reading_batch(blobs) as chunks:
         response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/octet-stream"})
         # Other nodes wait for their turn.
-        await send_chunks(request, response, chunks, WRITE_TIMEOUT_S)
+        await streaming.send_chunks(request, response, chunks, WRITE_TIMEOUT_S)
     return response
 
 
@@ -187,16 +172,16 @@ async def accept_offered_blobs(request: web.Request, farm: Farm) -> web.StreamRe
         await farm.transfers.head_start.accept(blobs, job_bytes, lambda: response.write(b"\n"))
     except* (FarmError, ConnectionError) as errors:
         log.debug("stopped downloading offered files: %r", errors.exceptions)
-        disconnect(request)
+        streaming.disconnect(request)
     return response
 
 
 async def serve_blob(request: web.Request, farm: Farm) -> web.StreamResponse:
     uploads = farm.transfers.uploads
     blob = blob_in_path(request)
-    start, stop = requested_range(request, blob.size)
+    start, stop = streaming.requested_range(request, blob.size)
     async with uploads.reading(blob, start, stop) as open_file:
-        response = blob_response(request, blob, start, stop)
+        response = streaming.blob_response(request, blob, start, stop)
         if request.secure:
             await response.prepare(request)
             if request.method != hdrs.METH_HEAD:
@@ -236,7 +221,7 @@ async def _send_encrypted(
                 async with asyncio.timeout(WRITE_TIMEOUT_S):
                     await response.write(memoryview(piece)[at : at + _WRITE_BYTES])
     except (OSError, EOFError, FarmError):
-        disconnect(request)
+        streaming.disconnect(request)
 
 
 async def _send_file(
@@ -258,7 +243,7 @@ async def _send_file(
             connection.shutdown(SHUT_RDWR)
 
     if not await run_cancellable(threads, send, abort):
-        disconnect(request)
+        streaming.disconnect(request)
 
 
 async def _read_blobs(request: web.Request) -> list[Blob]:
@@ -267,17 +252,12 @@ async def _read_blobs(request: web.Request) -> list[Blob]:
     return blobs
 
 
-# --- Handlers for other nodes: list, download and store copies of logs and pictures.
-
-ARTIFACT_WRITE_TIMEOUT_S = 60.0  # for a page of the list; the client downloads files in between
-
-
 async def list_parts(request: web.Request, farm: Farm) -> web.StreamResponse:
     """Filters: `task` for its log, `job` for its pictures, `stills` for its thumbnails."""
     pages = _pages(farm.artifact_replication.parts, request)
     response = web.StreamResponse(headers={"Content-Type": "text/plain; charset=utf-8"})
     lines = ("".join(map(format_part_line, page)).encode() async for page in pages)
-    await send_chunks(request, response, lines, ARTIFACT_WRITE_TIMEOUT_S)
+    await streaming.send_chunks(request, response, lines, ARTIFACT_WRITE_TIMEOUT_S)
     return response
 
 
@@ -304,7 +284,7 @@ async def serve_part(request: web.Request, farm: Farm) -> web.StreamResponse:
     part = parse_part_path(request.query.get("part", ""))
     if part is None or not await asyncio.to_thread((path := parts.files.part(part)).is_file):
         raise Unknown("There is no such file.")
-    return FileResponse(path, headers={"Content-Type": "application/octet-stream"})
+    return streaming.FileResponse(path, headers={"Content-Type": "application/octet-stream"})
 
 
 async def receive_pieces(request: web.Request, farm: Farm) -> web.Response:
@@ -315,20 +295,14 @@ async def receive_pieces(request: web.Request, farm: Farm) -> web.Response:
     return json_response(await farm.artifact_replication.receive(pieces))
 
 
-# --- Handler for other nodes on which a scene is being submitted.
-
-
 async def expect_scene(farm: Farm, body: ExpectedScene) -> None:
     if (worker := farm.worker()) is not None:
         variables = farm.manager.settings.variables
         await worker.start_blender_early(body.saved_by, body.device, variables, is_own=False)
 
 
-# --- Handler for other nodes that compare their shared folders with this node's.
-
-
 async def view_shared_folder(request: web.Request, farm: Farm) -> SharedFolder:
-    asking = NodeId(parse_id(request.headers[NODE_HEADER]) or b"")
+    asking = NodeId(parse_id(request.headers[peer_protocol.NODE_HEADER]) or b"")
     view = await farm.transfers.shared_storage.view(request.query.get("name", ""), asking)
     if view is None:
         raise Unknown("This machine does not have this folder.")

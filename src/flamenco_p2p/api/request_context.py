@@ -1,4 +1,4 @@
-"""Common parts of all handlers: the node's services, reading requests, writing responses."""
+"""What handlers and middlewares share: the node's services, and the facts about a request."""
 
 from __future__ import annotations
 
@@ -56,6 +56,40 @@ FORWARDED_FOR: Final = "X-Forwarded-For"
 RESENT: Final = "X-Flamenco-Resent"
 """The request was sent to a manager before, which did not answer."""
 
+STORAGE_CHECKS: Final = web.AppKey("storage_checks", StorageChecks)
+CONVERTING: Final = web.AppKey("converting", asyncio.Lock)
+"""Held while Blender converts a picture: a node starts only one for all its pages."""
+
+CALLER: Final = web.RequestKey("caller", Caller)
+
+_MAX_BODY_BYTES: Final = {
+    op.operation_id: MAX_BYTES if op.body is Picture else MAX_JSON_BYTES for op in ROUTES
+}
+
+DOWNLOADS_PATH: Final = "/get"
+REFERENCE_PATH: Final = "/api/v3/swagger-ui"
+
+ARTIFACT_ROUTE: Final = "jobFile"
+"""The route to logs and pictures, which is not part of the API."""
+
+OPEN_PAGES: Final = frozenset({
+    "/", "/jobs", "/jobs/{path}", "/machines", "/machines/{path}", "/settings", "/settings/{path}",
+    "/start", "/start/{path}", "/web/{version}/{path}", "/favicon.ico", "/favicon.png",
+    "/app", "/app/{path}", "/socket.io/", "/upnp/description.xml",
+    "/docs", "/docs/{name}", REFERENCE_PATH, REFERENCE_PATH + "/{path}", "/api/v3/openapi3.json",
+    DOWNLOADS_PATH, DOWNLOADS_PATH + "/{name}",
+    "/blender/index.json", "/blender/{name}", "/flamenco-addon.zip", "/flamenco3-addon.zip",
+})  # fmt: skip
+"""The routes beside the API that a locked farm leaves open: the program, nothing of the farm."""
+
+WORKER_ROUTES: Final = frozenset(op.operation_id for op in ROUTES if op.worker_auth)
+
+_ROLES: Final = {op.operation_id: op.role for op in ROUTES} | {ARTIFACT_ROUTE: Role.LOOK}
+
+_ROUTING: Final = {op.operation_id: op.routing for op in ROUTES} | {
+    ARTIFACT_ROUTE: Routing.MANAGER_READ
+}
+
 
 class Farm(Struct, frozen=True, kw_only=True):
     """The services of this node.
@@ -109,10 +143,7 @@ class Farm(Struct, frozen=True, kw_only=True):
         return self.manager.settings.now.manager_name or self.farm_name
 
 
-FARM: web.AppKey[Farm] = web.AppKey("farm", Farm)
-STORAGE_CHECKS: web.AppKey[StorageChecks] = web.AppKey("storage_checks", StorageChecks)
-CONVERTING: web.AppKey[asyncio.Lock] = web.AppKey("converting", asyncio.Lock)
-"""Held while Blender converts a picture: a node starts only one for all its pages."""
+FARM: Final = web.AppKey("farm", Farm)
 
 
 def max_long_poll_s(farm: Farm) -> float:
@@ -140,15 +171,11 @@ class RequestContext(Struct):
     data_age_s: float | None = None
 
 
-CALLER: Final = web.RequestKey("caller", Caller)
 _REQUEST_CONTEXT = web.RequestKey("context", RequestContext)
-_MAX_BODY_BYTES: Final = {
-    op.operation_id: MAX_BYTES if op.body is Picture else MAX_JSON_BYTES for op in ROUTES
-}
 
 
 def caller_of(request: web.Request) -> Caller:
-    """Return who has sent a request, as `middleware.roles` has found out."""
+    """Return who has sent a request, as the lock's middleware has found out."""
     return request.get(CALLER) or Caller()
 
 
@@ -202,7 +229,6 @@ def entry_node_of(request: web.Request) -> bytes | None:
 
 
 def json_response(body: Any, *, status: int = 200) -> web.Response:
-    """Return a JSON response."""
     return web.Response(body=encode(body), status=status, content_type="application/json")
 
 
@@ -223,7 +249,6 @@ async def read_json(request: web.Request) -> bytes:
 
 
 def require_json(request: web.Request) -> None:
-    """Raise `Refused` unless the body is JSON."""
     if request.content_type != "application/json":
         raise Refused(
             f"The request's body is “{request.content_type}”, not JSON.",
@@ -275,17 +300,10 @@ def read_id(text: str, thing: str, source: str) -> bytes:
 
 
 def read_job_id(text: str) -> JobId:
-    """Return the id of a job. Raises `Refused` if it is not a UUID."""
     return JobId(read_id(text, "job", "the list of jobs"))
 
 
-def job_in_path(request: web.Request) -> JobId:
-    """Return the job in the path. Raises `Refused` if its id is not a UUID."""
-    return read_job_id(request.match_info["job_id"])
-
-
 def task_in_path(request: web.Request) -> TaskKey:
-    """Return the task in the path. Raises `Refused` if its id is not a UUID."""
     task = parse_task_id(request.match_info["task_id"])
     if task is None:
         raise Refused("The task's id is not a UUID.", remedy="Copy it from the list of tasks.")
@@ -333,7 +351,6 @@ def suppress_if_resent(
 
 
 def client_disconnected(request: web.Request) -> bool:
-    """Return whether the client has disconnected."""
     return request.transport is None or request.transport.is_closing()
 
 
@@ -345,33 +362,6 @@ def requested_wait_s(request: web.Request) -> float:
             wanted_s = min(float(value), max_long_poll_s(request.app[FARM]))
             return max(0.0, wanted_s - (clock.steady_s() - context_of(request).began_s))
     return 0.0
-
-
-# --- The routes beside the API, and who answers and may use a route.
-
-DOWNLOADS_PATH: Final = "/get"
-REFERENCE_PATH: Final = "/api/v3/swagger-ui"
-
-ARTIFACT_ROUTE: Final = "jobFile"
-"""The route to logs and pictures, which is not part of the API."""
-
-OPEN_PAGES: Final = frozenset({
-    "/", "/jobs", "/jobs/{path}", "/machines", "/machines/{path}", "/settings", "/settings/{path}",
-    "/start", "/start/{path}", "/web/{version}/{path}", "/favicon.ico", "/favicon.png",
-    "/app", "/app/{path}", "/socket.io/", "/upnp/description.xml",
-    "/docs", "/docs/{name}", REFERENCE_PATH, REFERENCE_PATH + "/{path}", "/api/v3/openapi3.json",
-    DOWNLOADS_PATH, DOWNLOADS_PATH + "/{name}",
-    "/blender/index.json", "/blender/{name}", "/flamenco-addon.zip", "/flamenco3-addon.zip",
-})  # fmt: skip
-"""The routes beside the API that a locked farm leaves open: the program, nothing of the farm."""
-
-WORKER_ROUTES: Final = frozenset(op.operation_id for op in ROUTES if op.worker_auth)
-
-_ROLES: Final = {op.operation_id: op.role for op in ROUTES} | {ARTIFACT_ROUTE: Role.LOOK}
-
-_ROUTING: Final = {op.operation_id: op.routing for op in ROUTES} | {
-    ARTIFACT_ROUTE: Routing.MANAGER_READ
-}
 
 
 def role_of(route: web.AbstractRoute) -> Role:

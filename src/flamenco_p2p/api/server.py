@@ -1,4 +1,4 @@
-"""The HTTP server of a node: its port and its address on this machine."""
+"""The HTTP server of a node: HTTP and TLS on one port, and access links before any path."""
 
 from __future__ import annotations
 
@@ -28,6 +28,14 @@ log = logging.getLogger(__name__)
 PORTS_TRIED = 100
 _IPV4 = "0.0.0.0"  # noqa: S104 -- a farm is for the local network
 PORT_NOT_FREE = frozenset({errno.EADDRINUSE, errno.EACCES})
+
+LINK_KEY: Final = web.RequestKey("link_key", str)
+"""The key of the link with which the address of a request began."""
+
+_TLS_HANDSHAKE: Final = 22  # HTTP begins with a letter
+_SILENCE_S: Final = 300.0
+_HANDSHAKE_S: Final = 20.0
+_LINK: Final = lazy_pattern(rf"{LINK_PREFIX}([^/?]+)/*(.*)", re.DOTALL)
 
 
 class HttpServer:
@@ -102,20 +110,11 @@ def _system_message(error: OSError) -> str:
     return os.strerror(number) if number > 0 else str(error.strerror)
 
 
-# --- HTTP and TLS on one port, and links as the beginning of any address.
-# A second port would need another rule in the firewall of each machine.
-
-LINK_KEY: Final = web.RequestKey("link_key", str)
-"""The key of the link with which the address of a request began."""
-
-_TLS_HANDSHAKE: Final = 22  # HTTP begins with a letter
-_SILENCE_S: Final = 300.0
-_HANDSHAKE_S: Final = 20.0
-_LINK: Final = lazy_pattern(rf"{LINK_PREFIX}([^/?]+)/*(.*)", re.DOTALL)
-
-
 class OnePortRunner(web.AppRunner):
-    """Runs an application; its sites also speak TLS. `make_context` blocks."""
+    """Runs an application; its sites also speak TLS. `make_context` blocks.
+
+    A second port would need another rule in the firewall of each machine.
+    """
 
     def __init__(self, app: web.Application, make_context: Callable[[], ssl.SSLContext]) -> None:
         super().__init__(app, access_log=None, shutdown_timeout=1.0)
@@ -124,7 +123,6 @@ class OnePortRunner(web.AppRunner):
         self.undecided: set[_NewConnection] = set()
 
     async def setup(self) -> None:
-        """Prepare the application."""
         await super().setup()
         http = self.http()
         make_request = http.request_factory
@@ -154,7 +152,6 @@ class OnePortRunner(web.AppRunner):
         return self._context
 
     async def cleanup(self) -> None:
-        """Stop serving."""
         async with between_connections():
             for site in self.sites:
                 await site.stop()

@@ -16,16 +16,9 @@ from aiohttp import web
 from msgspec import UNSET, convert, to_builtins
 
 from flamenco_p2p.api.access import is_local_user
-from flamenco_p2p.api.request_context import (
-    FARM,
-    STORAGE_CHECKS,
-    Farm,
-    json_response,
-    read_record,
-    request_id,
-)
+from flamenco_p2p.api.request_context import FARM, STORAGE_CHECKS, Farm, read_record, request_id
 from flamenco_p2p.farm.errors import Unknown
-from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.farm.ids import RequestId
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS, FarmSettings, setting_value
 from flamenco_p2p.rules.settings.flamenco_configuration import (
     changed_settings,
@@ -33,26 +26,9 @@ from flamenco_p2p.rules.settings.flamenco_configuration import (
     setting_keys_in,
     settings_from_setup_assistant,
 )
-from flamenco_p2p.rules.settings.validation import Setting, shared_storage_problem
+from flamenco_p2p.rules.settings.validation import shared_storage_problem
 from flamenco_p2p.rules.settings.variables import render_variable
-from flamenco_p2p.wire.configuration import (
-    BlenderPathCheckResult,
-    BlenderPathSource,
-    ManagerConfiguration,
-    ManagerVariable,
-    MessageTrial,
-    PathCheckInput,
-    PathCheckResult,
-    PathOnPlatforms,
-    PathPreview,
-    SettingsList,
-    SetupAssistantConfig,
-    SharedStorageLocation,
-    ShownSetting,
-    ShownVariable,
-    VariablesList,
-    VariableValue,
-)
+from flamenco_p2p.wire import configuration as wire
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
     find_programs,
@@ -60,98 +36,102 @@ from flamenco_p2p.worker.programs import (
     probe_blender,
 )
 
-DEFAULTS = FarmSettings()
+NOT_ALLOWED_TO_CHECK: Final = (
+    "Only this machine's user may check other folders. Set this folder if you know that all "
+    "machines can read and write it."
+)
+
+SEARCH_TIMEOUT_S: Final = 15.0
+COMMAND: Final = "blender"
+NOT_FOUND: Final = (
+    "No Blender was found on this machine. Install one from blender.org, or add its path to "
+    "`blenders` in the node's settings file."
+)
+NOT_ALLOWED_TO_RUN: Final = (
+    "The node does not know this program, and only this machine's user may try others. Add it to "
+    "`blenders` in the node's settings file, then restart the node."
+)
 
 
-async def fetch_settings(farm: Farm) -> SettingsList:
-    settings = farm.manager.settings
-    return SettingsList(
-        settings=tuple(_render_setting(setting, settings) for setting in SETTINGS.values())
+async def fetch_settings(farm: Farm) -> wire.SettingsList:
+    settings, defaults = farm.manager.settings, FarmSettings()
+    shown = (
+        wire.ShownSetting(
+            key=setting.key,
+            value=UNSET if setting.secret else setting_value(settings.now, setting.key),
+            default=setting_value(defaults, setting.key),
+            kind=setting.kind,
+            words=setting.description,
+            is_set=settings.is_set(setting.key),
+            ours=setting.is_extension,
+            secret=setting.secret,
+        )
+        for setting in SETTINGS.values()
     )
+    return wire.SettingsList(settings=tuple(shown))
 
 
-async def change_settings(request: web.Request, farm: Farm, body: dict[str, Any]) -> None:
-    await farm.manager.settings.change(body, request_id(request))
+async def change_settings(farm: Farm, body: dict[str, Any], key: RequestId) -> None:
+    await farm.manager.settings.change(body, key)
 
 
-async def fetch_variables(farm: Farm) -> VariablesList:
+async def fetch_variables(farm: Farm) -> wire.VariablesList:
     settings = farm.manager.settings
     names = settings.set_variables()
     shown = [
-        ShownVariable(
+        wire.ShownVariable(
             name=variable.name,
             is_twoway=variable.is_twoway,
             values=convert(
-                to_builtins(render_variable(variable).values), tuple[VariableValue, ...]
+                to_builtins(render_variable(variable).values), tuple[wire.VariableValue, ...]
             ),
             is_set=variable.name in names,
         )
         for variable in sorted(settings.now.variables, key=lambda variable: variable.name)
     ]
-    return VariablesList(variables=tuple(shown))
+    return wire.VariablesList(variables=tuple(shown))
 
 
-async def preview_path(farm: Farm, body: PathPreview) -> PathOnPlatforms:
+async def preview_path(farm: Farm, body: wire.PathPreview) -> wire.PathOnPlatforms:
     table = farm.manager.settings.variables_with_changes(body.changes)
-    return PathOnPlatforms(
+    return wire.PathOnPlatforms(
         linux=table.translate_path("linux", body.path),
         windows=table.translate_path("windows", body.path),
         darwin=table.translate_path("darwin", body.path),
     )
 
 
-async def send_test_message(request: web.Request, farm: Farm) -> MessageTrial:
+async def send_test_message(request: web.Request, farm: Farm) -> wire.MessageTrial:
     if (send_test := farm.notification_tests.get(request.match_info["way"])) is None:
         raise Unknown("There is no such message channel.", remedy="Use `chat` or `mail`.")
-    return MessageTrial(trouble=await send_test())
+    return wire.MessageTrial(trouble=await send_test())
 
 
-def _render_setting(setting: Setting, settings: Settings) -> ShownSetting:
-    return ShownSetting(
-        key=setting.key,
-        value=UNSET if setting.secret else setting_value(settings.now, setting.key),
-        default=setting_value(DEFAULTS, setting.key),
-        kind=setting.kind,
-        words=setting.description,
-        is_set=settings.is_set(setting.key),
-        ours=setting.is_extension,
-        secret=setting.secret,
-    )
-
-
-# --- Handlers for the farm's configuration in Flamenco's format.
-
-NOT_ALLOWED_TO_CHECK: Final = (
-    "Only this machine's user may check other folders. Set this folder if you know that all "
-    "machines can read and write it."
-)
-
-
-async def get_configuration(farm: Farm) -> ManagerConfiguration:
+async def get_configuration(farm: Farm) -> wire.ManagerConfiguration:
     settings = farm.manager.settings
-    return ManagerConfiguration(
+    return wire.ManagerConfiguration(
         storage_location=settings.jobs_folder,
         shaman_enabled=settings.now.shaman_enabled,
         is_first_run=False,  # a farm works with its defaults
     )
 
 
-async def check_shared_storage_path(request: web.Request, farm: Farm) -> PathCheckResult:
+async def check_shared_storage_path(request: web.Request, farm: Farm) -> wire.PathCheckResult:
     path = await path_in_body(request)
     if cause := shared_storage_problem(path):
-        return PathCheckResult(path=path, is_usable=False, cause=cause)
+        return wire.PathCheckResult(path=path, is_usable=False, cause=cause)
     settings = farm.manager.settings
     known = path in (settings.storage, settings.now.shared_storage_path)
     if not known and not is_local_user(request):
-        return PathCheckResult(path=path, is_usable=False, cause=NOT_ALLOWED_TO_CHECK)
+        return wire.PathCheckResult(path=path, is_usable=False, cause=NOT_ALLOWED_TO_CHECK)
     cause = await request.app[STORAGE_CHECKS].why_unusable(settings.storage if known else path)
-    return PathCheckResult(
+    return wire.PathCheckResult(
         path=path, is_usable=not cause, cause=cause or "Files can be stored there."
     )
 
 
 async def save_setup_assistant_config(
-    request: web.Request, farm: Farm, body: SetupAssistantConfig
+    request: web.Request, farm: Farm, body: wire.SetupAssistantConfig
 ) -> None:
     blender = body.blender_executable
     changes = settings_from_setup_assistant(
@@ -168,14 +148,12 @@ async def get_configuration_file(request: web.Request, farm: Farm) -> dict[str, 
     )
 
 
-async def update_configuration_file(request: web.Request, farm: Farm, body: dict[str, Any]) -> None:
+async def update_configuration_file(farm: Farm, body: dict[str, Any], key: RequestId) -> None:
     settings = farm.manager.settings
     changes = changed_settings(
         body, settings.now, farm_name=farm.farm_name, set_variables=settings.set_variables()
     )
-    await settings.change(
-        changes, request_id(request), reaffirmed=setting_keys_in(body) - {*changes}
-    )
+    await settings.change(changes, key, reaffirmed=setting_keys_in(body) - {*changes})
 
 
 def _node_specific_settings(request: web.Request) -> dict[str, str]:
@@ -188,19 +166,19 @@ def _node_specific_settings(request: web.Request) -> dict[str, str]:
     }
 
 
-async def get_variables(request: web.Request, farm: Farm) -> dict[str, ManagerVariable]:
+async def get_variables(request: web.Request, farm: Farm) -> dict[str, wire.ManagerVariable]:
     audience, platform = request.match_info["audience"], request.match_info["platform"]
     visible = farm.manager.settings.variables.values_for(audience, platform)
     return {
-        name: ManagerVariable(value=variable.value, is_twoway=variable.is_twoway)
+        name: wire.ManagerVariable(value=variable.value, is_twoway=variable.is_twoway)
         for name, variable in visible.items()
     }
 
 
-async def get_shared_storage(request: web.Request, farm: Farm) -> SharedStorageLocation:
+async def get_shared_storage(request: web.Request, farm: Farm) -> wire.SharedStorageLocation:
     audience, platform = request.match_info["audience"], request.match_info["platform"]
     settings = farm.manager.settings
-    return SharedStorageLocation(
+    return wire.SharedStorageLocation(
         location=settings.variables.expand(
             settings.jobs_folder, platform=platform, audience=audience
         ),
@@ -210,37 +188,18 @@ async def get_shared_storage(request: web.Request, farm: Farm) -> SharedStorageL
     )
 
 
-# --- Handlers that find and check Blender on this machine, for Flamenco's setup assistant.
-# Everybody may see the Blenders that this node found; only this machine's user may check others.
-
-SEARCH_TIMEOUT_S: Final = 15.0
-COMMAND: Final = "blender"
-NOT_FOUND: Final = (
-    "No Blender was found on this machine. Install one from blender.org, or add its path to "
-    "`blenders` in the node's settings file."
-)
-NOT_ALLOWED_TO_RUN: Final = (
-    "The node does not know this program, and only this machine's user may try others. Add it to "
-    "`blenders` in the node's settings file, then restart the node."
-)
-
-
-async def find_blender_exe_path(request: web.Request) -> web.Response:
-    return json_response(await _available_blenders(request))
-
-
-async def check_blender_exe_path(request: web.Request) -> BlenderPathCheckResult:
+async def check_blender_exe_path(request: web.Request) -> wire.BlenderPathCheckResult:
     path_to_check = await path_in_body(request)
-    known = await _available_blenders(request)
+    known = await find_blender_exe_path(request)
     for blender in known:
         if path_to_check in ("", blender.path) or (
-            path_to_check == COMMAND and blender.source is BlenderPathSource.PATH_ENVVAR
+            path_to_check == COMMAND and blender.source is wire.BlenderPathSource.PATH_ENVVAR
         ):
             return _result(path_to_check, blender.path, blender.source, blender.cause)
     if not path_to_check:
-        return _result(path_to_check, "", BlenderPathSource.DEFAULT, NOT_FOUND)
+        return _result(path_to_check, "", wire.BlenderPathSource.DEFAULT, NOT_FOUND)
     is_path = "/" in path_to_check or "\\" in path_to_check
-    source = BlenderPathSource.INPUT_PATH if is_path else BlenderPathSource.PATH_ENVVAR
+    source = wire.BlenderPathSource.INPUT_PATH if is_path else wire.BlenderPathSource.PATH_ENVVAR
     if not is_local_user(request):
         return _result(path_to_check, "", source, NOT_ALLOWED_TO_RUN)
     path = await asyncio.to_thread(
@@ -258,11 +217,14 @@ async def path_in_body(request: web.Request) -> str:
     """Return the path to check; empty if there is no body. Raises `Refused`."""
     if not request.body_exists:
         return ""
-    return (await read_record(request, PathCheckInput, "path to check")).path
+    return (await read_record(request, wire.PathCheckInput, "path to check")).path
 
 
-async def _available_blenders(request: web.Request) -> list[BlenderPathCheckResult]:
-    """Return the Blenders that this node found; if there are none, search for its user."""
+async def find_blender_exe_path(request: web.Request) -> list[wire.BlenderPathCheckResult]:
+    """Return the Blenders that this node found; if there are none, search for its user.
+
+    Everybody may see the Blenders that this node found; only this machine's user may check others.
+    """
     blenders = await _already_found(request.app[FARM])
     if not blenders and is_local_user(request):
         blenders = (await find_programs()).blenders
@@ -279,17 +241,17 @@ async def _already_found(farm: Farm) -> Sequence[BlenderProgram]:
     return () if not done or programs.cancelled() else programs.result().blenders
 
 
-def _render_program(program: BlenderProgram, on_path: str | None) -> BlenderPathCheckResult:
+def _render_program(program: BlenderProgram, on_path: str | None) -> wire.BlenderPathCheckResult:
     path, version = program.path, _version_text(program)
     match program.kind:
         case "embedded":  # jobs that ask for `blender` use it
-            return _result("", COMMAND, BlenderPathSource.DEFAULT, f"{version}, embedded")
+            return _result("", COMMAND, wire.BlenderPathSource.DEFAULT, f"{version}, embedded")
         case "configured" | "copied":
-            return _result(path, path, BlenderPathSource.INPUT_PATH, version)
+            return _result(path, path, wire.BlenderPathSource.INPUT_PATH, version)
         case "installed" if path == on_path:
-            return _result(COMMAND, path, BlenderPathSource.PATH_ENVVAR, version)
+            return _result(COMMAND, path, wire.BlenderPathSource.PATH_ENVVAR, version)
         case "installed":
-            return _result(path, path, BlenderPathSource.SYSTEM_LOCATION, version)
+            return _result(path, path, wire.BlenderPathSource.SYSTEM_LOCATION, version)
 
 
 def _program_at(path: str) -> str | None:
@@ -308,9 +270,9 @@ def _version_text(program: BlenderProgram) -> str:
 
 
 def _result(
-    requested: str, path: str, source: BlenderPathSource, cause: str
-) -> BlenderPathCheckResult:
+    requested: str, path: str, source: wire.BlenderPathSource, cause: str
+) -> wire.BlenderPathCheckResult:
     """Return what was found for a request; without a `path`, nothing can be used."""
-    return BlenderPathCheckResult(
+    return wire.BlenderPathCheckResult(
         input=requested, path=path, source=source, is_usable=bool(path), cause=cause
     )

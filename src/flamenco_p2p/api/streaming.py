@@ -15,6 +15,11 @@ from aiohttp.abc import AbstractStreamWriter
 from flamenco_p2p import clock
 from flamenco_p2p.api.request_context import CHUNK_BYTES, empty_response
 from flamenco_p2p.farm.files import Blob
+from flamenco_p2p.wire.json import encode
+
+T = TypeVar("T")
+
+EVENT_STREAM_TYPE: Final = "text/event-stream"
 
 
 async def stream_json_list(
@@ -69,7 +74,6 @@ class FileResponse(web.FileResponse):
     """A file, or the requested range of it."""
 
     async def prepare(self, request: web.BaseRequest) -> AbstractStreamWriter | None:
-        """Start the response."""
         if hdrs.RANGE in request.headers and not has_range(request):
             headers = request.headers.copy()
             del headers[hdrs.RANGE]
@@ -118,11 +122,6 @@ async def send_chunks(
         disconnect(request)
 
 
-# --- Cache responses that many clients request within a moment.
-
-T = TypeVar("T")
-
-
 class ResponseCache(Generic[T]):
     """Values with an expiry time. There are only a few keys, so their locks are kept."""
 
@@ -143,18 +142,19 @@ class ResponseCache(Generic[T]):
             return self._entries[cache_key][1]
 
 
-RESPONSE_CACHE: Final[web.AppKey[ResponseCache[bytes]]] = web.AppKey(
-    "response_cache", ResponseCache
-)
-"""The bodies of responses."""
+RESPONSE_CACHE: Final = web.AppKey[ResponseCache[bytes]]("response_cache")
 
 
 async def cached_json_response(
-    request: web.Request, cache_key: Hashable, compute: Callable[[], Awaitable[bytes]], ttl_s: float
+    request: web.Request,
+    cache_key: Hashable,
+    compute: Callable[[], Awaitable[object]],
+    ttl_s: float,
 ) -> web.Response:
-    """Return a cached JSON response; it is empty if `compute` returns nothing."""
-    body = await request.app[RESPONSE_CACHE].get_or_compute(cache_key, compute, ttl_s)
+    """Return a cached record as JSON; the response is empty for None."""
+
+    async def encoded() -> bytes:
+        return b"" if (record := await compute()) is None else encode(record)
+
+    body = await request.app[RESPONSE_CACHE].get_or_compute(cache_key, encoded, ttl_s)
     return web.Response(body=body, content_type="application/json") if body else empty_response()
-
-
-EVENT_STREAM_TYPE: Final = "text/event-stream"

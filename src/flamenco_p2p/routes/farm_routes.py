@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from flamenco_p2p.features.lock.records import Role
-from flamenco_p2p.wire import configuration, farm_info, journal
+from flamenco_p2p.wire import configuration, farm_info
 from flamenco_p2p.wire.route import (
     MAX_LIMIT,
     Csv,
@@ -121,7 +121,7 @@ FETCH_TIMELINE = Route[None, machines.Timeline](
     "List what each worker did in the last hours.",
     Role.LOOK, Routing.FRESH_REPLICA,
     query={"hours": "How many hours; default 12."})
-FETCH_JOURNAL = Route[None, journal.JournalLines](
+FETCH_JOURNAL = Route[None, farm_info.JournalLines](
     "GET", "/api/p2p/v1/journal", "meta.fetch_journal",
     "List the journal's entries, newest first.",
     Role.LOOK, Routing.FRESH_REPLICA, query=JOURNAL_PARAMETERS)
@@ -148,19 +148,20 @@ FORGET_MACHINE = Route[None, None](
 RENDER_TEST_FRAME = Route[None, machines.TestFrame](
     "POST", "/api/p2p/v1/nodes/{node_id}/test-frame", "machines.render_test_frame",
     "Render a frame of the bundled test scene on a machine.",
-    Role.EVERYTHING, errors=(404, 409))
+    Role.EVERYTHING, Routing.NAMED_NODE, errors=(404, 409))
 FETCH_USE = Route[None, machines.UseSettings](
     "GET", "/api/p2p/v1/nodes/{node_id}/use", "machines.fetch_use",
     "Get when a machine renders for others.",
-    Role.LOOK, errors=(404, 409), released_as="fetchMachineUse")
+    Role.LOOK, Routing.NAMED_NODE, errors=(404, 409), released_as="fetchMachineUse")
 CHANGE_USE = Route[machines.UseChange, machines.UseSettings](
     "PUT", "/api/p2p/v1/nodes/{node_id}/use", "machines.change_use",
     "Change when a machine renders for others; its node keeps that in its settings file.",
-    Role.EVERYTHING, errors=(404, 409), released_as="changeMachineUse")
+    Role.EVERYTHING, Routing.NAMED_NODE, errors=(404, 409), released_as="changeMachineUse",
+    body_name="change")
 RUN_DOCTOR = Route[None, machines.Examination](
     "POST", "/api/p2p/v1/nodes/{node_id}/doctor", "machines.run_doctor",
     "Run the doctor on a machine: check everything that the farm depends on.",
-    Role.EVERYTHING, errors=(404,), released_as="examineMachine")
+    Role.EVERYTHING, Routing.NAMED_NODE, errors=(404,), released_as="examineMachine")
 
 # Membership
 
@@ -206,7 +207,7 @@ FETCH_AUTOSTART = Route[None, farm_info.Autostart](
     Role.MACHINE, errors=(403,))
 SET_AUTOSTART = Route[farm_info.Autostart, farm_info.Autostart](
     "PUT", "/api/p2p/v1/node/autostart", "machines.set_autostart",
-    "Let this node start by itself, or not; only for a browser on this machine.",
+    "Turn the automatic start of this node on or off; only for a browser on this machine.",
     Role.MACHINE, errors=(403,))
 CHECK_REACHABILITY = Route[None, farm_info.Reach](
     "GET", "/api/p2p/v1/doctor/reach", "membership.check_reachability",

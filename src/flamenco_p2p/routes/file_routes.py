@@ -7,15 +7,7 @@ import math
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.wire.files import artifacts, peers, transferred_files, uploads
 from flamenco_p2p.wire.jobs import submissions
-from flamenco_p2p.wire.route import (
-    MAX_LIMIT,
-    Binary,
-    JsonObject,
-    Only,
-    Route,
-    Routing,
-    Text,
-)
+from flamenco_p2p.wire.route import MAX_LIMIT, Binary, JsonObject, Only, Route, Routing, Text
 
 # fmt: off
 
@@ -43,7 +35,7 @@ FETCH_JOB_OUTPUTS = Route[None, transferred_files.MadeFiles](
            "ranges": "`true`: also list the ranges of which images are made."})
 FETCH_OUTPUT_ARCHIVE = Route[None, Binary](
     "GET", "/api/p2p/v1/jobs/{job_id}/outputs.zip", "files.outputs.fetch_output_archive",
-    "Download all output files of a job as a zip archive, whose files are copied.",
+    "Download the output files of a job with copied files as a zip archive.",
     Role.LOOK, Routing.FRESH_REPLICA, errors=(404,))
 FETCH_OUTPUT = Route[None, Binary](
     "GET", "/api/p2p/v1/tasks/{task_id}/outputs/{path}", "files.outputs.fetch_output",

@@ -5,18 +5,9 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from flamenco_p2p.features.lock.records import Role
-from flamenco_p2p.wire import farm_info
 from flamenco_p2p.wire.files import artifacts
 from flamenco_p2p.wire.jobs import job_reports, job_types, jobs, tasks
-from flamenco_p2p.wire.route import (
-    MAX_LIMIT,
-    Only,
-    Route,
-    Routing,
-    SchemaName,
-    Text,
-    Thumbnail,
-)
+from flamenco_p2p.wire.route import MAX_LIMIT, Only, Route, Routing, SchemaName, Text, Thumbnail
 from flamenco_p2p.wire.workers import machines
 
 JOB_PARAMETERS: Final = {
@@ -48,7 +39,7 @@ Blocklist = Annotated[
 
 # Flamenco's routes
 
-GET_JOB_TYPES = Route[None, farm_info.AvailableJobTypes](
+GET_JOB_TYPES = Route[None, job_types.AvailableJobTypes](
     "GET", "/api/v3/jobs/types", "jobs.jobs.get_job_types",
     "List the job types.",
     Role.LOOK, Routing.MANAGER_READ)
@@ -74,7 +65,7 @@ DELETE_JOB_MASS = Route[jobs.JobMassDeletionSelection, None](
     "Permanently delete jobs that ended and have not changed since a given time.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(416,), body_name="selection")
 FETCH_GLOBAL_LAST_RENDERED = Route[None, artifacts.JobLastRenderedImageInfo | None](
-    "GET", "/api/v3/jobs/last-rendered", "jobs.jobs.fetch_global_last_rendered",
+    "GET", "/api/v3/jobs/last-rendered", "files.artifacts.fetch_global_last_rendered",
     "Get the location of the farm's newest picture; 204 if there is none.",
     Role.LOOK, Routing.MANAGER_READ, released_as="fetchGlobalLastRenderedInfo")
 FETCH_JOB = Route[None, jobs.Job](
@@ -115,7 +106,7 @@ REMOVE_JOB_BLOCKLIST = Route[Blocklist, None](
     "Remove workers from a job's blocklist.",
     Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404,))
 FETCH_JOB_LAST_RENDERED = Route[None, artifacts.JobLastRenderedImageInfo | None](
-    "GET", "/api/v3/jobs/{job_id}/last-rendered", "jobs.jobs.fetch_job_last_rendered",
+    "GET", "/api/v3/jobs/{job_id}/last-rendered", "files.artifacts.fetch_job_last_rendered",
     "Get the location of a job's newest picture; 204 if there is none.",
     Role.LOOK, Routing.MANAGER_READ, released_as="fetchJobLastRenderedInfo")
 FETCH_TASK = Route[None, tasks.Task](
@@ -127,11 +118,11 @@ SET_TASK_STATUS = Route[tasks.TaskStatusChange, None](
     "Requeue, cancel, fail or complete a task.",
     Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409, 422), body_name="status change")
 FETCH_TASK_LOG_INFO = Route[None, artifacts.TaskLogInfo | None](
-    "GET", "/api/v3/tasks/{task_id}/log", "jobs.tasks.fetch_task_log_info",
+    "GET", "/api/v3/tasks/{task_id}/log", "files.artifacts.fetch_task_log_info",
     "Get the location of a task's log; 204 if there is none.",
     Role.LOOK, Routing.MANAGER_READ, errors=(404,))
 FETCH_TASK_LOG_TAIL = Route[None, Text | None](
-    "GET", "/api/v3/tasks/{task_id}/logtail", "jobs.tasks.fetch_task_log_tail",
+    "GET", "/api/v3/tasks/{task_id}/logtail", "files.artifacts.fetch_task_log_tail",
     "Get the last lines of a task's log; 204 if there is none.",
     Role.LOOK, Routing.MANAGER_READ, errors=(404,))
 
@@ -159,11 +150,11 @@ ALLOW_CPU = Route[None, None](
     Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409))
 REPAIR_JOB = Route[jobs.JobRepair, None](
     "POST", "/api/p2p/v1/jobs/{job_id}/repair", "jobs.jobs.repair_job",
-    "Remove the cause of a failure, and render what is missing.",
+    "Fix the cause of a job's failure, and render what is missing.",
     Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409), body_name="repair")
 DISMISS_FAILURE = Route[None, None](
     "POST", "/api/p2p/v1/jobs/{job_id}/dismiss", "jobs.jobs.dismiss_failure",
-    "Let the failure of a job need no attention any more.",
+    "Dismiss a job's failure.",
     Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409))
 SET_OVERRIDES = Route[jobs.JobOverrides, None](
     "PUT", "/api/p2p/v1/jobs/{job_id}/overrides", "jobs.jobs.set_overrides",
@@ -173,13 +164,13 @@ SET_OVERRIDES = Route[jobs.JobOverrides, None](
 SET_CONDITIONS = Route[jobs.JobConditions, None](
     "POST", "/api/p2p/v1/jobs/{job_id}/conditions", "jobs.jobs.set_conditions",
     "Change which jobs or which time a job waits for, or its limits of machines.",
-    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409))
+    Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409), body_name="change of conditions")
 CONTINUE_ANYWAY = Route[None, None](
     "POST", "/api/p2p/v1/jobs/{job_id}/continue", "jobs.jobs.continue_anyway",
-    "Let a job no longer wait for the jobs that hold it up; if none does, for anything.",
+    "Stop waiting for the jobs that block this job; if none does, for anything.",
     Role.SUBMIT, Routing.MANAGER_WRITE, errors=(404, 409))
 FETCH_TASK_SUMMARIES = Route[None, tasks.JobCells](
-    "GET", "/api/p2p/v1/jobs/{job_id}/cells", "events.fetch_task_summaries",
+    "GET", "/api/p2p/v1/jobs/{job_id}/cells", "jobs.tasks.fetch_task_summaries",
     "List a job's tasks in compact form, with their frames and durations.",
     Role.LOOK, Routing.FRESH_REPLICA, errors=(404,), released_as="fetchJobCells",
     query={name: TASK_PARAMETERS[name] for name in ("limit", "after")})
@@ -235,7 +226,7 @@ FETCH_FORECAST = Route[None, job_reports.FarmOutlook | None](
     Role.LOOK, Routing.MANAGER_READ, released_as="fetchOutlook")
 FETCH_PRIORITY_OUTLOOK = Route[None, jobs.JobOutlook](
     "GET", "/api/p2p/v1/jobs/{job_id}/outlook", "jobs.jobs.fetch_priority_outlook",
-    "Estimate when a job would be done with a priority, and which others later.",
+    "Estimate a job's end with another priority, and which jobs would be delayed.",
     Role.LOOK, Routing.MANAGER_READ, errors=(404,),
     query={"priority": "From 0 to 100; by default the job's own."})
 TRY_TASK_ELSEWHERE = Route[None, None](
@@ -264,11 +255,11 @@ FETCH_TASK_ATTEMPTS = Route[None, job_reports.TaskAttempts](
     Role.LOOK, Routing.FRESH_REPLICA, errors=(404,))
 FETCH_ATTEMPT_LOG = Route[None, Text | None](
     "GET", "/api/p2p/v1/tasks/{task_id}/attempts/{attempt_id}/log",
-    "jobs.reports.fetch_attempt_log",
+    "files.artifacts.fetch_attempt_log",
     "Get the log of one attempt; 204 if it is empty.",
     Role.LOOK, Routing.MANAGER_READ, errors=(404,))
 SEARCH_JOB_LOGS = Route[None, artifacts.SaidInLogs](
-    "GET", "/api/p2p/v1/jobs/{job_id}/logs", "jobs.reports.search_job_logs",
+    "GET", "/api/p2p/v1/jobs/{job_id}/logs", "files.artifacts.search_job_logs",
     "Search the logs of a job's tasks, as far as the manager has them.",
     Role.LOOK, Routing.MANAGER_READ, errors=(404,),
     query={"text": "The text to find; case does not matter.",
@@ -283,4 +274,4 @@ FETCH_JOB_TYPE_STATES = Route[None, job_types.JobTypeStates](
 TRY_JOB_TYPE = Route[job_types.TrialWanted, job_types.Trial](
     "POST", "/api/p2p/v1/job-types/{typeName}/try", "jobs.jobs.try_job_type",
     "Preview the tasks of a job, without submitting it.",
-    Role.SUBMIT, Routing.MANAGER_READ, errors=(404,), read_only=True)
+    Role.SUBMIT, Routing.MANAGER_READ, errors=(404,), read_only=True, body_name="trial")

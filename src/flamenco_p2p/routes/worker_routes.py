@@ -6,13 +6,7 @@ from typing import Final
 
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.wire.jobs import tasks
-from flamenco_p2p.wire.route import (
-    MAX_LIMIT,
-    Only,
-    Picture,
-    Route,
-    Routing,
-)
+from flamenco_p2p.wire.route import MAX_LIMIT, Only, Picture, Route, Routing
 from flamenco_p2p.wire.workers import workers
 
 WORKER_PARAMETERS: Final = {

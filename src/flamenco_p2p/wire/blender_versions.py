@@ -41,13 +41,11 @@ class InstalledBlender(Struct, frozen=True, kw_only=True):
 
 
 def parse_need(need: BlenderNeed) -> farm_jobs.BlenderNeed:
-    """Return a job's Blender series. Raises `BadBody` if `version` is not a version."""
     major, minor, _ = _parse_version(need.version)
     return farm_jobs.BlenderNeed(major=major, minor=minor, newer_allowed=need.newer_allowed)
 
 
 def render_need(need: farm_jobs.BlenderNeed) -> BlenderNeed:
-    """Return a job's Blender series as the API writes it."""
     return BlenderNeed(
         version=f"{need.major}.{need.minor}",
         newer_allowed=need.newer_allowed,
@@ -58,7 +56,6 @@ def render_need(need: farm_jobs.BlenderNeed) -> BlenderNeed:
 def parse_installed(
     blenders: Sequence[InstalledBlender],
 ) -> tuple[farm_workers.InstalledBlender, ...]:
-    """Return a worker's Blenders. Raises `BadBody` if a `version` is not a version."""
     installed = []
     for blender in blenders:
         major, minor, patch = _parse_version(blender.version)
@@ -73,7 +70,6 @@ def parse_installed(
 def render_installed(
     blenders: Sequence[farm_workers.InstalledBlender],
 ) -> tuple[InstalledBlender, ...]:
-    """Return a worker's Blenders as the API writes them."""
     return tuple(
         InstalledBlender(version=f"{b.major}.{b.minor}.{b.patch}", kind=b.kind, devices=b.devices)
         for b in blenders

@@ -23,7 +23,7 @@ from flamenco_p2p.wire.files.artifacts import (
 )
 from flamenco_p2p.wire.jobs.jobs import Job
 from flamenco_p2p.wire.jobs.tasks import TaskCell
-from flamenco_p2p.wire.json import Timestamp, rfc3339
+from flamenco_p2p.wire.json import Timestamp, optional_time, rfc3339
 from flamenco_p2p.wire.workers.workers import (
     Worker,
     WorkerStatusChangeRequest,
@@ -243,9 +243,7 @@ def _job(event: farm.JobChanged) -> EventJobUpdate | EventJobRemoved:
         previous_status=event.previous
         if event.previous and event.previous != job.status
         else UNSET,
-        delete_requested_at=(
-            UNSET if job.delete_requested_ms is None else rfc3339(job.delete_requested_ms)
-        ),
+        delete_requested_at=optional_time(job.delete_requested_ms),
     )
 
 
@@ -286,16 +284,12 @@ def _worker(event: farm.WorkerChanged, last_seen: LastSeen) -> EventWorkerUpdate
         status=visible_status(worker.status),
         version=worker.software,
         can_restart=worker.can_restart,
-        last_seen=UNSET if seen_ms is None else rfc3339(seen_ms),
+        last_seen=optional_time(seen_ms),
         # A new worker had no status before.
         previous_status=event.previous or UNSET,
         status_change=render_status_request(worker.requested),
-        deleted_at=UNSET if worker.deleted_ms is None else rfc3339(worker.deleted_ms),
+        deleted_at=optional_time(worker.deleted_ms),
     )
-
-
-# --- Changes of the farm's state, several at a time, for clients that follow it (`followFarm`).
-# Jobs, workers and nodes look as elsewhere in the API; tasks come as cells.
 
 
 class Work(Struct, frozen=True, kw_only=True, omit_defaults=True):

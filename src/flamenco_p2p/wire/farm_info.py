@@ -1,15 +1,17 @@
-"""The farm, its nodes and networks in the API, and the API's errors."""
+"""The farm, its nodes, networks and journal in the API, and the API's errors."""
 
 from __future__ import annotations
 
 from typing import Annotated
 
-from msgspec import Meta, Raw, Struct
+from msgspec import Meta, Struct
 
+from flamenco_p2p.farm import journal as farm
 from flamenco_p2p.farm.cluster import NodeRole
+from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import FarmStatus
-from flamenco_p2p.wire.json import Timestamp
+from flamenco_p2p.wire.json import Timestamp, rfc3339
 
 _Fingerprint = Annotated[str, Meta(min_length=1, max_length=200)]
 
@@ -39,15 +41,6 @@ class Error(Struct, frozen=True, kw_only=True):
 
     code: int
     message: str
-
-
-JobType = Annotated[Raw, Meta(extra_json_schema={"$ref": "#/components/schemas/AvailableJobType"})]
-
-
-class AvailableJobTypes(Struct, frozen=True, kw_only=True):
-    """All job types, each as its script describes it."""
-
-    job_types: list[JobType]
 
 
 class ManagerNode(Struct, frozen=True, kw_only=True):
@@ -91,10 +84,7 @@ class Autostart(Struct, frozen=True, kw_only=True):
 
 
 class StrangeFarm(Struct, frozen=True, kw_only=True):
-    """Another farm nearby, and the node of it that was found.
-
-    The two farms merge only if a person accepts it (`acceptFarm`).
-    """
+    """Another farm nearby, and one of its nodes. It merges only if accepted (`acceptFarm`)."""
 
     farm: str
     name: str
@@ -146,9 +136,7 @@ class FarmAcceptance(Struct, frozen=True, kw_only=True):
 
 
 class HomeNetworks(Struct, frozen=True, kw_only=True):
-    """Networks to trust, by fingerprint (see `fetchNetworks`). New nodes on them join by
-    themselves.
-    """
+    """Networks on which new nodes join by themselves, by fingerprint (see `fetchNetworks`)."""
 
     fingerprints: Annotated[tuple[_Fingerprint, ...], Meta(min_length=1, max_length=32)]
 
@@ -178,3 +166,42 @@ class Reach(Struct, frozen=True, kw_only=True):
     address: str
     reached: bool
     why: str = ""
+
+
+class JournalLine(Struct, frozen=True, kw_only=True):
+    """An entry of the journal: `who` did `what` at `time`.
+
+    `name`: the name that the person's program sent; nobody has checked it. `machine`: the machine
+    that the person used. Both are empty for what the farm did by itself. `topic` and `deed`: the
+    kind of change, for programs. `about`: the id of the job, worker or tag, if there is one.
+    """
+
+    id: str
+    time: Timestamp
+    who: str
+    what: str
+    name: str
+    machine: str
+    topic: str
+    deed: str
+    about: str
+
+
+class JournalLines(Struct, frozen=True, kw_only=True):
+    """Entries of the journal, newest first."""
+
+    lines: list[JournalLine]
+
+
+def render_line(line: farm.JournalEntry) -> JournalLine:
+    return JournalLine(
+        id=line.id.hex(),
+        time=rfc3339(line.at_ms),
+        who=line.who,
+        what=line.what,
+        name=line.asker.name,
+        machine=line.asker.place,
+        topic=line.topic,
+        deed=line.deed,
+        about=format_id(line.about) if len(line.about) == 16 else "",
+    )

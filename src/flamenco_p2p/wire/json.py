@@ -88,6 +88,10 @@ def rfc3339(milliseconds: int) -> str:
     return f"{whole}{fraction if len(fraction) > 1 else ''}Z"
 
 
+def optional_time(milliseconds: int | None) -> Timestamp | msgspec.UnsetType:
+    return msgspec.UNSET if milliseconds is None else rfc3339(milliseconds)
+
+
 def _syntax_error_position(body: bytes, error: Exception) -> str:
     """Return where a body stops being JSON, and why."""
     if isinstance(error, UndecodableText):
@@ -121,9 +125,7 @@ def _explain(error: str, what: str) -> str:
 
 
 def _subject(what: str, path: str) -> str:
-    """Return a name for the place `path` in the body, such as ".blenders[0].version"; "": the whole
-    body.
-    """
+    """Name the place `path` in the body, such as ".blenders[0].version"; "": the whole body."""
     if path.endswith("[...]"):
         return f"A value in {_subject(what, path.removesuffix('[...]')).replace('The', 'the', 1)}"
     return f"The {what}'s `{path.removeprefix('.')}`" if path else f"The {what}"

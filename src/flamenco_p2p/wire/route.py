@@ -54,6 +54,8 @@ class Routing(Enum):
 
     # The node that receives the request.
     THIS_NODE = auto()
+    # The node whose `node_id` is in the path.
+    NAMED_NODE = auto()
     # Any node with a fresh copy of the farm's data. Without a manager: any copy, with its age.
     FRESH_REPLICA = auto()
     # The manager, which has the files. Without one: the receiving node, with the age of its data.

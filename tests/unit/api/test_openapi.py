@@ -14,7 +14,7 @@ from flamenco_p2p.api.openapi import flamenco_document, openapi_document
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.routes import ROUTES
-from flamenco_p2p.wire.farm_info import AvailableJobTypes, Error
+from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.files.artifacts import render_last_rendered, render_task_log_info
 from flamenco_p2p.wire.jobs.job_reports import (
     render_attempts,
@@ -23,6 +23,7 @@ from flamenco_p2p.wire.jobs.job_reports import (
     render_errors,
     render_waiting_reasons,
 )
+from flamenco_p2p.wire.jobs.job_types import AvailableJobTypes
 from flamenco_p2p.wire.jobs.jobs import JobDeletionInfo, JobsQueryResult, render_job
 from flamenco_p2p.wire.jobs.tasks import JobTasksSummary, render_assigned_task, render_task
 from flamenco_p2p.wire.json import encode

@@ -14,12 +14,14 @@ from typing import Final
 from aiohttp import hdrs, web
 
 from flamenco_p2p import clock
+from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import (
     CHUNK_BYTES,
     FARM,
     Farm,
     empty_response,
     read_body,
+    read_id,
     task_in_path_or_404,
 )
 from flamenco_p2p.api.streaming import FileResponse, range_response, requested_range
@@ -36,7 +38,7 @@ from flamenco_p2p.farm.ids import (
     parse_task_id,
 )
 from flamenco_p2p.files.artifacts.previews import to_ppm
-from flamenco_p2p.files.artifacts.task_logs import find_attempt
+from flamenco_p2p.files.artifacts.task_logs import find_attempt, search_logs
 from flamenco_p2p.rules.frames.blender_arguments import frame_in_name, frames_of_task
 from flamenco_p2p.wire.files import artifacts as wire
 
@@ -49,9 +51,13 @@ TEXT_TYPE = "text/plain; charset=utf-8"
 PIXMAP_TYPE = "image/x-portable-pixmap"
 JOB_DELETED_REMEDY = "Its job may have been deleted."
 
+MAX_NEWEST: Final = 1000
+_DIGITS: Final = re.compile(r"[0-9]{1,18}")
+_MAX_FRAME: Final = 2**32 - 1
+_MAGIC_BYTES: Final = {b"RIFF": "image/webp", b"\xff\xd8\xff": "image/jpeg"}
+
 
 async def serve_artifact(request: web.Request) -> web.StreamResponse:
-    """GET /job-files/job-xxxx/{job}/{name}"""
     farm = request.app[FARM]
     match = ARTIFACT_PATH.fullmatch(request.match_info["path"])
     job = None if match is None else parse_id(match["job"])
@@ -68,7 +74,9 @@ async def serve_artifact(request: web.Request) -> web.StreamResponse:
         raise Unknown("There is no such file.", remedy=JOB_DELETED_REMEDY)
     if len(paths) == 1:
         return FileResponse(paths[0], headers=_headers(TEXT_TYPE))
-    return await _serve_joined(request, paths, sizes)
+    start, stop = requested_range(request, sum(sizes))
+    response = range_response(request, _headers(TEXT_TYPE), sum(sizes), start, stop)
+    return await _send(request, response, _read_chunks(paths, sizes, start, stop))
 
 
 async def _serve_picture(request: web.Request, job: JobId, name: str) -> web.StreamResponse:
@@ -82,6 +90,49 @@ async def _serve_picture(request: web.Request, job: JobId, name: str) -> web.Str
     return FileResponse(path, headers=_headers("image/jpeg"))
 
 
+async def fetch_task_log_tail(farm: Farm, task_id: TaskKey) -> web.Response:
+    await farm.manager.job_control.task(task_id)
+    await farm.artifact_replication.fetch_log(task_id)
+    tail = await farm.logs.tail(task_id)
+    if not tail:
+        return empty_response()
+    return web.Response(body=tail, headers={"Content-Type": "text/plain; charset=UTF-8"})
+
+
+async def fetch_task_log_info(farm: Farm, task_id: TaskKey) -> wire.TaskLogInfo | None:
+    await farm.manager.job_control.task(task_id)
+    await farm.artifact_replication.fetch_log(task_id)
+    size = await farm.logs.size(task_id)
+    return wire.render_task_log_info(task_id, size) if size else None
+
+
+async def fetch_attempt_log(
+    request: web.Request, farm: Farm, task_id: TaskKey
+) -> web.StreamResponse:
+    attempt_id = AttemptId(
+        read_id(request.match_info["attempt_id"], "attempt", "the task's attempts")
+    )
+    attempts = await farm.manager.job_reports.attempts(task_id)
+    if attempt_id not in {attempt.id for attempt in attempts}:
+        raise Unknown("There is no such attempt.", remedy="See the task's attempts.")
+    paths, sizes = await _log_parts(farm, task_id)
+    if (section := await asyncio.to_thread(find_attempt, paths, sizes, attempt_id)) is None:
+        return empty_response()
+    response = web.StreamResponse(headers=_headers(TEXT_TYPE))
+    response.content_length = section.stop - section.start
+    return await _send(request, response, _read_chunks(paths, sizes, section.start, section.stop))
+
+
+async def search_job_logs(request: web.Request, farm: Farm, job_id: JobId) -> wire.SaidInLogs:
+    text, after = request.query.get("text", ""), parse_number(request.query.get("after", "0"))
+    if not text or "\n" in text:
+        raise Refused("The `text` to find must be a part of one line.")
+    if after is None:
+        raise Refused("`after` must be the `next` of the previous response.")
+    await farm.manager.job_control.job(job_id)
+    return await asyncio.to_thread(search_logs, farm.files, job_id, text, after)
+
+
 async def _log_parts(farm: Farm, task: TaskKey) -> tuple[list[Path], list[int]]:
     """Return the files of a task's whole log, and their sizes."""
     await farm.artifact_replication.fetch_log(task)
@@ -90,31 +141,8 @@ async def _log_parts(farm: Farm, task: TaskKey) -> tuple[list[Path], list[int]]:
     return [farm.files.part(part) for part, _ in parts], [size for _, size in parts]
 
 
-async def send_attempt_log(
-    request: web.Request, task: TaskKey, attempt: AttemptId
-) -> web.StreamResponse | None:
-    """Send an attempt's part of a task's log; return None if there is none."""
-    paths, sizes = await _log_parts(request.app[FARM], task)
-    section = await asyncio.to_thread(find_attempt, paths, sizes, attempt)
-    if section is None:
-        return None
-    response = web.StreamResponse(headers=_headers(TEXT_TYPE))
-    response.content_length = section.stop - section.start
-    return await _send(request, response, _read_chunks(paths, sizes, section.start, section.stop))
-
-
 def _headers(content_type: str) -> dict[str, str]:
     return {hdrs.CONTENT_TYPE: content_type, "X-Content-Type-Options": "nosniff"}
-
-
-async def _serve_joined(
-    request: web.Request, paths: Sequence[Path], sizes: Sequence[int]
-) -> web.StreamResponse:
-    """Send files of these sizes one after the other, or the requested range of them."""
-    size = sum(sizes)
-    start, stop = requested_range(request, size)
-    response = range_response(request, _headers(TEXT_TYPE), size, start, stop)
-    return await _send(request, response, _read_chunks(paths, sizes, start, stop))
 
 
 async def _send(
@@ -144,15 +172,7 @@ def _read_chunks(
                 yield chunk
 
 
-# --- Handlers for the thumbnails of frames: workers upload them, pages show them.
-
-MAX_NEWEST: Final = 1000
-_DIGITS: Final = re.compile(r"[0-9]{1,18}")
-_MAX_FRAME: Final = 2**32 - 1
-_MAGIC_BYTES: Final = {b"RIFF": "image/webp", b"\xff\xd8\xff": "image/jpeg"}
-
-
-async def store_thumbnail(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+async def store_thumbnail(request: web.Request, farm: Farm, worker: WorkerId) -> None:
     task, _ = await farm.manager.job_control.task(task_in_path_or_404(request))
     thumbnail = wire.NewThumbnail(
         task=format_task_id(task.key),
@@ -160,16 +180,14 @@ async def store_thumbnail(request: web.Request, farm: Farm, worker: WorkerId) ->
         picture=await read_body(request),
     )
     await _store(farm, worker, [(task.key, thumbnail)], {task.key: task.commands})
-    return empty_response(202)
 
 
-async def store_thumbnails(farm: Farm, worker: WorkerId, body: wire.NewThumbnails) -> web.Response:
+async def store_thumbnails(farm: Farm, worker: WorkerId, body: wire.NewThumbnails) -> None:
     thumbnails = [
         (key, one) for one in body.thumbnails if (key := parse_task_id(one.task)) is not None
     ]
     commands = await farm.reads.commands_of({key for key, _ in thumbnails})
     await _store(farm, worker, [one for one in thumbnails if one[0] in commands], commands)
-    return empty_response(202)
 
 
 async def _store(
@@ -237,10 +255,19 @@ async def fetch_thumbnail(request: web.Request, farm: Farm, job_id: JobId) -> we
     if not picture or (content_type := _image_type(picture)) is None:
         raise Unknown("There is no picture of this frame.")
     cache_control = "private, max-age=604800, immutable" if "at" in request.query else "no-cache"
-    return web.Response(
-        body=picture,
-        headers={
-            hdrs.CONTENT_TYPE: content_type, hdrs.CACHE_CONTROL: cache_control,
-            "X-Content-Type-Options": "nosniff",
-        },
-    )  # fmt: skip
+    headers = _headers(content_type) | {"Cache-Control": cache_control}
+    return web.Response(body=picture, headers=headers)
+
+
+async def fetch_job_last_rendered(
+    farm: Farm, job_id: JobId
+) -> wire.JobLastRenderedImageInfo | None:
+    await farm.artifact_replication.fetch_previews(job_id)
+    return wire.render_last_rendered(job_id) if await farm.previews.has(job_id) else None
+
+
+async def fetch_global_last_rendered(farm: Farm) -> wire.JobLastRenderedImageInfo | None:
+    job = farm.previews.last_job
+    if job is None or await farm.reads.job(job) is None:  # it may have been deleted since
+        return None
+    return await fetch_job_last_rendered(farm, job)

@@ -17,7 +17,7 @@ from aiohttp import hdrs, web
 
 from flamenco_p2p import routes
 from flamenco_p2p.api.queries import parse_number, read_limit
-from flamenco_p2p.api.request_context import FARM, Farm, task_in_path_or_404
+from flamenco_p2p.api.request_context import Farm, task_in_path_or_404
 from flamenco_p2p.api.streaming import blob_response, disconnect, requested_range
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
@@ -46,13 +46,18 @@ _VIDEO_TYPES: Final = {
 }  # fmt: skip
 CONTENT_TYPES: Final = _IMAGE_TYPES | _VIDEO_TYPES
 
+_FIRST_YEAR: Final = 1980  # of zip archives
+
 
 async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> MadeFiles:
     checkout = (await farm.manager.job_control.job(job_id)).spec.checkout
     limit = read_limit(request.query) or PAGE_SIZE
     files = farm.manager.files
     after = request.query.get("after", "")
-    details = await files.result_details(job_id, _parse_page_token(after), limit)
+    number, _, path = (after or "0").partition("/")
+    if (task := parse_number(number)) is None:
+        raise Refused("`after` must be the `next` of the previous page.")
+    details = await files.result_details(job_id, (task, path), limit)
     with_ranges = request.query.get("ranges") == "true"
     shown = [one for one in details if with_ranges or not is_range_file(one.result.file.path)]
     page = MadeFiles(outputs=[_render_output(detail) for detail in shown])
@@ -78,15 +83,6 @@ def _add_places(farm: Farm, job: JobId, folder_id: str, outputs: Sequence[MadeFi
             output.saved_as = path
         if is_frame_of_video(path) and not (folder / path).exists():
             output.in_video = True
-
-
-def _parse_page_token(text: str) -> tuple[int, str]:
-    if not text:
-        return 0, ""
-    number, _, path = text.partition("/")
-    if (no := parse_number(number)) is None:
-        raise Refused("`after` must be the `next` of the previous page.")
-    return no, path
 
 
 def _render_output(details: ResultDetails) -> MadeFile:
@@ -141,8 +137,22 @@ async def fetch_output(request: web.Request, farm: Farm) -> web.StreamResponse:
         response.content_type = content_type
     await response.prepare(request)
     if request.method != hdrs.METH_HEAD:
-        await _write_blob(request, response, file.blob, start, stop)
+        try:
+            async for chunk in _chunks(farm, file.blob, start, stop):
+                await response.write(chunk)
+        except FileNotFoundError:
+            disconnect(request)
     return response
+
+
+async def _chunks(farm: Farm, blob: Blob, start: int, stop: int) -> AsyncIterator[bytes]:
+    """Raises `FileNotFoundError` if the file is deleted meanwhile."""
+    while start < stop:
+        size = min(CHUNK_BYTES, stop - start)
+        if not (chunk := await asyncio.to_thread(farm.blobs.read, blob, start, size)):
+            raise FileNotFoundError
+        yield chunk
+        start += len(chunk)
 
 
 async def ensure_local(farm: Farm, path: str, blob: Blob) -> None:
@@ -160,32 +170,6 @@ async def ensure_local(farm: Farm, path: str, blob: Blob) -> None:
             f"“{path}” is unavailable: no machine that is on has it.",
             remedy="Look for it in the job's output folder, or start the machine that rendered it.",
         ) from None
-
-
-async def _write_blob(
-    request: web.Request, response: web.StreamResponse, blob: Blob, start: int, stop: int
-) -> None:
-    blobs = request.app[FARM].blobs
-    while start < stop:
-        try:
-            size = min(CHUNK_BYTES, stop - start)
-            chunk = await asyncio.to_thread(blobs.read, blob, start, size)
-        except FileNotFoundError:
-            chunk = b""
-        if not chunk:  # the file was deleted
-            disconnect(request)
-            return
-        await response.write(chunk)
-        start += len(chunk)
-
-
-# --- Download all output files of a job as one zip archive, written while it is sent.
-# It may be of any size: only a part of a file is in memory at a time. Frames are compressed
-# already, so the archive only stores them.
-
-_PAGE_SIZE: Final = 500
-_MISSING: Final = "missing files.txt"
-_FIRST_YEAR: Final = 1980  # of zip archives
 
 
 class _Pipe:
@@ -236,6 +220,7 @@ async def fetch_output_archive(
 
 
 async def _archive(farm: Farm, job: JobId, platform: str) -> AsyncIterator[bytes]:
+    """Yield a zip archive of any size. Frames are compressed already, so it only stores them."""
     pipe, names, missing = _Pipe(), set[str](), list[str]()
     archive = zipfile.ZipFile(pipe, "w")  # type: ignore[call-overload]  # it needs no more methods
     async for details in _results(farm, job):
@@ -247,30 +232,25 @@ async def _archive(farm: Farm, job: JobId, platform: str) -> AsyncIterator[bytes
         except FarmError as error:
             missing.append(f"{name}: {error}")
             continue
-        entry = zipfile.ZipInfo(delivered_path(name, platform), _date(details.at_ms))
+        moment = time.localtime(details.at_ms / 1000)
+        date = (max(_FIRST_YEAR, moment.tm_year), *moment[1:6])
+        entry = zipfile.ZipInfo(delivered_path(name, platform), date)
         entry.external_attr = 0o644 << 16
         with archive.open(entry, "w", force_zip64=True) as target:
-            for start in range(0, file.size, CHUNK_BYTES):
-                size = min(CHUNK_BYTES, file.size - start)
-                chunk = await asyncio.to_thread(farm.blobs.read, file.blob, start, size)
+            async for chunk in _chunks(farm, file.blob, 0, file.size):
                 await asyncio.to_thread(target.write, chunk)  # computes the checksum
                 yield pipe.take()
     if missing:
-        archive.writestr(_MISSING, "\n".join(missing))
+        archive.writestr("missing files.txt", "\n".join(missing))
     archive.close()
     yield pipe.take()
 
 
 async def _results(farm: Farm, job: JobId) -> AsyncIterator[ResultDetails]:
     after = (0, "")
-    while page := await farm.manager.files.result_details(job, after, _PAGE_SIZE):
+    while page := await farm.manager.files.result_details(job, after, PAGE_SIZE):
         for details in page:
             if not is_range_file(details.result.file.path):
                 yield details
         last = page[-1].result
         after = (last.task.no, last.file.path)
-
-
-def _date(at_ms: int) -> tuple[int, int, int, int, int, int]:
-    moment = time.localtime(at_ms / 1000)
-    return (max(_FIRST_YEAR, moment.tm_year), *moment[1:6])

@@ -8,46 +8,39 @@ from pathlib import Path, PurePosixPath, PureWindowsPath
 from typing import Final
 
 from aiohttp import web
-from msgspec import UNSET, UnsetType, json
+from msgspec import UNSET, json
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.access import is_from_this_machine, is_local_user
-from flamenco_p2p.api.request_context import FARM, Farm, entry_node_of, job_in_path, request_id
+from flamenco_p2p.api.request_context import FARM, Farm, entry_node_of, request_id
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import NotAllowed, Unknown
-from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.ids import JobId, NodeId, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files.folders import open_folder
 from flamenco_p2p.files.output_folder import folder_of_frames
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
-from flamenco_p2p.wire.files.transferred_files import (
-    FramesFolder,
-    Holder,
-    Holdings,
-    JobFiles,
-    JobInputs,
-    KeptForJob,
-    NodeFiles,
-    parse_held,
-)
+from flamenco_p2p.wire.files import transferred_files as wire
 from flamenco_p2p.wire.json import BadBody
 
+_FOLDER_SETTING: Final = "folder"  # of job types that name no files
 
-async def fetch_job_files(request: web.Request, farm: Farm, job_id: JobId) -> JobFiles:
+
+async def fetch_job_files(request: web.Request, farm: Farm, job_id: JobId) -> wire.JobFiles:
     job = await farm.manager.job_control.job(job_id)
     if (checkout := job.spec.checkout) is None:
-        return JobFiles(way="shared")
+        return wire.JobFiles(way="shared")
     submitter = await farm.manager.files.delivery_node(checkout)
-    folder = await _output_folder(request, checkout) if submitter == farm.node_id else UNSET
-    return JobFiles(
+    folder = scripted = ""
+    if submitter == farm.node_id and is_local_user(request):
+        folder = str(await asyncio.to_thread(farm.output_folders.folder, checkout.folder_id) or "")
+        scripted = folder and await scripted_folder(farm, job, folder)
+    return wire.JobFiles(
         way="peer",
         home=UNSET if submitter is None else _file_locations(farm, [submitter])[0],
-        folder=folder,
-        scripted_folder=UNSET
-        if folder is UNSET
-        else await scripted_folder(farm, job, folder) or UNSET,
-        inputs=JobInputs(
+        folder=folder or UNSET,
+        scripted_folder=scripted or UNSET,
+        inputs=wire.JobInputs(
             files=checkout.files,
             size_bytes=checkout.size_bytes,
             holders=_file_locations(farm, await farm.manager.files.locations(job.id)),
@@ -57,10 +50,10 @@ async def fetch_job_files(request: web.Request, farm: Farm, job_id: JobId) -> Jo
     )
 
 
-def _file_locations(farm: Farm, nodes: Iterable[NodeId]) -> list[Holder]:
+def _file_locations(farm: Farm, nodes: Iterable[NodeId]) -> list[wire.Holder]:
     known = {node.id: node for node in farm.cluster.view().nodes}
     return [
-        Holder(
+        wire.Holder(
             id=format_id(id_),
             name=known[id_].name if id_ in known else "",
             online=id_ in known and known[id_].online,
@@ -69,26 +62,17 @@ def _file_locations(farm: Farm, nodes: Iterable[NodeId]) -> list[Holder]:
     ]
 
 
-async def _output_folder(request: web.Request, checkout: Checkout) -> str | UnsetType:
-    """Return the job's output folder, but only to the user of the machine that has it."""
-    farm = request.app[FARM]
-    if not is_local_user(request):
-        return UNSET
-    folder = await asyncio.to_thread(farm.output_folders.folder, checkout.folder_id)
-    return UNSET if folder is None else str(folder)
-
-
-async def fetch_node_files(farm: Farm) -> NodeFiles:
+async def fetch_node_files(farm: Farm) -> wire.NodeFiles:
     transfers, now_s = farm.transfers, clock.steady_s()
     share = await transfers.disk_cache.share()
     retained = await transfers.disk_cache.retained_jobs()
     jobs = {entry.job: await farm.reads.job(entry.job) for entry in retained}
-    return NodeFiles(
+    return wire.NodeFiles(
         used_bytes=share.used_bytes,
         quota_bytes=share.quota_bytes,
         free_bytes=share.free_bytes,
         kept=[
-            KeptForJob(
+            wire.KeptForJob(
                 job_id=format_id(entry.job),
                 name=job.spec.name,
                 inputs_bytes=entry.inputs_bytes,
@@ -109,34 +93,28 @@ async def forget_lost_folder(farm: Farm, job_id: JobId) -> None:
     await farm.transfers.delivery.forget_lost_folder(job_id)
 
 
-async def report_file_locations(request: web.Request, farm: Farm, body: Holdings) -> None:
+async def report_file_locations(request: web.Request, farm: Farm, body: wire.Holdings) -> None:
     if (node := parse_id(body.node)) is None:
         raise BadBody("The `node` must be the node's id, a UUID.")
     if node != entry_node_of(request):
         raise NotAllowed(
             "A node can only report its own files.", remedy="Send the report to that node."
         )
-    held = tuple(parse_held(location) for location in body.held)
+    held = tuple(wire.parse_held(location) for location in body.held)
     await farm.manager.output_tracking.record_locations(NodeId(node), held, request_id(request))
 
 
-# --- Handlers for the folder on this machine that gets a job's frames; only for browsers here.
-# Other machines never learn the paths of an artist's folders.
-
-_FOLDER_SETTING: Final = "folder"  # of job types that name no files
+async def fetch_frames_folder(request: web.Request, job_id: JobId) -> wire.FramesFolder:
+    return wire.FramesFolder(folder=await _frames_folder(request, job_id))
 
 
-async def fetch_frames_folder(request: web.Request) -> FramesFolder:
-    return FramesFolder(folder=await _frames_folder(request))
-
-
-async def open_frames_folder(request: web.Request) -> None:
+async def open_frames_folder(request: web.Request, job_id: JobId) -> None:
     if not is_from_this_machine(request):
         raise NotAllowed(
             "A folder can only be opened on the machine that shows it.",
             remedy="Open the farm's page there.",
         )
-    if not (folder := await _frames_folder(request)):
+    if not (folder := await _frames_folder(request, job_id)):
         raise Unknown(
             "This machine does not get the frames of this job.",
             remedy="Download them under Files.",
@@ -144,10 +122,13 @@ async def open_frames_folder(request: web.Request) -> None:
     await asyncio.to_thread(open_folder, Path(folder))
 
 
-async def _frames_folder(request: web.Request) -> str:
-    """Return the folder as a path of this machine; "" if it has none, or for browsers elsewhere."""
+async def _frames_folder(request: web.Request, job_id: JobId) -> str:
+    """Return the folder as a path of this machine; "" if it has none, or for browsers elsewhere.
+
+    Other machines never learn the paths of an artist's folders.
+    """
     farm = request.app[FARM]
-    job = await farm.reads.job(job_in_path(request))
+    job = await farm.reads.job(job_id)
     if job is None or not is_from_this_machine(request):
         return ""
     if (checkout := job.spec.checkout) is None:

@@ -1,4 +1,7 @@
-"""Handlers for uploads of job files: from machines without a node, and from Flamenco's add-on."""
+"""Handlers for uploads of job files: from machines without a node, and from Flamenco's add-on.
+
+Lists and files are processed while they arrive.
+"""
 
 from __future__ import annotations
 
@@ -28,41 +31,8 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.files.blobs.store import ContentMismatch
-from flamenco_p2p.transfers.disk_cache import DiskCache, DiskShareFull
+from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.wire.files import uploads as wire
-from flamenco_p2p.wire.files.uploads import (
-    FileListReader,
-    GivenFiles,
-    NeededFiles,
-    to_blobs,
-    to_file_records,
-)
-
-
-async def list_missing_files(farm: Farm, body: GivenFiles) -> NeededFiles:
-    blobs = to_blobs(body)
-    farm.transfers.disk_cache.retention.keep_offered(blobs, body.for_s)
-    missing = await asyncio.to_thread(lambda: [*filterfalse(farm.blobs.touch_intact, blobs)])
-    await _make_room(farm.transfers.disk_cache, missing, farm.node_name)
-    return NeededFiles(node=format_id(farm.node_id), files=to_file_records(missing))
-
-
-async def _make_room(disk_cache: DiskCache, missing: list[Blob], node_name: str) -> None:
-    """Free disk space for files. Raises `DiskShareFull` with this node's name."""
-    try:
-        await disk_cache.make_room(sum(blob.size for blob in missing))
-    except DiskShareFull as error:
-        raise DiskShareFull(error.needed_bytes, error.spare_bytes, f"“{node_name}”") from None
-
-
-async def upload_file(request: web.Request, farm: Farm) -> None:
-    blob = blob_in_path(request)
-    farm.transfers.disk_cache.retention.keep_offered([blob])
-    await farm.blobs.put(blob, iter_body(request))
-
-
-# --- Handlers for the file uploads of Flamenco's add-on (Shaman).
-# Lists and files are processed while they arrive.
 
 T = TypeVar("T", bound=msgspec.Struct)
 
@@ -76,12 +46,29 @@ CAN_DEFER: Final = "X-Shaman-Can-Defer-Upload"
 FILE_NAME: Final = "X-Shaman-Original-Filename"
 
 
+async def list_missing_files(farm: Farm, body: wire.GivenFiles) -> wire.NeededFiles:
+    blobs = wire.to_blobs(body)
+    farm.transfers.disk_cache.retention.keep_offered(blobs, body.for_s)
+    missing = await asyncio.to_thread(lambda: [*filterfalse(farm.blobs.touch_intact, blobs)])
+    try:
+        await farm.transfers.disk_cache.make_room(sum(blob.size for blob in missing))
+    except DiskShareFull as error:
+        raise DiskShareFull(error.needed_bytes, error.spare_bytes, f"“{farm.node_name}”") from None
+    return wire.NeededFiles(node=format_id(farm.node_id), files=wire.to_file_records(missing))
+
+
+async def upload_file(request: web.Request, farm: Farm) -> None:
+    blob = blob_in_path(request)
+    farm.transfers.disk_cache.retention.keep_offered([blob])
+    await farm.blobs.put(blob, iter_body(request))
+
+
 async def checkout_requirements(request: web.Request, farm: Farm) -> web.StreamResponse:
     _keep_upload(request)
     shaman = farm.manager.shaman
     await shaman.require_available()
     seen: set[Blob] = set()
-    reader = FileListReader(wire.ShamanRequirementsRequest, "list of files")
+    reader = wire.FileListReader(wire.ShamanRequirementsRequest, "list of files")
     missing: deque[wire.ShamanFileSpecWithStatus] = deque()
     async for files in _read_files(request, reader):
         missing += await shaman.lacking(files, seen)
@@ -97,16 +84,16 @@ async def _encode_files(files: deque[wire.ShamanFileSpecWithStatus]) -> AsyncIte
 
 async def checkout(request: web.Request, farm: Farm) -> wire.ShamanCheckoutResult:
     shaman = farm.manager.shaman
-    reader = FileListReader(wire.ShamanCheckout, "checkout")
+    reader = wire.FileListReader(wire.ShamanCheckout, "checkout")
     files = deque([file async for file in _read_files(request, reader)])
     path = await shaman.create_checkout(reader.close()[0].checkoutPath, files, request_id(request))
     return wire.ShamanCheckoutResult(checkoutPath=path)
 
 
 async def _read_files(
-    request: web.Request, reader: FileListReader[T]
+    request: web.Request, reader: wire.FileListReader[T]
 ) -> AsyncIterator[list[wire.ShamanFileSpec]]:
-    """Yield the files of a list in batches, and let other requests run in between."""
+    """Yield the files of a list in parts, and let other requests run in between."""
     require_json(request)
     async for chunk in iter_body(request, READ_BYTES):
         if files := reader.feed(chunk):

@@ -1,9 +1,9 @@
-"""Handlers for jobs: job types, submission, lists, control, deletion and previews."""
+"""Handlers for jobs: job types, submission, lists, control and deletion."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Final
 
 import msgspec
@@ -16,7 +16,6 @@ from flamenco_p2p.api.request_context import (
     FARM,
     Farm,
     context_of,
-    json_response,
     read_json,
     request_id,
     suppress_if_resent,
@@ -25,7 +24,15 @@ from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.compiler.job_compiler import UnknownJobType
 from flamenco_p2p.compiler.messages import CompileRequest, JobType
 from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, format_id, format_task_id, parse_id
+from flamenco_p2p.farm.ids import (
+    JobId,
+    RequestId,
+    TagId,
+    WorkerId,
+    format_id,
+    format_task_id,
+    parse_id,
+)
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.manager.jobs.control import NoSuchTag
@@ -33,25 +40,21 @@ from flamenco_p2p.manager.jobs.rerendering import decode_tasks
 from flamenco_p2p.manager.jobs.submission import Submission
 from flamenco_p2p.rules.frames.overrides import check_overrides
 from flamenco_p2p.rules.jobs.status import initial_state
-from flamenco_p2p.wire.farm_info import AvailableJobTypes
-from flamenco_p2p.wire.files.artifacts import JobLastRenderedImageInfo, render_last_rendered
 from flamenco_p2p.wire.files.transferred_files import parse_checkout
 from flamenco_p2p.wire.jobs import job_types
 from flamenco_p2p.wire.jobs import jobs as wire
-from flamenco_p2p.wire.jobs.jobs import (
-    JobOutlook,
-    parse_conditions_change,
-    read_conditions,
-    render_outlook,
-)
-from flamenco_p2p.wire.json import encode
+from flamenco_p2p.wire.json import decode, encode
 
 PAGE_SIZE = 100
 
+MAX_PRIORITY: Final = 100
 
-async def get_job_types(farm: Farm) -> AvailableJobTypes:
+MAX_SHOWN_TASKS: Final = 100
+
+
+async def get_job_types(farm: Farm) -> job_types.AvailableJobTypes:
     types = await farm.compiler.job_types()
-    return AvailableJobTypes(job_types=[Raw(job_type.raw) for job_type in types])
+    return job_types.AvailableJobTypes(job_types=[Raw(job_type.raw) for job_type in types])
 
 
 async def get_job_type(request: web.Request, farm: Farm) -> Raw:
@@ -64,7 +67,7 @@ async def submit_job(request: web.Request, farm: Farm) -> wire.Job:
         job = await farm.manager.job_submission.submit(submission)
     except UnknownJobType as error:
         raise Refused(error.problem, remedy=error.remedy) from None
-    return _render_job(farm, job)
+    return _render(farm, job)[0]
 
 
 async def submit_job_check(request: web.Request, farm: Farm) -> None:
@@ -119,9 +122,10 @@ async def _read_submission(request: web.Request) -> Submission:
         overrides=check_overrides(submitted.overrides),
         warnings=submitted.warnings,
     )
+    job = JobId(request_id(request)[:13] + b"\0\0\0")  # a retried request gets the same id
     return Submission(
-        job=_job_id(request), spec=spec, type_etag=submitted.type_etag,
-        conditions=read_conditions(submitted.conditions),
+        job=job, spec=spec, type_etag=submitted.type_etag,
+        conditions=wire.read_conditions(submitted.conditions),
     )  # fmt: skip
 
 
@@ -134,11 +138,6 @@ async def _inferred_checkout(request: web.Request, settings: Mapping[str, object
     if isinstance(blendfile, str) and "Blender add-on" in request.headers.get("User-Agent", ""):
         return await request.app[FARM].manager.shaman.checkout_of(blendfile)
     return ""
-
-
-def _job_id(request: web.Request) -> JobId:
-    """Return the id of the new job; a retried request gets the same id."""
-    return JobId(request_id(request)[:13] + b"\0\0\0")
 
 
 def _submitted_tag(farm: Farm, text: str) -> TagId | None:
@@ -154,38 +153,29 @@ def _submitted_tag(farm: Farm, text: str) -> TagId | None:
 
 
 async def fetch_jobs(request: web.Request, farm: Farm) -> web.StreamResponse:
-    query = read_job_query(request.query)
-    if query is None:
-        return await stream_json_list(request, "jobs", _all_jobs(farm))
-    ids, total = await farm.manager.job_reports.lists.job_ids(query)
-    return await stream_json_list(request, "jobs", _selected_jobs(farm, ids), total)
+    query, lists = read_job_query(request.query), farm.manager.job_reports.lists
+    ids, total = (None, None) if query is None else await lists.job_ids(query)
+    jobs = (encode(job) async for page in _pages(farm, ids) for job in _render(farm, *page))
+    return await stream_json_list(request, "jobs", jobs, total)
 
 
-async def _selected_jobs(farm: Farm, ids: Sequence[JobId]) -> AsyncIterator[bytes]:
-    for start in range(0, len(ids), PAGE_SIZE):
-        jobs = await farm.manager.job_reports.lists.jobs(ids[start : start + PAGE_SIZE])
-        for job in _render_jobs(farm, jobs):
-            yield encode(job)
+async def _pages(farm: Farm, ids: Sequence[JobId] | None) -> AsyncIterator[Sequence[Job]]:
+    if ids is None:
+        last: JobId | None = None
+        while page := await farm.reads.jobs(last, PAGE_SIZE):
+            yield page
+            last = page[-1].id
+    else:
+        for start in range(0, len(ids), PAGE_SIZE):
+            yield await farm.manager.job_reports.lists.jobs(ids[start : start + PAGE_SIZE])
 
 
-async def _all_jobs(farm: Farm) -> AsyncIterator[bytes]:
-    last: JobId | None = None
-    while page := await farm.reads.jobs(last, PAGE_SIZE):
-        for job in _render_jobs(farm, page):
-            yield encode(job)
-        last = page[-1].id
-
-
-def _render_job(farm: Farm, job: Job) -> wire.Job:
-    return next(_render_jobs(farm, [job]))
-
-
-def _render_jobs(farm: Farm, jobs: Iterable[Job]) -> Iterator[wire.Job]:
-    return (wire.render_job(*shown) for shown in farm.manager.live_state.with_summaries(jobs))
+def _render(farm: Farm, *jobs: Job) -> list[wire.Job]:
+    return [wire.render_job(*shown) for shown in farm.manager.live_state.with_summaries(jobs)]
 
 
 async def fetch_job(farm: Farm, job_id: JobId) -> wire.Job:
-    return _render_job(farm, await farm.manager.job_control.job(job_id))
+    return _render(farm, await farm.manager.job_control.job(job_id))[0]
 
 
 async def delete_job_mass(
@@ -210,32 +200,30 @@ async def preview_deletion(farm: Farm, job_id: JobId) -> wire.JobDeletionInfo:
 
 async def delete_job(request: web.Request, farm: Farm, job_id: JobId) -> None:
     with suppress_if_resent(request, Unknown):
+        lose_results = request.query.get("lose_results") == "true"
         await farm.manager.job_control.delete(
-            job_id, request_id(request),
-            lose_results=request.query.get("lose_results") == "true",
-        )  # fmt: skip
+            job_id, request_id(request), lose_results=lose_results
+        )
 
 
-async def soft_delete_job(request: web.Request, farm: Farm, job_id: JobId) -> None:
-    await farm.manager.job_control.set_deleted(job_id, request_id(request), deleted=True)
+async def soft_delete_job(farm: Farm, job_id: JobId, key: RequestId) -> None:
+    await farm.manager.job_control.set_deleted(job_id, key, deleted=True)
 
 
-async def restore_job(request: web.Request, farm: Farm, job_id: JobId) -> None:
-    await farm.manager.job_control.set_deleted(job_id, request_id(request), deleted=False)
+async def restore_job(farm: Farm, job_id: JobId, key: RequestId) -> None:
+    await farm.manager.job_control.set_deleted(job_id, key, deleted=False)
 
 
 async def set_job_status(
-    request: web.Request, farm: Farm, job_id: JobId, body: wire.JobStatusChange
+    farm: Farm, job_id: JobId, body: wire.JobStatusChange, key: RequestId
 ) -> None:
-    await farm.manager.job_control.set_job_status(
-        job_id, body.status, body.reason, request_id(request)
-    )
+    await farm.manager.job_control.set_job_status(job_id, body.status, body.reason, key)
 
 
 async def set_job_priority(
-    request: web.Request, farm: Farm, job_id: JobId, body: wire.JobPriorityChange
+    farm: Farm, job_id: JobId, body: wire.JobPriorityChange, key: RequestId
 ) -> None:
-    await farm.manager.job_control.set_priority(job_id, body.priority, request_id(request))
+    await farm.manager.job_control.set_priority(job_id, body.priority, key)
 
 
 async def set_job_tag(request: web.Request, farm: Farm, job_id: JobId) -> None:
@@ -248,30 +236,26 @@ async def set_job_tag(request: web.Request, farm: Farm, job_id: JobId) -> None:
     )
 
 
-async def allow_cpu(request: web.Request, farm: Farm, job_id: JobId) -> None:
-    await farm.manager.job_control.allow_cpu(job_id, request_id(request))
+async def allow_cpu(farm: Farm, job_id: JobId, key: RequestId) -> None:
+    await farm.manager.job_control.allow_cpu(job_id, key)
 
 
-async def repair_job(request: web.Request, farm: Farm, job_id: JobId, body: wire.JobRepair) -> None:
-    await farm.manager.repairs.carry_out(job_id, body.kind, request_id(request))
+async def repair_job(farm: Farm, job_id: JobId, body: wire.JobRepair, key: RequestId) -> None:
+    await farm.manager.repairs.carry_out(job_id, body.kind, key)
 
 
-async def dismiss_failure(request: web.Request, farm: Farm, job_id: JobId) -> None:
-    await farm.manager.repairs.dismiss(job_id, request_id(request))
+async def dismiss_failure(farm: Farm, job_id: JobId, key: RequestId) -> None:
+    await farm.manager.repairs.dismiss(job_id, key)
 
 
-async def set_overrides(
-    request: web.Request, farm: Farm, job_id: JobId, body: wire.JobOverrides
-) -> None:
-    overrides = check_overrides(body.overrides)
-    await farm.manager.job_control.set_overrides(job_id, overrides, request_id(request))
+async def set_overrides(farm: Farm, job_id: JobId, body: wire.JobOverrides, key: RequestId) -> None:
+    await farm.manager.job_control.set_overrides(job_id, check_overrides(body.overrides), key)
 
 
-async def fetch_job_blocklist(farm: Farm, job_id: JobId) -> web.Response:
-    reads = farm.reads
-    blocks = await reads.blocked_workers(job_id)
-    names = {worker.id: worker.name for worker in await reads.workers()} if blocks else {}
-    return json_response(wire.render_blocklist(blocks, names))
+async def fetch_job_blocklist(farm: Farm, job_id: JobId) -> list[wire.JobBlocklistEntry]:
+    blocks = await farm.reads.blocked_workers(job_id)
+    names = {worker.id: worker.name for worker in await farm.reads.workers()} if blocks else {}
+    return wire.render_blocklist(blocks, names)
 
 
 async def remove_job_blocklist(request: web.Request, farm: Farm, job_id: JobId) -> None:
@@ -287,48 +271,28 @@ async def remove_job_blocklist(request: web.Request, farm: Farm, job_id: JobId) 
     )
 
 
-async def fetch_job_last_rendered(farm: Farm, job_id: JobId) -> JobLastRenderedImageInfo | None:
-    return await _last_rendered(farm, job_id)
-
-
-async def fetch_global_last_rendered(farm: Farm) -> JobLastRenderedImageInfo | None:
-    job = farm.previews.last_job
-    if job is None or await farm.reads.job(job) is None:  # it may have been deleted since
-        return None
-    return await _last_rendered(farm, job)
-
-
-async def _last_rendered(farm: Farm, job: JobId) -> JobLastRenderedImageInfo | None:
-    await farm.artifact_replication.fetch_previews(job)
-    return render_last_rendered(job) if await farm.previews.has(job) else None
-
-
 async def rerender_frames(
-    request: web.Request, farm: Farm, job_id: JobId, body: wire.FramesWanted
+    farm: Farm, job_id: JobId, body: wire.FramesWanted, key: RequestId
 ) -> wire.FramesAskedFor:
-    requeued, added = await farm.manager.rerendering.render_frames(
-        job_id, body.frames, request_id(request)
-    )
+    requeued, added = await farm.manager.rerendering.render_frames(job_id, body.frames, key)
     return wire.FramesAskedFor(
         requeued=[*map(format_task_id, requeued)], added=[*map(format_task_id, added)]
     )
 
 
-# --- Handlers for a job's place in the queue: its conditions, and what another priority would do.
-
-MAX_PRIORITY: Final = 100
-
-
-async def set_conditions(request: web.Request, farm: Farm, job_id: JobId) -> None:
-    change = parse_conditions_change(await read_json(request))
-    await farm.manager.condition_changes.change(job_id, change, request_id(request))
+async def set_conditions(
+    farm: Farm, job_id: JobId, body: wire.JobConditions, key: RequestId
+) -> None:
+    await farm.manager.condition_changes.change(job_id, wire.read_conditions(body), key)
 
 
-async def continue_anyway(request: web.Request, farm: Farm, job_id: JobId) -> None:
-    await farm.manager.condition_changes.continue_anyway(job_id, request_id(request))
+async def continue_anyway(farm: Farm, job_id: JobId, key: RequestId) -> None:
+    await farm.manager.condition_changes.continue_anyway(job_id, key)
 
 
-async def fetch_priority_outlook(request: web.Request, farm: Farm, job_id: JobId) -> JobOutlook:
+async def fetch_priority_outlook(
+    request: web.Request, farm: Farm, job_id: JobId
+) -> wire.JobOutlook:
     manager = farm.manager
     job = await manager.job_control.job(job_id)
     priority = job.priority
@@ -336,12 +300,7 @@ async def fetch_priority_outlook(request: web.Request, farm: Farm, job_id: JobId
         if (wanted := parse_number(request.query["priority"])) is None or wanted > MAX_PRIORITY:
             raise Refused(f"The `priority` must be a number from 0 to {MAX_PRIORITY}.")
         priority = wanted
-    return render_outlook(await manager.forecast.with_priority(job, priority))
-
-
-# --- Handlers for authors of job types: show the errors of scripts, and preview a job's tasks.
-
-MAX_SHOWN_TASKS: Final = 100
+    return wire.render_outlook(await manager.forecast.with_priority(job, priority))
 
 
 async def fetch_job_type_states(farm: Farm) -> job_types.JobTypeStates:
@@ -358,13 +317,15 @@ async def fetch_job_type_states(farm: Farm) -> job_types.JobTypeStates:
     )
 
 
-async def try_job_type(request: web.Request, farm: Farm) -> job_types.Trial:
-    settings = job_types.parse_trial(await read_json(request))
-    now_ms = clock.now_ms()
+async def try_job_type(
+    request: web.Request, farm: Farm, body: job_types.TrialWanted
+) -> job_types.Trial:
+    settings = bytes(body.settings)
+    decode(settings, dict[str, Raw], "trial's settings")
     compile_request = CompileRequest(
         job_id=format_id(clock.fresh_job_id()), name="a trial", type=request.match_info["typeName"],
         priority=50, type_etag="", settings=settings, metadata={},
-        created=clock.utc_datetime(now_ms),
+        created=clock.utc_datetime(clock.now_ms()),
         time_zone="", shaman_checkout_id="", worker_tag="",
     )  # fmt: skip
     async with farm.compiler.compile(compile_request) as job:

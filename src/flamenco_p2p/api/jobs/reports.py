@@ -1,34 +1,24 @@
-"""Handlers for reports on jobs: details, waiting reasons, attempts, errors, logs and timeline."""
+"""Handlers for reports on jobs: details, waiting reasons, attempts, errors and the timeline."""
 
 from __future__ import annotations
 
-import asyncio
 from functools import partial
 from typing import Final
 
 from aiohttp import web
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.files.artifacts import send_attempt_log
 from flamenco_p2p.api.queries import parse_number
-from flamenco_p2p.api.request_context import Farm, empty_response, read_id
+from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.api.streaming import cached_json_response
-from flamenco_p2p.farm.errors import Refused, Unknown
-from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, format_id
+from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.ids import JobId, TaskKey, format_id
 from flamenco_p2p.features.software.service import with_causes
-from flamenco_p2p.files.artifacts.task_logs import search_logs
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.rules.workers.timeline import TIMELINE_SLOTS
-from flamenco_p2p.wire.files.artifacts import SaidInLogs
 from flamenco_p2p.wire.jobs import job_reports as wire
-from flamenco_p2p.wire.jobs.job_reports import (
-    JobErrors,
-    TaskAttempts,
-    render_attempts,
-    render_errors,
-)
-from flamenco_p2p.wire.json import encode
-from flamenco_p2p.wire.workers.machines import RunningTasks, render_timeline
+from flamenco_p2p.wire.json import rfc3339
+from flamenco_p2p.wire.workers import machines
 
 MAX_HOURS: Final = 24 * 31
 FUTURE_FRACTION: Final = 1 / 6
@@ -57,7 +47,7 @@ async def fetch_timeline(request: web.Request, farm: Farm) -> web.Response:
     return await cached_json_response(request, ("timeline", span_s), render, ttl_s)
 
 
-async def _timeline(manager: Manager, span_ms: int) -> bytes:
+async def _timeline(manager: Manager, span_ms: int) -> machines.Timeline:
     now_ms = clock.now_ms()
     since_ms, until_ms = now_ms - span_ms, now_ms + round(span_ms * FUTURE_FRACTION)
     spans, efforts, speeds = await manager.job_reports.timeline.since(since_ms, now_ms)
@@ -65,22 +55,51 @@ async def _timeline(manager: Manager, span_ms: int) -> bytes:
     workers = list(manager.live_state.workers.values())
     planned_sleep = await manager.sleep_scheduler.planned_sleep(workers, now_ms, until_ms)
     absences = [*manager.worker_history.absences(since_ms, now_ms), *planned_sleep]
-    return encode(
-        render_timeline(since_ms, now_ms, until_ms, jobs, spans, efforts, absences, speeds)
-    )
+    places = {job: place for place, (job, *_) in enumerate(jobs)}
+    return machines.Timeline(
+        since=rfc3339(since_ms),
+        now=rfc3339(now_ms),
+        until=rfc3339(until_ms),
+        jobs=[
+            machines.TimelineJob(id=format_id(id_), name=name, submitter=by, project=project)
+            for id_, name, by, project in jobs
+        ],
+        spans=[
+            machines.TimelineSpan(
+                format_id(one.worker), places[one.job], (one.start_ms - since_ms) / 1000,
+                (one.end_ms - since_ms) / 1000, one.failed, one.task,
+            )
+            for one in spans if one.job in places
+        ],
+        efforts=[
+            machines.TimelineEffort(format_id(worker), places[job], round(seconds, 1), *counts)
+            for worker, job, seconds, *counts in efforts if job in places
+        ],
+        rests=[
+            machines.TimelineRest(
+                format_id(one.worker), (one.start_ms - since_ms) / 1000,
+                (one.end_ms - since_ms) / 1000, one.asleep,
+            )
+            for one in absences
+        ],
+        speeds={format_id(worker): round(speed, 2) for worker, speed in speeds.items()},
+    )  # fmt: skip
 
 
 async def fetch_forecast(request: web.Request, farm: Farm) -> web.Response:
-
-    async def render() -> bytes:
-        estimate = await farm.manager.forecast.forecast()
-        return b"" if estimate is None else encode(wire.render_forecast(estimate))
+    async def render() -> wire.FarmOutlook | None:
+        if (forecast := await farm.manager.forecast.forecast()) is None:
+            return None
+        jobs = {format_id(job): one for job, one in forecast.jobs.items()}
+        return wire.FarmOutlook(eta=forecast.estimate, unknown=forecast.unknown, jobs=jobs)
 
     return await cached_json_response(request, "outlook", render, FORECAST_TTL_S)
 
 
-async def fetch_running(farm: Farm) -> RunningTasks:
-    return RunningTasks(tasks=await farm.manager.task_timeouts.running_tasks(clock.now_ms()))
+async def fetch_running(farm: Farm) -> machines.RunningTasks:
+    return machines.RunningTasks(
+        tasks=await farm.manager.task_timeouts.running_tasks(clock.now_ms())
+    )
 
 
 async def explain_waiting_job(farm: Farm, job_id: JobId) -> wire.WhyWaiting:
@@ -95,10 +114,9 @@ async def explain_waiting_task(farm: Farm, task_id: TaskKey) -> wire.WhyWaiting:
     return wire.render_waiting_reasons(job, reasons, task)
 
 
-async def fetch_job_errors(farm: Farm, job_id: JobId) -> JobErrors:
-    manager = farm.manager
-    job, errors = await manager.repairs.errors(job_id)
-    return render_errors(job, errors, manager.live_state.named_worker)
+async def fetch_job_errors(farm: Farm, job_id: JobId) -> wire.JobErrors:
+    job, errors = await farm.manager.repairs.errors(job_id)
+    return wire.render_errors(job, errors, farm.manager.live_state.named_worker)
 
 
 async def fetch_job_groups(farm: Farm, job_id: JobId) -> wire.JobGroups:
@@ -110,28 +128,8 @@ async def fetch_machine_time(farm: Farm, job_id: JobId) -> wire.JobMachineTime:
     return wire.render_machine_time(*await farm.manager.job_reports.machine_time(job_id))
 
 
-async def fetch_task_attempts(farm: Farm, task_id: TaskKey) -> TaskAttempts:
+async def fetch_task_attempts(farm: Farm, task_id: TaskKey) -> wire.TaskAttempts:
     attempts = await farm.manager.job_reports.attempts(task_id)
-    return render_attempts(task_id, attempts, farm.manager.live_state.named_worker, clock.now_ms())
-
-
-async def fetch_attempt_log(
-    request: web.Request, farm: Farm, task_id: TaskKey
-) -> web.StreamResponse:
-    attempt_id = AttemptId(
-        read_id(request.match_info["attempt_id"], "attempt", "the task's attempts")
+    return wire.render_attempts(
+        task_id, attempts, farm.manager.live_state.named_worker, clock.now_ms()
     )
-    attempts = await farm.manager.job_reports.attempts(task_id)
-    if attempt_id not in {attempt.id for attempt in attempts}:
-        raise Unknown("There is no such attempt.", remedy="See the task's attempts.")
-    return await send_attempt_log(request, task_id, attempt_id) or empty_response()
-
-
-async def search_job_logs(request: web.Request, farm: Farm, job_id: JobId) -> SaidInLogs:
-    text, after = request.query.get("text", ""), parse_number(request.query.get("after", "0"))
-    if not text or "\n" in text:
-        raise Refused("The `text` to find must be a part of one line.")
-    if after is None:
-        raise Refused("`after` must be the `next` of the previous response.")
-    await farm.manager.job_control.job(job_id)
-    return await asyncio.to_thread(search_logs, farm.files, job_id, text, after)

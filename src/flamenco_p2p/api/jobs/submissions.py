@@ -10,48 +10,34 @@ import asyncio
 
 from aiohttp import web
 
-from flamenco_p2p.api.request_context import (
-    Farm,
-    client_disconnected,
-    json_response,
-    request_id,
-    requested_wait_s,
-)
-from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.api.request_context import Farm, client_disconnected, requested_wait_s
+from flamenco_p2p.farm.ids import RequestId, format_id
 from flamenco_p2p.files.output_folder import existing_output
 from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
 from flamenco_p2p.submit import submissions as scene_questions
 from flamenco_p2p.submit.preflight import preflight as run_preflight
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
-from flamenco_p2p.wire.jobs.submissions import (
-    ExpectedSubmission,
-    Preflight,
-    PreflightWanted,
-    SceneQuestion,
-    SceneReply,
-    Submission,
-    SubmissionWanted,
-)
+from flamenco_p2p.wire.jobs import submissions as wire
 
 
-async def preflight(farm: Farm, body: PreflightWanted) -> Preflight:
+async def preflight(farm: Farm, body: wire.PreflightWanted) -> wire.Preflight:
     return await run_preflight(body, farm.submissions.context)
 
 
-async def expect_submission(farm: Farm, body: ExpectedSubmission) -> web.Response:
+async def expect_submission(farm: Farm, body: wire.ExpectedSubmission) -> web.Response:
     return web.Response(status=202 if await farm.submissions.expect(body) else 204)
 
 
-async def ask_about_scene(farm: Farm, body: SceneQuestion) -> SceneReply:
+async def ask_about_scene(farm: Farm, body: wire.SceneQuestion) -> wire.SceneReply:
     return await scene_questions.answer(body, farm.submissions.context)
 
 
-async def submit(request: web.Request, farm: Farm, body: SubmissionWanted) -> web.Response:
+async def submit(farm: Farm, body: wire.SubmissionWanted, key: RequestId) -> wire.Submission:
     farm.software.offers.add_artists_blender(body.blender_path)
-    return json_response(farm.submissions.begin(body, format_id(request_id(request))), status=202)
+    return farm.submissions.begin(body, format_id(key))
 
 
-async def fetch_submission(request: web.Request, farm: Farm) -> Submission:
+async def fetch_submission(request: web.Request, farm: Farm) -> wire.Submission:
     return await farm.submissions.wait_for_change(
         request.match_info["submission_id"],
         requested_wait_s(request),

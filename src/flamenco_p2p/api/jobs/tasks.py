@@ -1,4 +1,4 @@
-"""Handlers for tasks: lists, details, control and logs."""
+"""Handlers for tasks: lists, details and control."""
 
 from __future__ import annotations
 
@@ -10,19 +10,24 @@ from msgspec import structs
 from flamenco_p2p.api.queries import read_task_query
 from flamenco_p2p.api.request_context import (
     Farm,
-    empty_response,
     request_id,
     suppress_if_resent,
     task_in_path_or_404,
 )
 from flamenco_p2p.api.streaming import stream_json_list
 from flamenco_p2p.farm.errors import Conflict
-from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, JobId, TaskKey, WorkerId, format_task_id
+from flamenco_p2p.farm.ids import (
+    MAX_TASK_NUMBER,
+    JobId,
+    RequestId,
+    TaskKey,
+    WorkerId,
+    format_task_id,
+)
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import find_task
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.store.reads.lists import ListedTask, TaskQuery
-from flamenco_p2p.wire.files.artifacts import TaskLogInfo, render_task_log_info
 from flamenco_p2p.wire.jobs import tasks as wire
 from flamenco_p2p.wire.json import encode, rfc3339
 
@@ -93,12 +98,11 @@ async def set_task_status(request: web.Request, farm: Farm, body: wire.TaskStatu
 
 
 async def set_status_of_tasks(
-    request: web.Request, farm: Farm, job_id: JobId, body: wire.TasksStatusChange
+    farm: Farm, job_id: JobId, body: wire.TasksStatusChange, key: RequestId
 ) -> None:
     await farm.manager.job_control.set_status_of_tasks(
-        job_id, body.tasks, TaskStatus(body.status), body.reason,
-        request_id(request),
-    )  # fmt: skip
+        job_id, body.tasks, TaskStatus(body.status), body.reason, key
+    )
 
 
 async def try_task_elsewhere(request: web.Request, farm: Farm) -> None:
@@ -108,17 +112,25 @@ async def try_task_elsewhere(request: web.Request, farm: Farm) -> None:
         )
 
 
-async def fetch_task_log_tail(farm: Farm, task_id: TaskKey) -> web.Response:
-    await farm.manager.job_control.task(task_id)
-    await farm.artifact_replication.fetch_log(task_id)
-    tail = await farm.logs.tail(task_id)
-    if not tail:
-        return empty_response()
-    return web.Response(body=tail, headers={"Content-Type": "text/plain; charset=UTF-8"})
+async def fetch_task_summaries(
+    request: web.Request, farm: Farm, job_id: JobId
+) -> web.StreamResponse:
+    job = await farm.manager.job_control.job(job_id)
+    query = read_task_query(request.query) or TaskQuery()
+    return await stream_json_list(
+        request, "cells", _task_summaries(farm, job.id, query), job.tally.total
+    )
 
 
-async def fetch_task_log_info(farm: Farm, task_id: TaskKey) -> TaskLogInfo | None:
-    await farm.manager.job_control.task(task_id)
-    await farm.artifact_replication.fetch_log(task_id)
-    size = await farm.logs.size(task_id)
-    return render_task_log_info(task_id, size) if size else None
+async def _task_summaries(farm: Farm, job: JobId, query: TaskQuery) -> AsyncIterator[bytes]:
+    after, left = query.after, query.limit
+    while left != 0:
+        page = await farm.manager.state_sync.task_summaries(
+            job, after, min(left or PAGE_SIZE, PAGE_SIZE)
+        )
+        if not page:
+            return
+        for cell in page:
+            yield encode(cell)[:-1]
+        after = page[-1].no
+        left = None if left is None else left - len(page)

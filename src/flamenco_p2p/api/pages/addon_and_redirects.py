@@ -25,6 +25,18 @@ from flamenco_p2p.wire.cluster import ssdp
 REPOSITORY_PATH: Final = "/blender"
 INDEX_FILE: Final = "index.json"
 
+ICONS: Final = Path(__file__).parents[2] / "icons"
+
+VIEW_REDIRECTS: Final[Mapping[str, str]] = {
+    "jobs": "jobs", "workers": "machines", "tags": "machines", "settings": "settings",
+}  # fmt: skip
+"""The views of Flamenco's page, and ours for them. Other addresses lead to our first view."""
+
+_ICONS: Final[Mapping[str, str]] = {
+    "favicon.ico": "image/vnd.microsoft.icon",
+    "favicon.png": "image/png",
+}
+
 
 def drag_and_drop_link() -> str:
     """Return a link that installs the add-on when dropped into Blender; browsers download it."""
@@ -34,7 +46,6 @@ def drag_and_drop_link() -> str:
 
 
 async def serve_index(request: web.Request) -> web.Response:
-    """GET /blender/index.json"""
     return json_response((await _archive_for(request)).repository_index())
 
 
@@ -47,7 +58,6 @@ async def _archive_for(request: web.Request) -> Archive:
 
 
 async def serve_archive(request: web.Request) -> web.Response:
-    """GET /blender/flamenco_p2p-….zip"""
     archive = await _archive_for(request)
     if request.match_info["name"] != archive.name:
         raise Unknown(
@@ -58,24 +68,12 @@ async def serve_archive(request: web.Request) -> web.Response:
 
 
 async def redirect_to_archive(_: web.Request) -> web.Response:
-    """GET /flamenco-addon.zip, the address of Flamenco's add-on"""
     raise web.HTTPTemporaryRedirect(
         f"{REPOSITORY_PATH}/{(await asyncio.to_thread(addon_archive)).name}"
     )
 
 
-# --- Serve icons, and redirect addresses of Flamenco's web page and add-on.
-
-ICONS: Final = Path(__file__).parents[2] / "icons"
-
-VIEW_REDIRECTS: Final[Mapping[str, str]] = {
-    "jobs": "jobs", "workers": "machines", "tags": "machines", "settings": "settings",
-}  # fmt: skip
-"""The views of Flamenco's page, and ours for them. Other addresses lead to our first view."""
-
-
 async def redirect_flamenco_page(request: web.Request) -> web.Response:
-    """GET /app/ and below"""
     view, _, rest = request.match_info.get("path", "").partition("/")
     raise web.HTTPTemporaryRedirect(
         f"/{VIEW_REDIRECTS[view]}/{rest}".rstrip("/") if view in VIEW_REDIRECTS else "/"
@@ -83,7 +81,6 @@ async def redirect_flamenco_page(request: web.Request) -> web.Response:
 
 
 async def device_description(request: web.Request) -> web.Response:
-    """GET /upnp/description.xml"""
     farm = request.app[FARM]
     settings = farm.manager.settings.now
     if not settings.autodiscoverable:
@@ -96,7 +93,6 @@ async def device_description(request: web.Request) -> web.Response:
 
 
 async def reject_socket_io(_: web.Request) -> web.Response:
-    """Any method /socket.io/"""
     raise Unknown(
         "This farm does not support Socket.IO.",
         remedy="Get the same events from /api/p2p/v1/events; see /docs/events.md.",
@@ -104,7 +100,6 @@ async def reject_socket_io(_: web.Request) -> web.Response:
 
 
 def add_routes(router: web.UrlDispatcher) -> None:
-    """Add the routes of this module and of the add-on."""
     router.add_get("/app", redirect_flamenco_page)
     router.add_get("/app/{path:.*}", redirect_flamenco_page)
     router.add_get(f"{REPOSITORY_PATH}/{INDEX_FILE}", serve_index)
@@ -116,12 +111,6 @@ def add_routes(router: web.UrlDispatcher) -> None:
         router.add_get(f"/{name}", _icon_handler(name, kind))
     router.add_get(ssdp.DESCRIPTION_PATH, device_description)
     router.add_route("*", "/socket.io/", reject_socket_io)
-
-
-_ICONS: Final[Mapping[str, str]] = {
-    "favicon.ico": "image/vnd.microsoft.icon",
-    "favicon.png": "image/png",
-}
 
 
 def _icon_handler(name: str, kind: str) -> Handler:

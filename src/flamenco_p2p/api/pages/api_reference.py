@@ -22,7 +22,6 @@ from flamenco_p2p.farm.errors import Unknown
 
 
 async def serve_reference(request: web.Request) -> web.Response:
-    """GET /api/v3/swagger-ui/ and below"""
     if request.match_info["path"] not in ("", "index.html"):
         raise Unknown(
             "There is no such page.", remedy=f"The API reference is at {REFERENCE_PATH}/."

@@ -29,22 +29,63 @@ if TYPE_CHECKING:
 
 _MAX_QUERY_LENGTH: Final = 200
 
+MANUAL: Final = Path(__file__).parents[2] / "docs"
+_MANUAL_FOLDER: Final = "src/flamenco_p2p/docs"
+_FIRST: Final = (
+    "first-steps",
+    "page",
+    "blender",
+    "jobs",
+    "queue",
+    "workers",
+    "farm",
+    "trust",
+    "programs",
+    "files",
+    "settings",
+    "journal",
+)
+"""The chapters that people read most; the others follow by name."""
+
+_OTHER_DOCUMENTS: Final = {
+    "readme": "README.md",
+    "job-types": "jobtypes/README.md",
+    "changelog": "CHANGELOG.md",
+    "architecture": "ARCHITECTURE.md",
+    "contributing": "CONTRIBUTING.md",
+}
+"""Documents outside the manual's folder, by name: their paths in the repository."""
+
+_MAX_FOUND: Final = 30
+_SNIPPET_LENGTH: Final = 200  # characters
+_MIN_STEM: Final = 3
+_WORD: Final = re.compile(r"[^\W_]+")
+_SUFFIXES: Final = ("ation", "ure", "ing", "ies", "ed", "er", "es", "e", "s", "y")
+_COMMON: Final = frozenset(
+    _WORD.findall(
+        "a an and are at be by can do does for from has have how i in is it my of on or that the "
+        "this to was what when where which who why will with"
+    )
+)
+_HEADING_WEIGHT: Final = 6.0
+_TITLE_WEIGHT: Final = 2.0
+_PHRASE_WEIGHT: Final = 4.0
+_FOR_DEVELOPERS: Final = {"architecture": 0.3, "contributing": 0.3, "changelog": 0.3, "speed": 0.5}
+"""Documents that rarely have what people look for, and how much they count."""
+
 
 async def list_documents(request: web.Request) -> web.Response:
-    """GET /docs, with a search if there is a `q`; as JSON while people type"""
+    """List the documents, or search them for `q`; in JSON while people type."""
     query = request.query.get("q", "")[:_MAX_QUERY_LENGTH].strip()
     if request.headers.get(hdrs.ACCEPT) == "application/json":
         found = await asyncio.to_thread(search, query)
         return json_response([_render_found(one) for one in found])
-    body = await asyncio.to_thread(_render_results, query) if query else None
-    if body is None:
-        body = await asyncio.to_thread(_render_index)
+    body = await asyncio.to_thread(lambda: _render_results(query) if query else _render_index())
     sidebar = await asyncio.to_thread(_render_contents, None)
     return await text_page(request, "Help", body, sidebar=sidebar, query=query)
 
 
 async def serve_document(request: web.Request) -> web.StreamResponse:
-    """GET /docs/{name}"""
     name = request.match_info["name"]
     if name in await asyncio.to_thread(pictures):
         return web.FileResponse(MANUAL / name)
@@ -101,7 +142,6 @@ def _render_results(query: str) -> str:
 
 
 def _render_found(one: Found) -> dict[str, Any]:
-    """Return what is shown of a section that was found."""
     return {
         "heading": one.section.heading,
         "document": one.document.title,
@@ -137,37 +177,6 @@ def _render_contents(shown: Document | None) -> str:
     return f'<nav class="contents" aria-label="Contents"><ul>{"".join(items)}</ul></nav>'
 
 
-# --- The program's documents as HTML, in sections.
-# They are parsed when somebody first reads them, since Markdown's parser is slow to import.
-
-MANUAL: Final = Path(__file__).parents[2] / "docs"
-_MANUAL_FOLDER: Final = "src/flamenco_p2p/docs"
-_FIRST: Final = (
-    "first-steps",
-    "page",
-    "blender",
-    "jobs",
-    "queue",
-    "workers",
-    "farm",
-    "trust",
-    "programs",
-    "files",
-    "settings",
-    "journal",
-)
-"""The chapters that people read most; the others follow by name."""
-
-_OTHER_DOCUMENTS: Final = {
-    "readme": "README.md",
-    "job-types": "jobtypes/README.md",
-    "changelog": "CHANGELOG.md",
-    "architecture": "ARCHITECTURE.md",
-    "contributing": "CONTRIBUTING.md",
-}
-"""Documents outside the manual's folder, by name: their paths in the repository."""
-
-
 class Section(Struct, frozen=True):
     """A part of a document that begins with a heading. `level`: 1 is the document's title."""
 
@@ -187,13 +196,15 @@ class Document(Struct, frozen=True):
 
     @property
     def title(self) -> str:
-        """The first heading."""
         return self.sections[0].heading
 
 
 @cache
 def documents() -> Mapping[str, Document]:
-    """Return all documents by name, in the order of the contents. Blocks."""
+    """Return all documents by name, in the order of the contents. Blocks.
+
+    They are parsed when somebody first reads them, since Markdown's parser is slow to import.
+    """
     return {name: _read(name, path, source) for name, (path, source) in _sources().items()}
 
 
@@ -208,7 +219,6 @@ def _sources() -> dict[str, tuple[Path, str]]:
 
 @cache
 def pictures() -> frozenset[str]:
-    """Return the names of the pictures in the documents."""
     return frozenset(path.name for path in MANUAL.glob("*.png"))
 
 
@@ -217,7 +227,7 @@ def _read(name: str, path: Path, source: str) -> Document:
 
     markdown = MarkdownIt("commonmark", {"html": False}).enable("table")
     tokens = markdown.parse(path.read_text(encoding="utf-8"))
-    for token in _all_tokens(tokens):
+    for token in (child for block in tokens for child in block.children or ()):
         if token.type == "link_open":
             token.attrSet("href", _local_link(str(token.attrGet("href")), source))
         elif token.type == "image":
@@ -256,12 +266,6 @@ def _text(token: Token) -> str:
     )
 
 
-def _all_tokens(tokens: list[Token]) -> Iterator[Token]:
-    for token in tokens:
-        yield token
-        yield from token.children or ()
-
-
 def _local_link(link: str, source: str) -> str:
     """Return the address on this node for a link between files of the repository."""
     path, mark, section = link.partition("#")
@@ -269,28 +273,6 @@ def _local_link(link: str, source: str) -> str:
     names = {source: name for name, (_, source) in _sources().items()}
     names |= {f"{_MANUAL_FOLDER}/{name}": name for name in pictures()}
     return f"/docs/{names[target]}{mark}{section}" if target in names else link
-
-
-# --- Find sections of the documents by words, best first.
-# "Why is my job waiting" finds the section "Why a job waits". Words count by their stems. The last
-# one may be incomplete, as people read results while they type.
-
-_MAX_FOUND: Final = 30
-_SNIPPET_LENGTH: Final = 200  # characters
-_MIN_STEM: Final = 3
-_WORD: Final = re.compile(r"[^\W_]+")
-_SUFFIXES: Final = ("ation", "ure", "ing", "ies", "ed", "er", "es", "e", "s", "y")
-_COMMON: Final = frozenset(
-    _WORD.findall(
-        "a an and are at be by can do does for from has have how i in is it my of on or that the "
-        "this to was what when where which who why will with"
-    )
-)
-_HEADING_WEIGHT: Final = 6.0
-_TITLE_WEIGHT: Final = 2.0
-_PHRASE_WEIGHT: Final = 4.0
-_FOR_DEVELOPERS: Final = {"architecture": 0.3, "contributing": 0.3, "changelog": 0.3, "speed": 0.5}
-"""Documents that rarely have what people look for, and how much they count."""
 
 
 class Found(Struct, frozen=True):
@@ -323,7 +305,11 @@ def stem(word: str) -> str:
 
 
 def search(query: str) -> list[Found]:
-    """Return the sections that match a query, the best first."""
+    """Return the sections that match a query, the best first.
+
+    "Why is my job waiting" finds the section "Why a job waits". Words count by their stems. The
+    last one may be incomplete, as people read results while they type.
+    """
     words = [word.casefold() for word in _WORD.findall(query)]
     wanted = [word for word in words if word not in _COMMON] or words
     if not wanted:

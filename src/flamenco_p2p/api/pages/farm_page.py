@@ -33,12 +33,6 @@ FILES_PATH: Final = "/web"
 VIEWS: Final = ("jobs", "machines", "settings", "start")
 _VERSION_DIGITS: Final = 12
 _CONTENT_TYPES: Final = {".js": "text/javascript", ".css": "text/css", ".woff2": "font/woff2"}
-_MODULES_PLACEHOLDER: Final = "<!-- modules -->"
-_ADDON_PLACEHOLDER: Final = "(add-on)"
-_HAS_ADDON_PLACEHOLDER: Final = "(has add-on)"
-_NODE_PLACEHOLDER: Final = "(node)"
-_OTHER_NODES_PLACEHOLDER: Final = "(others)"
-_PERSON_PLACEHOLDER: Final = "(person)"
 # The browser enforces that the page never turns text into markup.
 _CONTENT_SECURITY_POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; "
@@ -46,106 +40,6 @@ _CONTENT_SECURITY_POLICY: Final = (
     "manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
     "require-trusted-types-for 'script'; trusted-types lit-html"
 )
-
-
-class Page(Struct, frozen=True):
-    """The page and its files. `version`: a hash of all files."""
-
-    version: str
-    index: str
-    files: Mapping[str, bytes]
-
-
-@cache
-def read_page() -> Page:
-    """Read all files of the page. Blocks."""
-    files = {
-        path.relative_to(FOLDER).as_posix(): path.read_bytes()
-        for path in sorted(FOLDER.rglob("*"))
-        if path.is_file() and path.suffix in (".html", ".js", ".css", ".svg", ".woff2", ".txt")
-    }
-    digest = hashlib.sha256()
-    for name, content in files.items():
-        digest.update(f"{name}\0{len(content)}\0".encode() + content)
-    version = digest.hexdigest()[:_VERSION_DIGITS]
-    base = f"{FILES_PATH}/{version}"
-    # With preload links, browsers load the modules in parallel.
-    modules = "\n".join(
-        f'<link rel="modulepreload" href="{base}/{name}">'
-        for name in files
-        if name.endswith(".js") and name != "text-page.js"
-    )
-    index = (
-        files.pop(INDEX_FILE)
-        .decode()
-        .replace(_MODULES_PLACEHOLDER, modules)
-        .replace(f"{FILES_PATH}/@", base)
-    )
-    index = index.replace(_ADDON_PLACEHOLDER, escape(drag_and_drop_link()))
-    return Page(version, index, files)
-
-
-async def serve_page(request: web.Request) -> web.Response:
-    """GET / and the views of the page"""
-    farm = request.app[FARM]
-    other_nodes = "" if is_stranger(request) else _other_node_origins(farm)
-    page = await asyncio.to_thread(read_page)
-    # For a browser on this machine, its person's name, so that it knows which jobs are theirs.
-    person = await asyncio.to_thread(user_name) if is_from_this_machine(request) else ""
-    index = page.index.replace(_NODE_PLACEHOLDER, format_id(farm.node_id))
-    has_addon = is_from_this_machine(request) and await asyncio.to_thread(is_installed)
-    index = index.replace(_HAS_ADDON_PLACEHOLDER, str(has_addon).lower())
-    index = index.replace(_PERSON_PLACEHOLDER, escape(person))
-    return web.Response(
-        text=index.replace(_OTHER_NODES_PLACEHOLDER, escape(other_nodes)),
-        content_type="text/html",
-        headers={
-            hdrs.CACHE_CONTROL: "no-cache",
-            "Content-Security-Policy": _CONTENT_SECURITY_POLICY.format(others=other_nodes),
-            "Referrer-Policy": "no-referrer",
-            "X-Content-Type-Options": "nosniff",
-        },
-    )
-
-
-def _other_node_origins(farm: Farm) -> str:
-    """Return the origins of the other nodes; the page looks for them when this node is off."""
-    urls = (urlsplit(node.url) for node in farm.cluster.view().nodes if node.id != farm.node_id)
-    return " ".join(f"{url.scheme}://{url.netloc}" for url in urls if url.netloc)
-
-
-async def serve_file(request: web.Request) -> web.Response:
-    """GET /web/{version}/{path}"""
-    page = await asyncio.to_thread(read_page)
-    name = request.match_info["path"]
-    content = page.files.get(name)
-    if content is None or request.match_info["version"] != page.version:
-        raise Unknown("There is no such file.", remedy="Reload the page; it has a new version.")
-    content_type = (
-        _CONTENT_TYPES.get(Path(name).suffix) or mimetypes.guess_type(name)[0] or "text/plain"
-    )
-    return web.Response(
-        body=content,
-        headers={
-            hdrs.CONTENT_TYPE: f"{content_type}; charset=utf-8"
-            if content_type.startswith("text/")
-            else content_type,
-            hdrs.CACHE_CONTROL: "public, max-age=31536000, immutable",
-            "X-Content-Type-Options": "nosniff",
-        },
-    )
-
-
-def add_routes(app: web.Application) -> None:
-    """Add the routes of the page and its files."""
-    for view in ("", *VIEWS):
-        app.router.add_get(f"/{view}", serve_page)
-        if view:
-            app.router.add_get(f"/{view}/{{path:.*}}", serve_page)
-    app.router.add_get(f"{FILES_PATH}/{{version}}/{{path:.+}}", serve_file)
-
-
-# --- Render pages with text in the design of the farm's page: documents, API, downloads.
 
 _TEMPLATE: Final = """\
 <!doctype html>
@@ -180,6 +74,100 @@ _TEXT_PAGE_POLICY: Final = (
     "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; "
     "require-trusted-types-for 'script'; trusted-types lit-html"
 )
+
+
+class Page(Struct, frozen=True):
+    """The page and its files. `version`: a hash of all files."""
+
+    version: str
+    index: str
+    files: Mapping[str, bytes]
+
+
+@cache
+def read_page() -> Page:
+    """Read all files of the page. Blocks."""
+    files = {
+        path.relative_to(FOLDER).as_posix(): path.read_bytes()
+        for path in sorted(FOLDER.rglob("*"))
+        if path.is_file() and path.suffix in (".html", ".js", ".css", ".svg", ".woff2", ".txt")
+    }
+    digest = hashlib.sha256()
+    for name, content in files.items():
+        digest.update(f"{name}\0{len(content)}\0".encode() + content)
+    version = digest.hexdigest()[:_VERSION_DIGITS]
+    base = f"{FILES_PATH}/{version}"
+    # With preload links, browsers load the modules in parallel.
+    modules = "\n".join(
+        f'<link rel="modulepreload" href="{base}/{name}">'
+        for name in files
+        if name.endswith(".js") and name != "text-page.js"
+    )
+    index = (
+        files.pop(INDEX_FILE)
+        .decode()
+        .replace("<!-- modules -->", modules)
+        .replace(f"{FILES_PATH}/@", base)
+    )
+    index = index.replace("(add-on)", escape(drag_and_drop_link()))
+    return Page(version, index, files)
+
+
+async def serve_page(request: web.Request) -> web.Response:
+    farm = request.app[FARM]
+    other_nodes = "" if is_stranger(request) else _other_node_origins(farm)
+    page = await asyncio.to_thread(read_page)
+    # For a browser on this machine, its person's name, so that it knows which jobs are theirs.
+    person = await asyncio.to_thread(user_name) if is_from_this_machine(request) else ""
+    index = page.index.replace("(node)", format_id(farm.node_id))
+    has_addon = is_from_this_machine(request) and await asyncio.to_thread(is_installed)
+    index = index.replace("(has add-on)", str(has_addon).lower())
+    index = index.replace("(person)", escape(person))
+    return web.Response(
+        text=index.replace("(others)", escape(other_nodes)),
+        content_type="text/html",
+        headers={
+            hdrs.CACHE_CONTROL: "no-cache",
+            "Content-Security-Policy": _CONTENT_SECURITY_POLICY.format(others=other_nodes),
+            "Referrer-Policy": "no-referrer",
+            "X-Content-Type-Options": "nosniff",
+        },
+    )
+
+
+def _other_node_origins(farm: Farm) -> str:
+    """Return the origins of the other nodes; the page looks for them when this node is off."""
+    urls = (urlsplit(node.url) for node in farm.cluster.view().nodes if node.id != farm.node_id)
+    return " ".join(f"{url.scheme}://{url.netloc}" for url in urls if url.netloc)
+
+
+async def serve_file(request: web.Request) -> web.Response:
+    page = await asyncio.to_thread(read_page)
+    name = request.match_info["path"]
+    content = page.files.get(name)
+    if content is None or request.match_info["version"] != page.version:
+        raise Unknown("There is no such file.", remedy="Reload the page; it has a new version.")
+    content_type = (
+        _CONTENT_TYPES.get(Path(name).suffix) or mimetypes.guess_type(name)[0] or "text/plain"
+    )
+    return web.Response(
+        body=content,
+        headers={
+            hdrs.CONTENT_TYPE: f"{content_type}; charset=utf-8"
+            if content_type.startswith("text/")
+            else content_type,
+            hdrs.CACHE_CONTROL: "public, max-age=31536000, immutable",
+            "X-Content-Type-Options": "nosniff",
+        },
+    )
+
+
+def add_routes(app: web.Application) -> None:
+    for view in ("", *VIEWS):
+        app.router.add_get(f"/{view}", serve_page)
+        if view:
+            app.router.add_get(f"/{view}/{{path:.*}}", serve_page)
+    app.router.add_get(f"{FILES_PATH}/{{version}}/{{path:.+}}", serve_file)
 
 
 async def text_page(

@@ -26,52 +26,6 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system.networks import url_for_others
 from flamenco_p2p.wire.workers.machines import Machines
 
-
-async def get_page(request: web.Request) -> web.Response:
-    """GET /get"""
-    farm = request.app[FARM]
-    machines = msgspec.json.decode((await fetch_machines(request)).text or "{}", type=Machines)
-    nodes = () if is_stranger(request) else farm.cluster.view().nodes
-    urls = {format_id(node.id): node.url or "" for node in nodes}
-    urls[format_id(farm.node_id)] = ""  # relative links lead to this node
-    links = {
-        name: f"{urls[machine.node]}{DOWNLOADS_PATH}/{name}"
-        for machine in reversed(machines.machines)
-        if machine.node in urls
-        for name in machine.setup_files
-    }
-    wheel = await asyncio.to_thread(wheel_name)
-    wheel_url = None if wheel is None else f"{_own_url(request)}{DOWNLOADS_PATH}/{wheel}"
-    body = render_steps(links, wheel_url, request.headers.get(hdrs.USER_AGENT, ""))
-    return await text_page(request, TITLE, body, is_help=False)
-
-
-def _own_url(request: web.Request) -> str:
-    """Return the address of this node for a line that may be pasted on another machine."""
-    farm = request.app[FARM]
-    if request.headers.get("X-Forwarded-Proto", "").partition(",")[0].strip().lower() == "https":
-        return f"https://{request.host}"
-    if request.url.host in ("localhost", "127.0.0.1", "::1"):
-        for node in farm.cluster.view().nodes:
-            if node.id == farm.node_id and node.url:
-                return url_for_others(farm.host, node.url)
-    return str(request.url.origin())
-
-
-async def serve_installer(request: web.Request) -> web.StreamResponse:
-    """GET /get/{name}"""
-    name, headers = request.match_info["name"], {hdrs.CONTENT_DISPOSITION: "attachment"}
-    if name == await asyncio.to_thread(wheel_name):
-        wheel = await asyncio.to_thread(build_wheel)
-        return web.Response(body=wheel, content_type="application/zip", headers=headers)
-    for path in await asyncio.to_thread(setup_files):
-        if path.name == name:
-            return FileResponse(path, headers=headers)
-    raise Unknown("This machine does not have that file.", remedy=f"See {DOWNLOADS_PATH}.")
-
-
-# --- The text of `/get`: the files for each system, and the exact steps to install them.
-
 TITLE: Final = "Render on this machine, too"
 _NEXT_STEP: Final = "<p>Once it runs, it finds this farm by itself and renders with it.</p>"
 _KEEP: Final = (
@@ -109,6 +63,56 @@ _STEPS: Final = {
 }
 """By the end of a file's name."""
 
+_SHELL_LINE: Final = (
+    'python3 -m venv ~/.flamenco-p2p && ~/.flamenco-p2p/bin/pip install -q "{package}" && '
+    "~/.flamenco-p2p/bin/flamenco-p2p --open"
+)
+_POWERSHELL_LINE: Final = (
+    'py -m venv "$HOME\\.flamenco-p2p"; & "$HOME\\.flamenco-p2p\\Scripts\\pip" install -q '
+    '"{package}"; & "$HOME\\.flamenco-p2p\\Scripts\\flamenco-p2p" --open'
+)
+
+
+async def get_page(request: web.Request) -> web.Response:
+    farm = request.app[FARM]
+    machines = msgspec.json.decode((await fetch_machines(request)).text or "{}", type=Machines)
+    nodes = () if is_stranger(request) else farm.cluster.view().nodes
+    urls = {format_id(node.id): node.url or "" for node in nodes}
+    urls[format_id(farm.node_id)] = ""  # relative links lead to this node
+    links = {
+        name: f"{urls[machine.node]}{DOWNLOADS_PATH}/{name}"
+        for machine in reversed(machines.machines)
+        if machine.node in urls
+        for name in machine.setup_files
+    }
+    wheel = await asyncio.to_thread(wheel_name)
+    wheel_url = None if wheel is None else f"{_own_url(request)}{DOWNLOADS_PATH}/{wheel}"
+    body = render_steps(links, wheel_url, request.headers.get(hdrs.USER_AGENT, ""))
+    return await text_page(request, TITLE, body, is_help=False)
+
+
+def _own_url(request: web.Request) -> str:
+    """Return the address of this node for a command that may be pasted on another machine."""
+    farm = request.app[FARM]
+    if request.headers.get("X-Forwarded-Proto", "").partition(",")[0].strip().lower() == "https":
+        return f"https://{request.host}"
+    if request.url.host in ("localhost", "127.0.0.1", "::1"):
+        for node in farm.cluster.view().nodes:
+            if node.id == farm.node_id and node.url:
+                return url_for_others(farm.host, node.url)
+    return str(request.url.origin())
+
+
+async def serve_installer(request: web.Request) -> web.StreamResponse:
+    name, headers = request.match_info["name"], {hdrs.CONTENT_DISPOSITION: "attachment"}
+    if name == await asyncio.to_thread(wheel_name):
+        wheel = await asyncio.to_thread(build_wheel)
+        return web.Response(body=wheel, content_type="application/zip", headers=headers)
+    for path in await asyncio.to_thread(setup_files):
+        if path.name == name:
+            return FileResponse(path, headers=headers)
+    raise Unknown("This machine does not have that file.", remedy=f"See {DOWNLOADS_PATH}.")
+
 
 class _System(NamedTuple):
     """`title` is also in the `User-Agent` of its browsers. `line`: installs `{package}`."""
@@ -118,14 +122,6 @@ class _System(NamedTuple):
     line: str
 
 
-_SHELL_LINE: Final = (
-    'python3 -m venv ~/.flamenco-p2p && ~/.flamenco-p2p/bin/pip install -q "{package}" && '
-    "~/.flamenco-p2p/bin/flamenco-p2p --open"
-)
-_POWERSHELL_LINE: Final = (
-    'py -m venv "$HOME\\.flamenco-p2p"; & "$HOME\\.flamenco-p2p\\Scripts\\pip" install -q '
-    '"{package}"; & "$HOME\\.flamenco-p2p\\Scripts\\flamenco-p2p" --open'
-)
 _SYSTEMS: Final = {
     "windows": _System("Windows", "PowerShell", _POWERSHELL_LINE),
     "macos": _System(

@@ -24,9 +24,9 @@ DELETE_HOOK = Route[None, None](
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 SKIP_HOOK_EVENTS = Route[None, None](
     "POST", "/api/p2p/v1/hooks/{name}/skip", "features.hooks.handlers.skip_hook_events",
-    "Leave out the events at which a hook fails.",
+    "Skip the events at which a hook fails.",
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 REPORT_HOOK_PROGRESS = Route[wire.HookReport, None](
     "PUT", "/api/p2p/v1/hooks/{name}/progress", "features.hooks.handlers.report_hook_progress",
-    "Store how far a hook has come; for the node that runs it.",
+    "Store a hook's progress; for the node that runs it.",
     Role.MACHINE, Routing.MANAGER_WRITE, body_name="progress")

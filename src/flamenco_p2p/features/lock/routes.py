@@ -12,7 +12,7 @@ from flamenco_p2p.wire.route import (
 # fmt: off
 FETCH_ACCESS = Route[None, wire.FarmAccess](
     "GET", "/api/p2p/v1/access", "features.lock.handlers.fetch_access",
-    "Get whether the farm is locked, who is let in, and who asks to be.",
+    "Get whether the farm is locked, who is admitted, and who asks to join.",
     Role.LOOK, Routing.MANAGER_READ)
 LOCK_FARM = Route[wire.Locking, wire.LockedFarm](
     "POST", "/api/p2p/v1/access/lock", "features.lock.handlers.lock_farm",
@@ -20,7 +20,7 @@ LOCK_FARM = Route[wire.Locking, wire.LockedFarm](
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 UNLOCK_FARM = Route[None, None](
     "POST", "/api/p2p/v1/access/unlock", "features.lock.handlers.unlock_farm",
-    "Unlock the farm; its links end.",
+    "Unlock the farm and revoke its access links.",
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 REMOVE_MACHINE = Route[None, None](
     "DELETE", "/api/p2p/v1/access/machines/{key}", "features.lock.handlers.remove_machine",
@@ -28,15 +28,15 @@ REMOVE_MACHINE = Route[None, None](
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 ADD_LINK = Route[wire.LinkWanted, wire.NewLink](
     "POST", "/api/p2p/v1/access/links", "features.lock.handlers.add_link",
-    "Make a link with a role.",
+    "Create an access link with a role.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="link")
 REVOKE_LINK = Route[None, None](
     "DELETE", "/api/p2p/v1/access/links/{link}", "features.lock.handlers.revoke_link",
-    "Revoke a link.",
+    "Revoke an access link.",
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 RECORD_LINK_USE = Route[None, None](
     "POST", "/api/p2p/v1/access/links/{link}/used", "features.lock.handlers.record_link_use",
-    "Record that a link is in use; for the node at which it is.",
+    "Record the use of an access link; for the node at which it was used.",
     Role.MACHINE, Routing.MANAGER_WRITE)
 CREATE_CODE = Route[wire.CodeWanted, wire.NewCode](
     "POST", "/api/p2p/v1/access/codes", "features.lock.handlers.create_code",
@@ -44,7 +44,7 @@ CREATE_CODE = Route[wire.CodeWanted, wire.NewCode](
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 ADMIT_APPLICANT = Route[None, None](
     "POST", "/api/p2p/v1/access/requests/{applicant}", "features.lock.handlers.admit_applicant",
-    "Let in a machine or worker that asks to join.",
+    "Admit a machine or worker that asks to join.",
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 DECLINE_APPLICANT = Route[None, None](
     "DELETE", "/api/p2p/v1/access/requests/{applicant}", "features.lock.handlers.decline_applicant",

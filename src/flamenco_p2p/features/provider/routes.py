@@ -21,11 +21,11 @@ SET_PROVIDER = Route[records.Hook, None](
     Role.EVERYTHING, Routing.MANAGER_WRITE, body_name="provider")
 DELETE_PROVIDER = Route[None, None](
     "DELETE", "/api/p2p/v1/provider", "features.provider.handlers.delete_provider",
-    "Ask for no more machines.",
+    "Remove the provider, so that no more machines are requested.",
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 RESUME_PROVIDER = Route[None, None](
     "POST", "/api/p2p/v1/provider/resume", "features.provider.handlers.resume_provider",
-    "Go on after failed requests for machines, and forget silent temporary machines.",
+    "Resume after failed requests for machines, and forget silent temporary machines.",
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 CLAIM_MACHINE_REQUEST = Route[wire.RequestClaim, wire.MachineRequest | None](
     "POST", "/api/p2p/v1/provider/requests", "features.provider.handlers.claim_machine_request",

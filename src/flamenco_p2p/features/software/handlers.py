@@ -16,18 +16,13 @@ from flamenco_p2p.features.software.records import (
     UpdateOrder,
     UpdateRequest,
 )
-from flamenco_p2p.wire.json import encode
 
 CACHE_TTL_S: Final = 0.5
 
 
 async def fetch_update(request: web.Request, farm: Farm) -> web.Response:
-
-    async def report() -> bytes:
-        return encode(await farm.software.coordinator.report())
-
     key = ("update", farm.manager.settings.now.update_to)
-    return await cached_json_response(request, key, report, CACHE_TTL_S)
+    return await cached_json_response(request, key, farm.software.coordinator.report, CACHE_TTL_S)
 
 
 async def start_update(request: web.Request, farm: Farm, body: UpdateRequest) -> FarmUpdate:

@@ -17,7 +17,7 @@ START_UPDATE = Route[records.UpdateRequest, records.FarmUpdate](
     Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(404, 409), body_name="update")
 CANCEL_UPDATE = Route[None, None](
     "DELETE", "/api/p2p/v1/update", "features.software.handlers.cancel_update",
-    "Let no further machine begin the update.",
+    "Stop the update before the next machine begins it.",
     Role.EVERYTHING, Routing.MANAGER_WRITE)
 DESCRIBE_SOFTWARE = Route[None, records.MachineSoftware](
     "GET", "/api/p2p/v1/peer/software", "features.software.handlers.describe_software",

@@ -62,7 +62,6 @@ _reader = msgspec.msgpack.Decoder(_Datagram)
 
 
 def discovered_node(announcement: Announcement, host: str, by: DiscoveryMethod) -> DiscoveredNode:
-    """Return the node that sent an announcement from `host`."""
     return DiscoveredNode(**msgspec.structs.asdict(announcement), host=host, by=by)
 
 

@@ -1,7 +1,6 @@
 """Write decisions to the log and read them back.
 
-A batch is one entry of the log: the decisions that one fsync makes durable, and the node that
-decided them.
+One entry holds the decisions that one fsync makes durable, and the node that decided them.
 """
 
 from __future__ import annotations
@@ -22,10 +21,7 @@ _decoder = msgspec.msgpack.Decoder(tuple[bytes, list[Envelope]])
 
 
 def encode_decision(envelope: Envelope) -> msgspec.Raw:
-    """Return a decision as a part of a batch.
-
-    Most have only the first fields.
-    """
+    """Return a decision as a part of a log entry. Most have only the first fields."""
     plain = (envelope.hlc, envelope.decision, envelope.request)
     is_plain = envelope.asker is None and not envelope.ahead_ms
     return msgspec.Raw(_encoder.encode(plain if is_plain else envelope))

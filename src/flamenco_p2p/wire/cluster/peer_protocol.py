@@ -1,7 +1,7 @@
 """The protocol between two nodes beside Raft's messages: greeting, heartbeat, gossip, state hashes.
 
 A frame is one binary WebSocket message: a byte for its kind, then its content. A node ignores kinds
-of frames and fields of records that it does not know.
+of frames and fields of records that it does not know. Invalid content is decoded as None.
 """
 
 from __future__ import annotations
@@ -36,10 +36,12 @@ _Node = Annotated[NodeId, Meta(min_length=16, max_length=16)]
 _Farm = Annotated[FarmId, Meta(min_length=16, max_length=16)]
 _Name = Annotated[str, Meta(max_length=256)]
 
+_encoder = msgspec.msgpack.Encoder()
+
+VERSION = 1  # of `EphemeralBatch`
+
 
 class FrameKind(IntEnum):
-    """The kind of a frame's content."""
-
     RAFT = 0
     EPHEMERAL = 1
     HEARTBEAT = 2
@@ -141,7 +143,6 @@ class StateHash(Struct, frozen=True, array_like=True):
     hash: bytes
 
 
-_encoder = msgspec.msgpack.Encoder()
 _greetings = msgspec.msgpack.Decoder(Greeting)
 _heartbeats = msgspec.msgpack.Decoder(Heartbeat)
 _hashes = msgspec.msgpack.Decoder(StateHash)
@@ -149,49 +150,40 @@ _gossips = msgspec.msgpack.Decoder(Annotated[tuple[KnownNode, ...], Meta(max_len
 
 
 def frame(kind: FrameKind, content: bytes) -> bytes:
-    """Return a frame."""
     return bytes((kind,)) + content
 
 
 def encode_greeting(greeting: Greeting) -> bytes:
-    """Return a greeting's frame."""
     return frame(FrameKind.GREETING, _encoder.encode(greeting))
 
 
 def decode_greeting(data: bytes) -> Greeting | None:
-    """Return the greeting in a frame; None if the frame is not a valid greeting."""
     if len(data) > MAX_GREETING_BYTES or data[:1] != bytes((FrameKind.GREETING,)):
         return None
     return _decode(_greetings, memoryview(data)[1:])
 
 
 def encode_heartbeat(heartbeat: Heartbeat) -> bytes:
-    """Return a heartbeat's frame."""
     return frame(FrameKind.HEARTBEAT, _encoder.encode(heartbeat))
 
 
 def decode_heartbeat(content: bytes) -> Heartbeat | None:
-    """Return the heartbeat in a frame's content; None if it is not valid."""
     return _decode(_heartbeats, content)
 
 
 def encode_gossip(nodes: tuple[KnownNode, ...]) -> bytes:
-    """Return a gossip frame of at most `MAX_GOSSIP` nodes."""
     return frame(FrameKind.GOSSIP, _encoder.encode(nodes[:MAX_GOSSIP]))
 
 
 def decode_gossip(content: bytes) -> tuple[KnownNode, ...]:
-    """Return the nodes in a gossip frame's content; none if it is not valid."""
     return _decode(_gossips, content) or ()
 
 
 def encode_state_hash(hashed: StateHash) -> bytes:
-    """Return the frame of a state hash."""
     return frame(FrameKind.STATE_HASH, _encoder.encode(hashed))
 
 
 def decode_state_hash(content: bytes) -> StateHash | None:
-    """Return the state hash in a frame's content; None if it is not valid."""
     return _decode(_hashes, content)
 
 
@@ -207,14 +199,6 @@ def _decode(decoder: msgspec.msgpack.Decoder[T], content: bytes | memoryview) ->
         return None
 
 
-# --- State that the manager sends to members but never replicates: when workers were seen,
-# progress.
-# A batch may get lost, and its entries for leases that have ended are void. New fields may only
-# come at the end, with a default.
-
-VERSION = 1
-
-
 class LeaseProgress(Struct, frozen=True, array_like=True):
     """The progress of a worker in its task."""
 
@@ -227,7 +211,10 @@ class LeaseProgress(Struct, frozen=True, array_like=True):
 
 
 class EphemeralBatch(Struct, frozen=True, array_like=True):
-    """Changes since the last batch.
+    """Changes of the state that the manager sends to members but never replicates.
+
+    The message may get lost, and its entries for leases that have ended are void. New fields may
+    only come at the end, with a default.
 
     `seen`: when workers were last heard of, in ms since 1970. `availability`: for whom they render.
     `wake`: the machines that members on their networks are to wake. `gains`: of Persistent Data,
@@ -250,15 +237,8 @@ _decoder = msgspec.msgpack.Decoder(EphemeralBatch)
 
 
 def encode_ephemeral_state(batch: EphemeralBatch) -> bytes:
-    """Return the batch's bytes."""
     return bytes([VERSION]) + _encoder.encode(batch)
 
 
 def decode_ephemeral_state(data: bytes) -> EphemeralBatch | None:
-    """Return the batch; None if it has another version or is damaged."""
-    if data[:1] != bytes([VERSION]):
-        return None
-    try:
-        return _decoder.decode(data[1:])
-    except msgspec.DecodeError:
-        return None
+    return _decode(_decoder, data[1:]) if data[:1] == bytes([VERSION]) else None

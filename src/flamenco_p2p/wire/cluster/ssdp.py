@@ -63,13 +63,13 @@ def search_response(url: str, software: str, now: datetime) -> bytes:
     """Return the answer to a search: a manager is at `url`. `now`: an aware time in UTC."""
     return _message(
         "HTTP/1.1 200 OK",
-        ("ST", SERVICE),
-        ("USN", _NAME),
-        ("LOCATION", urljoin(url, DESCRIPTION_PATH)),
-        ("CACHE-CONTROL", f"max-age={MAX_AGE_S}"),
-        ("DATE", format_datetime(now, usegmt=True)),
-        ("SERVER", software),
-        ("EXT", ""),
+        f"ST: {SERVICE}",
+        f"USN: {_NAME}",
+        f"LOCATION: {urljoin(url, DESCRIPTION_PATH)}",
+        f"CACHE-CONTROL: max-age={MAX_AGE_S}",
+        f"DATE: {format_datetime(now, usegmt=True)}",
+        f"SERVER: {software}",
+        "EXT: ",
     )
 
 
@@ -77,9 +77,9 @@ def alive_notification(url: str, software: str) -> bytes:
     """Return the announcement of a manager at `url`."""
     return _message(
         *_notice("ssdp:alive"),
-        ("LOCATION", urljoin(url, DESCRIPTION_PATH)),
-        ("CACHE-CONTROL", f"max-age={MAX_AGE_S}"),
-        ("SERVER", software),
+        f"LOCATION: {urljoin(url, DESCRIPTION_PATH)}",
+        f"CACHE-CONTROL: max-age={MAX_AGE_S}",
+        f"SERVER: {software}",
     )
 
 
@@ -96,16 +96,10 @@ def device_description(farm: str, version: str) -> bytes:
     return text.encode()
 
 
-def _notice(kind: str) -> tuple[str, *tuple[tuple[str, str], ...]]:
-    return (
-        "NOTIFY * HTTP/1.1",
-        ("HOST", f"{GROUP}:{PORT}"),
-        ("NT", SERVICE),
-        ("NTS", kind),
-        ("USN", _NAME),
-    )
+def _notice(kind: str) -> list[str]:
+    host = f"HOST: {GROUP}:{PORT}"
+    return ["NOTIFY * HTTP/1.1", host, f"NT: {SERVICE}", f"NTS: {kind}", f"USN: {_NAME}"]
 
 
-def _message(start: str, *fields: tuple[str, str]) -> bytes:
-    lines = (start, *(f"{name}: {value}" for name, value in fields), "", "")
-    return "\r\n".join(lines).encode()
+def _message(*lines: str) -> bytes:
+    return "\r\n".join((*lines, "", "")).encode()

@@ -1,4 +1,11 @@
-"""Logs, previews and thumbnails: addresses, lists, and the chunks in which nodes copy them."""
+"""Logs, previews and thumbnails: addresses, lists, and the chunks in which nodes copy them.
+
+A part is written by one node only and only grows: the longer of two copies is the newer one, and
+both begin with the same bytes. A task's log has one part for each manager period, the time in which
+one node is the manager without a break; the parts are in the order of these periods. A preview
+picture is a part of its own, complete once it has the size in its name. The thumbnails of a manager
+period are in one part, one behind the other.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +20,24 @@ URL_PREFIX: Final = "/job-files"
 
 PREVIEWS: Final = ("last-rendered.jpg", "last-rendered-small.jpg", "last-rendered-tiny.jpg")
 """Largest first. Clients choose by name, so names and order stay."""
+
+LOGS: Final = "logs"
+PICTURES: Final = "previews"
+THUMBNAILS: Final = "stills"
+
+MAX_PIECES_BYTES: Final = 192 * 1024
+"""The most bytes in one request; with the names it stays below 256 KiB."""
+
+MAX_PIECES: Final = 500
+
+CANNOT_STORE: Final = -1
+"""A node that cannot store a part answers this instead of the part's size."""
+
+_PART = lazy_pattern(
+    rf"(?P<job>{UUID})/(?P<name>(?:{LOGS}/[0-9a-f]{{16}}-[0-9a-f]{{8}}/)?task-{UUID}\.txt"
+    rf"|{PICTURES}/last-rendered(?:-small|-tiny)?\.[0-9]{{14}}\.[0-9]{{1,9}}\.jpg"
+    rf"|{THUMBNAILS}/[0-9a-f]{{16}}-[0-9a-f]{{8}}\.pack)"
+)
 
 
 class TaskLogInfo(Struct, frozen=True, kw_only=True):
@@ -66,12 +91,10 @@ def job_folder(job: JobId) -> str:
 
 
 def task_log_name(task: TaskKey) -> str:
-    """Return the file name of a task's log."""
     return f"task-{format_task_id(task)}.txt"
 
 
 def render_task_log_info(task: TaskKey, size: int) -> TaskLogInfo:
-    """Return the address of a task's log of `size` bytes."""
     return TaskLogInfo(
         task_id=format_task_id(task),
         job_id=format_id(task.job),
@@ -81,35 +104,7 @@ def render_task_log_info(task: TaskKey, size: int) -> TaskLogInfo:
 
 
 def render_last_rendered(job: JobId) -> JobLastRenderedImageInfo:
-    """Return the address of a job's newest preview picture."""
     return JobLastRenderedImageInfo(base=job_folder(job), suffixes=PREVIEWS)
-
-
-# --- Names and chunks of logs, preview pictures and thumbnails that nodes copy from each other.
-# A part is written by one node only and only grows: the longer of two copies is the newer one, and
-# both begin with the same bytes. A task's log has one part for each manager period, the time in
-# which one node is the manager without a break; the parts are in the order of these periods. A
-# preview picture is a part of its own, complete once it has the size in its name. The thumbnails of
-# a manager period are in one part, one behind the other.
-
-
-LOGS: Final = "logs"
-PICTURES: Final = "previews"
-THUMBNAILS: Final = "stills"
-
-MAX_PIECES_BYTES: Final = 192 * 1024
-"""The most bytes in one request; with the names it stays below 256 KiB."""
-
-MAX_PIECES: Final = 500
-
-CANNOT_STORE: Final = -1
-"""A node that cannot store a part answers this instead of the part's size."""
-
-_PART = lazy_pattern(
-    rf"(?P<job>{UUID})/(?P<name>(?:{LOGS}/[0-9a-f]{{16}}-[0-9a-f]{{8}}/)?task-{UUID}\.txt"
-    rf"|{PICTURES}/last-rendered(?:-small|-tiny)?\.[0-9]{{14}}\.[0-9]{{1,9}}\.jpg"
-    rf"|{THUMBNAILS}/[0-9a-f]{{16}}-[0-9a-f]{{8}}\.pack)"
-)
 
 
 class ArtifactPart(NamedTuple):
@@ -157,7 +152,6 @@ def log_part(task: TaskKey, period: str) -> ArtifactPart:
 
 
 def preview_part(job: JobId, picture: PreviewName) -> ArtifactPart:
-    """Return the part for a preview picture."""
     stem = picture.preview.removesuffix(".jpg")
     return ArtifactPart(job, f"{PICTURES}/{stem}.{picture.stamp:014d}.{picture.size}.jpg")
 
@@ -172,12 +166,10 @@ def parse_preview_name(part: ArtifactPart) -> PreviewName | None:
 
 
 def thumbnails_part(job: JobId, period: str) -> ArtifactPart:
-    """Return the part with the thumbnails of a manager period."""
     return ArtifactPart(job, f"{THUMBNAILS}/{period}.pack")
 
 
 def is_thumbnails_part(part: ArtifactPart) -> bool:
-    """Return whether a part holds thumbnails."""
     return part.name.startswith(f"{THUMBNAILS}/")
 
 
@@ -194,18 +186,14 @@ def parse_part_path(path: str) -> ArtifactPart | None:
 
 
 def format_part_line(stored: StoredPart) -> str:
-    """Return a part's line in a list of parts."""
     return f"{format_part_path(stored.part)} {stored.size}\n"
 
 
 def parse_part_line(line: str) -> StoredPart | None:
-    """Return the part in a line of such a list; None if the line is not valid."""
+    """Return None if the line is not valid."""
     path, _, size = line.strip().partition(" ")
     part = parse_part_path(path)
     return None if part is None or not size.isdecimal() else StoredPart(part, int(size))
-
-
-# --- The list of thumbnails, small pictures of single frames. `fetchStill` returns the pictures.
 
 
 class Still(Struct, frozen=True, array_like=True):

@@ -1,4 +1,4 @@
-"""Formats in which nodes exchange blobs, and describe shared folders and programs.
+"""Formats in which nodes exchange blobs and describe shared folders.
 
 A large file travels in parts, so that a node can pass on the parts that it has already. Only the
 whole file has a digest, so a node checks the parts once it has all of them.
@@ -44,7 +44,6 @@ class BlobAvailability(Struct, frozen=True, array_like=True):
 
 
 def encode_blob_query(blobs: Sequence[Blob]) -> bytes:
-    """Return a request for blobs."""
     return msgspec.msgpack.encode(blobs)
 
 
@@ -67,7 +66,6 @@ def part_bytes(size: int) -> int:
 
 
 def count_parts(size: int) -> int:
-    """Return how many parts a file of this size has."""
     return -(-size // part_bytes(size))
 
 
@@ -78,7 +76,6 @@ def part_range(size: int, part: int) -> tuple[int, int]:
 
 
 def has_part(available: AvailableParts, part: int) -> bool:
-    """Return whether a part is available."""
     if isinstance(available, bool):
         return available
     return part // 8 < len(available) and bool(available[part // 8] >> part % 8 & 1)
@@ -88,9 +85,6 @@ def pack_parts(parts: Sequence[bool]) -> bytes:
     """Return one bit for each part: whether it is available."""
     bits = sum(1 << number for number, here in enumerate(parts) if here)
     return bits.to_bytes(-(-len(parts) // 8), "little")
-
-
-# --- The format in which nodes tell each other what they see in a shared folder.
 
 
 class SharedFolder(Struct, frozen=True, kw_only=True):
@@ -104,7 +98,6 @@ class SharedFolder(Struct, frozen=True, kw_only=True):
 
 
 def render_view(view: FolderView) -> SharedFolder:
-    """Return a view as sent."""
     marks = {format_id(node): mark for node, mark in view.marks.items()}
     return SharedFolder(marks=marks, is_empty=view.is_empty)
 

@@ -1,7 +1,4 @@
-"""The files and results of jobs in the API, and the nodes that have them.
-
-Flamenco's clients do not use these records.
-"""
+"""The files and results of jobs in the API, and the nodes that have them."""
 
 from __future__ import annotations
 
@@ -206,7 +203,6 @@ class NodeFiles(Struct, frozen=True, kw_only=True):
 
 
 def parse_checkout(checkout: JobCheckout) -> farm_files.Checkout:
-    """Return the files that a job brings along. Raises `BadBody`, `BadManifest`."""
     home = parse_id(checkout.home)
     if checkout.home and home is None:
         raise BadBody("The `home` of the job's files should be a node's id, a UUID.")
@@ -220,7 +216,6 @@ def parse_checkout(checkout: JobCheckout) -> farm_files.Checkout:
 
 
 def render_checkout(checkout: farm_files.Checkout) -> JobCheckout:
-    """Return the files that a job brings along as the API writes them."""
     return JobCheckout(
         sha=checkout.manifest.sha,
         size=checkout.manifest.size,
@@ -232,7 +227,6 @@ def render_checkout(checkout: farm_files.Checkout) -> JobCheckout:
 
 
 def render_held(location: farm_files.FileLocation) -> HeldThing:
-    """Return files on a node as the API writes them."""
     return HeldThing(
         job_id=format_id(location.job),
         task_id=format_task_id(TaskKey(location.job, location.task)) if location.task else "",
@@ -242,7 +236,6 @@ def render_held(location: farm_files.FileLocation) -> HeldThing:
 
 
 def parse_held(thing: HeldThing) -> farm_files.FileLocation:
-    """Return files on a node. Raises `BadBody`."""
     task = parse_task_id(thing.task_id or thing.job_id)
     if task is None or (
         thing.task_id and parse_task_id(thing.job_id) != (task.job, farm_files.JOB_INPUTS)
@@ -251,9 +244,6 @@ def parse_held(thing: HeldThing) -> farm_files.FileLocation:
     return farm_files.FileLocation(
         task.job, task.no, thing.epoch, farm_files.ReplicaState[thing.how.upper()]
     )
-
-
-# --- Files that are in an artist's output folder before a job is submitted.
 
 
 class ExistingOutputWanted(Struct, frozen=True, kw_only=True):

@@ -16,6 +16,18 @@ from flamenco_p2p.wire.json import BadBody, decode
 Sha = Annotated[str, Meta(pattern="^[0-9a-fA-F]{64}$")]
 Size = Annotated[int, Meta(ge=0, le=MAX_BLOB_BYTES)]
 
+MAX_ASKED: Final = 1000
+MAX_UPLOAD_S: Final = 7 * 86_400
+
+MAX_FILES: Final = 1_000_000
+MAX_ENVELOPE_BYTES: Final = 64 * 1024  # of all that is outside the list, and of one element
+
+T = TypeVar("T", bound=Struct)
+
+# A whole string; the beginning of one; an opening bracket; a closing one.
+_TOKEN: Final = re.compile(rb'("(?:[^"\\]++|\\.)*+")|(")|([\[{])|([\]}])', re.DOTALL)
+_LIST_BEGINS: Final = re.compile(rb"\s*+:\s*+\[")
+
 
 class ShamanFileStatus(StrEnum):
     """Whether the farm has a file's content."""
@@ -73,12 +85,6 @@ class ShamanSingleFileStatus(Struct, frozen=True, kw_only=True):
     status: ShamanFileStatus
 
 
-# --- Uploads of a job's files from a machine without a node: which files the farm still needs.
-
-MAX_ASKED: Final = 1000
-MAX_UPLOAD_S: Final = 7 * 86_400
-
-
 class GivenFile(Struct, frozen=True, kw_only=True):
     """The content of a file, named by its SHA-256 and size."""
 
@@ -110,26 +116,10 @@ def to_blobs(given: GivenFiles | NeededFiles) -> list[Blob]:
 
 
 def to_file_records(blobs: Iterable[Blob]) -> tuple[GivenFile, ...]:
-    """Return the records for blobs."""
     return tuple(GivenFile(sha=blob.sha, size=blob.size) for blob in blobs)
 
 
-# --- Read long lists of files from a JSON body while it arrives.
-# So 100,000 files are never in memory as text and never delay other requests. The list is the
-# property `files` of an object. The reader finds the end of each element by quotes and brackets
-# only and decodes the elements in batches. At the end it decodes the object, with an empty list.
-
-MAX_FILES: Final = 1_000_000
-MAX_ENVELOPE_BYTES: Final = 64 * 1024  # of all that is outside the list, and of one element
-
-T = TypeVar("T", bound=Struct)
-
-# A whole string; the beginning of one; an opening bracket; a closing one.
-_TOKEN: Final = re.compile(rb'("(?:[^"\\]++|\\.)*+")|(")|([\[{])|([\]}])', re.DOTALL)
-_LIST_BEGINS: Final = re.compile(rb"\s*+:\s*+\[")
-
-
-class _Batch(Struct):
+class _Part(Struct):
     files: list[ShamanFileSpec]
 
 
@@ -138,6 +128,10 @@ class FileListReader(Generic[T]):
 
     `type` is the body without its files; errors call the body `what`. All methods raise `BadBody`,
     and `TooLarge` for too many files.
+
+    So 100,000 files are never in memory as text and never delay other requests. The list is the
+    property `files` of an object. The reader finds the end of each element by quotes and brackets
+    only and decodes the elements in groups. At the end it decodes the object, with an empty list.
     """
 
     def __init__(self, type: type[T], what: str) -> None:
@@ -205,7 +199,7 @@ class FileListReader(Generic[T]):
             text = rest
         elif not text and not last:
             return []
-        files = decode(b'{"files":[%s]}' % text, _Batch, self._what, is_part=True).files
+        files = decode(b'{"files":[%s]}' % text, _Part, self._what, is_part=True).files
         self._count += len(files)
         if self._count > MAX_FILES:
             raise TooLarge(

@@ -1,7 +1,4 @@
-"""Reports on jobs in the API: details, reasons for waiting, machine time, estimates.
-
-Unknown values are left out, never null.
-"""
+"""Reports on jobs in the API: details, reasons for waiting, machine time, attempts and errors."""
 
 from __future__ import annotations
 
@@ -16,7 +13,6 @@ from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import (
     Code,
     ErrorGroup,
-    FarmForecast,
     JobEstimate,
     JobGroup,
     JobSummary,
@@ -30,7 +26,11 @@ from flamenco_p2p.farm.job_reports import (
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.wire.jobs import jobs
 from flamenco_p2p.wire.jobs.tasks import TaskWorker, render_task_worker
-from flamenco_p2p.wire.json import Timestamp, rfc3339
+from flamenco_p2p.wire.json import Timestamp, optional_time, rfc3339
+
+RUNNING: Final = "running"
+
+FindWorker = Callable[[WorkerId], farm_workers.Worker | None]
 
 
 class JobDetails(jobs.Job, frozen=True, kw_only=True, omit_defaults=True):
@@ -136,15 +136,6 @@ class JobGroups(Struct, frozen=True, kw_only=True):
     groups: list[JobGroup]
 
 
-def render_forecast(forecast: FarmForecast) -> FarmOutlook:
-    """Return when the farm may complete all its jobs."""
-    return FarmOutlook(
-        eta=forecast.estimate,
-        unknown=forecast.unknown,
-        jobs={format_id(job): one for job, one in forecast.jobs.items()},
-    )
-
-
 def render_details(
     job: farm_jobs.Job,
     summary: JobSummary,
@@ -154,7 +145,6 @@ def render_details(
     estimate: JobEstimate | None,
     remarks: Iterable[str] = (),
 ) -> JobDetails:
-    """Return a job with all its details."""
     return JobDetails(
         **structs.asdict(jobs.render_job(job, summary)),
         tasks=dict(tasks),
@@ -168,7 +158,6 @@ def render_details(
 
 
 def render_counts(counts: Mapping[JobStatus, int]) -> JobCounts:
-    """Return the number of jobs in each status."""
     return JobCounts(total=sum(counts.values()), jobs=dict(counts))
 
 
@@ -177,7 +166,6 @@ def render_waiting_reasons(
     reasons: Iterable[Reason],
     task: farm_jobs.Task | None = None,
 ) -> WhyWaiting:
-    """Return why a job, or one of its tasks, waits."""
     return WhyWaiting(
         job_id=format_id(job.id),
         task_id=UNSET if task is None else format_task_id(task.key),
@@ -193,7 +181,7 @@ def render_waiting_reasons(
                         name=one.name,
                         code=one.code,
                         sentence=one.sentence,
-                        until=UNSET if one.until_ms is None else rfc3339(one.until_ms),
+                        until=optional_time(one.until_ms),
                     )
                     for one in reason.workers
                 ],
@@ -206,21 +194,12 @@ def render_waiting_reasons(
 def render_machine_time(
     this: MachineTime, before: MachineTime | None, rendering: RenderingReport | None
 ) -> JobMachineTime:
-    """Return the time that machines worked on a job, and on the job `before` it."""
+    total = _render_time(this)
     return JobMachineTime(
-        job_id=format_id(this.job),
-        seconds=sum(this.workers.values()),
-        workers=_by_worker(this),
-        before=(
-            UNSET
-            if before is None
-            else JobBefore(
-                job_id=format_id(before.job),
-                name=before.name,
-                seconds=sum(before.workers.values()),
-                workers=_by_worker(before),
-            )
-        ),
+        job_id=total.job_id,
+        seconds=total.seconds,
+        workers=total.workers,
+        before=UNSET if before is None else _render_time(before),
         uses={use: round(seconds, 3) for use, seconds in this.uses.items()},
         rendering=UNSET if rendering is None else round(rendering.share, 4),
         summary=UNSET if rendering is None else rendering.summary,
@@ -228,16 +207,11 @@ def render_machine_time(
     )
 
 
-def _by_worker(time: MachineTime) -> dict[str, float]:
-    return {format_id(worker): seconds for worker, seconds in time.workers.items()}
-
-
-# --- Attempts at tasks in the API, and the errors with which attempts failed.
-# Unknown values are left out, never null.
-
-RUNNING: Final = "running"
-
-FindWorker = Callable[[WorkerId], farm_workers.Worker | None]
+def _render_time(time: MachineTime) -> JobBefore:
+    workers = {format_id(worker): seconds for worker, seconds in time.workers.items()}
+    return JobBefore(
+        job_id=format_id(time.job), name=time.name, seconds=sum(workers.values()), workers=workers
+    )
 
 
 class TaskAttempt(Struct, frozen=True, kw_only=True):
@@ -329,7 +303,7 @@ def render_attempts(
                 id=format_id(one.id),
                 worker=render_task_worker(one.worker, worker(one.worker)),
                 started=rfc3339(one.started_ms),
-                ended=UNSET if one.ended_ms is None else rfc3339(one.ended_ms),
+                ended=optional_time(one.ended_ms),
                 seconds=max(0, (one.ended_ms or now_ms) - one.started_ms) / 1000,
                 outcome=one.outcome or RUNNING,
                 epoch=one.epoch,

@@ -1,4 +1,4 @@
-"""Job types in the API, with the errors and trial runs that their authors see.
+"""Job types in the API, with the errors and dry runs that their authors see.
 
 The job types themselves come from the scripts as JSON text and are sent unchanged.
 """
@@ -8,11 +8,11 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import Annotated, Any
 
-import msgspec
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
 from flamenco_p2p.wire.jobs.tasks import Commands
-from flamenco_p2p.wire.json import decode
+
+JobType = Annotated[Raw, Meta(extra_json_schema={"$ref": "#/components/schemas/AvailableJobType"})]
 
 
 class AvailableJobSettingType(StrEnum):
@@ -79,9 +79,6 @@ class AvailableJobType(Struct, frozen=True, kw_only=True):
     description: str | UnsetType = UNSET
 
 
-# --- Job types for their authors in the API: errors in a script, and the tasks that it creates.
-
-
 class JobTypeState(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A job type. `problem`: why it cannot be used, with the line of the script if known."""
 
@@ -121,8 +118,7 @@ class Trial(Struct, frozen=True, kw_only=True):
     warnings: tuple[str, ...] = ()
 
 
-def parse_trial(body: bytes) -> bytes:
-    """Return the settings to try, as JSON object text. Raises `BadBody`."""
-    settings = bytes(decode(body, TrialWanted, "trial").settings)
-    decode(settings, dict[str, msgspec.Raw], "trial's settings")
-    return settings
+class AvailableJobTypes(Struct, frozen=True, kw_only=True):
+    """All job types, each as its script describes it."""
+
+    job_types: list[JobType]

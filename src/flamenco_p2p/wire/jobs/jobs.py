@@ -24,12 +24,25 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import normalize_name, truncate
 from flamenco_p2p.wire.blender_versions import BlenderNeed, parse_need, render_need
 from flamenco_p2p.wire.files.transferred_files import JobCheckout, render_checkout
-from flamenco_p2p.wire.json import LARGEST_INTEGER, BadBody, Timestamp, decode, rfc3339
+from flamenco_p2p.wire.json import (
+    LARGEST_INTEGER,
+    BadBody,
+    Timestamp,
+    decode,
+    optional_time,
+    rfc3339,
+)
 
-# --- The conditions of a job in the API: what it waits for, and its limits.
-
-_MAX_LINKS: Final = 1000
+_MAX_DEPENDENCIES: Final = 1000
 _LAST_YEAR: Final = 9000
+
+DEFAULT_PRIORITY = 50
+MAX_WARNINGS = 20
+_PERSON = "user.name"  # in the metadata
+
+AnyPriority = Annotated[int, Meta(ge=-LARGEST_INTEGER, le=LARGEST_INTEGER)]
+Instant = Annotated[datetime, Meta(tz=True)]
+Settings = Annotated[Raw, Meta(extra_json_schema={"type": "object"})]
 
 
 class JobLink(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -47,19 +60,17 @@ class JobConditions(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     `limits`.
     """
 
-    after: Annotated[tuple[JobLink, ...], Meta(max_length=_MAX_LINKS)] | UnsetType = UNSET
+    after: Annotated[tuple[JobLink, ...], Meta(max_length=_MAX_DEPENDENCIES)] | UnsetType = UNSET
     not_before: str | UnsetType = UNSET
     max_machines: Annotated[int, Meta(ge=0, le=1_000_000)] | UnsetType = UNSET
     limits: Annotated[tuple[str, ...], Meta(max_length=100)] | UnsetType = UNSET
 
 
 def parse_conditions_change(body: bytes) -> ConditionsChange:
-    """Return the conditions that shall change. Raises `BadBody`."""
     return read_conditions(decode(body, JobConditions, "change of conditions"))
 
 
 def read_conditions(sent: JobConditions) -> ConditionsChange:
-    """Return the conditions that a client has sent. Raises `BadBody`."""
     after, limits = sent.after, sent.limits
     return ConditionsChange(
         after=None
@@ -110,17 +121,6 @@ def render_conditions(conditions: Conditions) -> JobConditions | UnsetType:
     )
 
 
-# --- Jobs in the API: submissions, changes, and lists of jobs.
-
-DEFAULT_PRIORITY = 50
-MAX_WARNINGS = 20
-_PERSON = "user.name"  # in the metadata
-
-AnyPriority = Annotated[int, Meta(ge=-LARGEST_INTEGER, le=LARGEST_INTEGER)]
-Instant = Annotated[datetime, Meta(tz=True)]
-Settings = Annotated[Raw, Meta(extra_json_schema={"type": "object"})]
-
-
 class JobStorageInfo(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The job's files: its Shaman checkout, or the files that the farm copies to the machines."""
 
@@ -153,7 +153,6 @@ class SubmittedJob(Struct, frozen=True, kw_only=True):
 
     @property
     def wanted_priority(self) -> int:
-        """The job's priority, or the default."""
         return DEFAULT_PRIORITY if self.priority is None else self.priority
 
     @property
@@ -163,7 +162,6 @@ class SubmittedJob(Struct, frozen=True, kw_only=True):
 
     @property
     def blender_need(self) -> farm_jobs.BlenderNeed | None:
-        """The Blender that the job needs, if the client sent it."""
         return None if self.blender is UNSET else parse_need(self.blender)
 
 
@@ -323,13 +321,11 @@ def parse_submitted_job(body: bytes) -> SubmittedJob:
 
 
 def parse_job_tag_change(body: bytes) -> JobTagChange:
-    """Return a request to change a job's worker tag. Raises `BadBody`."""
     change = decode(body, JobTagChange, "tag change")
     return msgspec.structs.replace(change, name=normalize_name(change.name))
 
 
 def parse_blocklist(body: bytes) -> list[JobBlocklistEntry]:
-    """Return the entries to remove from a blocklist. Raises `BadBody`, also for an empty list."""
     entries = decode(body, list[JobBlocklistEntry], "blocklist")
     if not entries:
         raise BadBody("The blocklist is empty.", remedy="Name the workers to take off it.")
@@ -359,7 +355,6 @@ def _storage(spec: farm_jobs.JobSpec) -> JobStorageInfo | UnsetType:
 
 
 def render_job(job: farm_jobs.Job, summary: JobSummary) -> Job:
-    """Return a job as the API shows it."""
     spec = job.spec
     return Job(
         id=format_id(job.id),
@@ -379,11 +374,9 @@ def render_job(job: farm_jobs.Job, summary: JobSummary) -> Job:
         summary=summary,
         storage=_storage(spec),
         worker_tag=UNSET if spec.worker_tag is None else format_id(spec.worker_tag),
-        delete_requested_at=(
-            UNSET if job.delete_requested_ms is None else rfc3339(job.delete_requested_ms)
-        ),
-        ended=UNSET if job.ended_ms is None else rfc3339(job.ended_ms),
-        binned_at=UNSET if job.deleted_ms is None else rfc3339(job.deleted_ms),
+        delete_requested_at=optional_time(job.delete_requested_ms),
+        ended=optional_time(job.ended_ms),
+        binned_at=optional_time(job.deleted_ms),
         blender=UNSET if spec.blender is None else render_need(spec.blender),
         device=UNSET if spec.device == NO_DEVICE_NEED else spec.device,
         overrides=spec.overrides,
@@ -394,11 +387,8 @@ def render_job(job: farm_jobs.Job, summary: JobSummary) -> Job:
     )
 
 
-# --- What another priority would do, in the API.
-
-
 class DelayedJob(Struct, frozen=True, kw_only=True):
-    """A job that would be done so many seconds later."""
+    """A job that would be done `later_s` seconds later."""
 
     job_id: str
     name: str
@@ -407,7 +397,7 @@ class DelayedJob(Struct, frozen=True, kw_only=True):
 
 
 class JobOutlook(Struct, frozen=True, kw_only=True):
-    """When a job would be done with a priority. `delayed`: the jobs that lose most by it."""
+    """When a job would be done with a priority. `delayed`: the jobs that it would delay most."""
 
     priority: int
     eta: JobEstimate
@@ -416,7 +406,6 @@ class JobOutlook(Struct, frozen=True, kw_only=True):
 
 
 def render_outlook(outlook: PriorityOutlook) -> JobOutlook:
-    """Return what a priority would do."""
     delayed = [
         DelayedJob(job_id=format_id(one.job), name=one.name, person=one.person, later_s=one.later_s)
         for one in outlook.delays

@@ -6,8 +6,6 @@ from typing import Annotated, Any, Final, Literal
 
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
-# --- What a scene needs of the artist's Blender beyond files: add-ons, and a colour configuration.
-
 FOLDER: Final = "blender-profile"
 """In a job's checkout."""
 
@@ -16,6 +14,9 @@ COLOURS: Final = "colours/config.ocio"
 ADDONS: Final = "addons"
 
 PreferenceValue = bool | int | float | str
+
+WantedWay = Literal["auto", "shared", "peer"]
+State = Literal["looking", "storing", "submitting", "done", "failed", "aborted"]
 
 
 class UsedAddon(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -44,12 +45,6 @@ class BlenderProfile(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     colours: str = ""
     addons: tuple[UsedAddon, ...] = ()
-
-
-# --- Submissions of a .blend with its files, by a program on the artist's machine to its node.
-
-WantedWay = Literal["auto", "shared", "peer"]
-State = Literal["looking", "storing", "submitting", "done", "failed", "aborted"]
 
 
 class PreflightWanted(Struct, frozen=True, kw_only=True):

@@ -31,7 +31,14 @@ from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.wire.blender_versions import BlenderNeed, render_need
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, ContentName, ResultFile
-from flamenco_p2p.wire.json import LARGEST_INTEGER, BadBody, Timestamp, decode, rfc3339
+from flamenco_p2p.wire.json import (
+    LARGEST_INTEGER,
+    BadBody,
+    Timestamp,
+    decode,
+    optional_time,
+    rfc3339,
+)
 
 MAX_TO_CHANGE: Final = 10_000
 
@@ -41,6 +48,21 @@ Commands = Annotated[
     Raw,
     Meta(extra_json_schema={"type": "array", "items": {"$ref": "#/components/schemas/Command"}}),
 ]
+
+_SHORT_ID_DIGITS = 8
+
+_GB: Final = 1e9
+_BEGINNING: Final = lazy_pattern(r"Completed(?: with up to [0-9.]+ GB of memory)?")
+_NUMBER: Final = r"([0-9]{1,9}\.[0-9]+)"  # so many gigabytes still fit into the log
+_MESSAGE: Final = lazy_pattern(
+    rf"Completed(?: with up to {_NUMBER} GB of memory)?"
+    rf"( \((?:no rendering|rendering {_NUMBER} s(?:, starting {_NUMBER} s)?"
+    rf"(?:, reopening {_NUMBER} s)?(?:, copying {_NUMBER} s)?(?:, saving {_NUMBER} s)?)[^)]*\))?"
+    r"(?:\. (.+))?",
+    re.DOTALL,
+)
+
+_completions = msgspec.json.Decoder(Completion)
 
 
 class Command(Struct, frozen=True, kw_only=True):
@@ -280,7 +302,7 @@ def render_task(
         created=rfc3339(task.created_ms),
         commands=Raw(task.commands),
         failed_by_workers=[render_task_worker(failed.id, failed) for failed in failed_by],
-        last_touched=UNSET if task.touched_ms is None else rfc3339(task.touched_ms),
+        last_touched=optional_time(task.touched_ms),
     )
 
 
@@ -344,11 +366,6 @@ def render_assigned_task(
     )
 
 
-# --- Tasks in as few bytes as possible, as the web page shows all tasks of a job, up to 100,000.
-
-_SHORT_ID_DIGITS = 8
-
-
 class TaskCell(Struct, frozen=True, array_like=True):
     """A task as a list: its number in the job, name, type, status, completed steps, total steps,
     worker, seconds, frames.
@@ -371,7 +388,7 @@ class TaskCell(Struct, frozen=True, array_like=True):
 
 
 class JobCells(Struct, frozen=True, kw_only=True):
-    """A page of a job's tasks in order. `total`: how many tasks the job has."""
+    """A page of a job's tasks, compact as the page shows up to 100,000. `total`: all tasks."""
 
     cells: list[TaskCell]
     total: Annotated[int, Meta(ge=0)]
@@ -382,31 +399,15 @@ def short_worker_id(worker: WorkerId | None) -> str:
     return "" if worker is None else worker.hex()[-_SHORT_ID_DIGITS:]
 
 
-# --- The message of a completed task: its memory, how its time was used, and what its result lacks.
-# People read it, and so do older managers. Programs use the `Completion` that is stored beside it;
-# this module alone knows the sentence, for reports of older workers and for rows without a
-# `Completion`. The memory is that of the process, because Blender's own numbers are too low: 5
-# reports none for most scenes, 3 and 4 leave out much.
-
-_GB: Final = 1e9
-_BEGINNING: Final = lazy_pattern(r"Completed(?: with up to [0-9.]+ GB of memory)?")
-_NUMBER: Final = r"([0-9]{1,9}\.[0-9]+)"  # so many gigabytes still fit into the log
-_MESSAGE: Final = lazy_pattern(
-    rf"Completed(?: with up to {_NUMBER} GB of memory)?"
-    rf"( \((?:no rendering|rendering {_NUMBER} s(?:, starting {_NUMBER} s)?"
-    rf"(?:, reopening {_NUMBER} s)?(?:, copying {_NUMBER} s)?(?:, saving {_NUMBER} s)?)[^)]*\))?"
-    r"(?:\. (.+))?",
-    re.DOTALL,
-)
-
-
-_completions = msgspec.json.Decoder(Completion)
-
-
 def completion_message(peak_bytes: int, remarks: Sequence[str] = ()) -> str:
     """Return the message of a completed task; it leaves out a negligible amount of memory.
 
     `remarks`: sentences about what is missing in the result.
+
+    People read it, and so do older managers. Programs use the `Completion` that is stored beside
+    it; this module alone knows the sentence, for reports of older workers and for rows without a
+    `Completion`. The memory is that of the process, because Blender's own numbers are too low: 5
+    reports none for most scenes, 3 and 4 leave out much.
     """
     gigabytes = f"{peak_bytes / _GB:.2f}"
     text = "Completed" if gigabytes == "0.00" else f"Completed with up to {gigabytes} GB of memory"

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-
 from msgspec import UNSET, Struct, UnsetType
 
 from flamenco_p2p.farm.cluster import Finding
-from flamenco_p2p.farm.ids import JobId, WorkerId, format_id
-from flamenco_p2p.farm.job_reports import InactivePeriod, WorkPeriod, WorkTotal
 from flamenco_p2p.farm.workers import UseSetting
-from flamenco_p2p.wire.json import Timestamp, rfc3339
+from flamenco_p2p.wire.json import Timestamp
 
 
 class Graphics(Struct, frozen=True, kw_only=True):
@@ -134,10 +130,6 @@ class Machines(Struct, frozen=True, kw_only=True):
     pictures: list[WorkerPicture] = []
 
 
-# --- What workers did in the last hours, in the API.
-# There are many spans, so they name a job by its place in a list.
-
-
 class TimelineJob(Struct, frozen=True, kw_only=True):
     """A job on which a worker has worked."""
 
@@ -148,7 +140,7 @@ class TimelineJob(Struct, frozen=True, kw_only=True):
 
 
 class TimelineSpan(Struct, frozen=True, array_like=True):
-    """A period in which a worker worked on a job, as a list.
+    """A period in which a worker worked on a job, as a short list: there are many.
 
     The list has: the worker's id; the job's place in `jobs`; beginning and end in seconds after
     `since`; whether the attempt failed; the task's number, or 0 for several tasks.
@@ -204,51 +196,6 @@ class Timeline(Struct, frozen=True, kw_only=True):
     efforts: list[TimelineEffort]
     rests: list[TimelineRest]
     speeds: dict[str, float]
-
-
-def render_timeline(
-    since_ms: int,
-    now_ms: int,
-    until_ms: int,
-    jobs: Sequence[tuple[JobId, str, str, str]],
-    spans: Sequence[WorkPeriod],
-    efforts: Sequence[WorkTotal],
-    rests: Iterable[InactivePeriod],
-    speeds: Mapping[WorkerId, float],
-) -> Timeline:
-    """Return what workers did since `since_ms`. `jobs`: ids, names, submitters and projects."""
-    places = {job: place for place, (job, *_) in enumerate(jobs)}
-    return Timeline(
-        since=rfc3339(since_ms),
-        now=rfc3339(now_ms),
-        until=rfc3339(until_ms),
-        jobs=[
-            TimelineJob(id=format_id(id_), name=name, submitter=by, project=project)
-            for id_, name, by, project in jobs
-        ],
-        spans=[
-            TimelineSpan(
-                format_id(one.worker), places[one.job], (one.start_ms - since_ms) / 1000,
-                (one.end_ms - since_ms) / 1000, one.failed, one.task,
-            )
-            for one in spans if one.job in places
-        ],
-        efforts=[
-            TimelineEffort(format_id(worker), places[job], round(seconds, 1), attempts, failed)
-            for worker, job, seconds, attempts, failed in efforts if job in places
-        ],
-        rests=[
-            TimelineRest(
-                format_id(one.worker), (one.start_ms - since_ms) / 1000,
-                (one.end_ms - since_ms) / 1000, one.asleep,
-            )
-            for one in rests
-        ],
-        speeds={format_id(worker): round(speed, 2) for worker, speed in speeds.items()},
-    )  # fmt: skip
-
-
-# --- The tasks that workers are running, in the API.
 
 
 class RunningTask(Struct, frozen=True, kw_only=True, omit_defaults=True):

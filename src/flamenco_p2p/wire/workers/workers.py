@@ -8,22 +8,24 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
-import msgspec
 from msgspec import UNSET, Struct, UnsetType, structs
 
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm
-from flamenco_p2p.farm import workers as farm_workers
 from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId, format_id, parse_id, parse_task_id
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.wire.blender_versions import InstalledBlender, parse_installed, render_installed
 from flamenco_p2p.wire.jobs.tasks import TaskSummary, render_task_summary
-from flamenco_p2p.wire.json import BadBody, Timestamp, decode, rfc3339
+from flamenco_p2p.wire.json import BadBody, Timestamp, decode, optional_time
 
 _AWAY = (WorkerStatus.OFFLINE, WorkerStatus.ERROR)
 DEFAULT_NAME = "worker"  # for a worker that sends no name: an error would end it for good
+
+WEEK: Final = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
+LETTERS: Final = 2  # that are enough to tell one day from another
+_TIME: Final = lazy_pattern(r"([0-9]{1,2}):([0-9]{2})")
 
 
 class WorkerRegistration(Struct, frozen=True, kw_only=True):
@@ -64,12 +66,11 @@ class WorkerSignOn(Struct, frozen=True, kw_only=True):
 
     @property
     def node_id(self) -> NodeId | None:
-        """The id of the worker's node, if it has one."""
         raw = parse_id(self.node)
         return None if raw is None else NodeId(raw)
 
     @property
-    def installed(self) -> tuple[farm_workers.InstalledBlender, ...]:
+    def installed(self) -> tuple[farm.InstalledBlender, ...]:
         """The worker's Blenders; empty if unknown."""
         return parse_installed(self.blenders)
 
@@ -81,16 +82,15 @@ class AvailabilityReport(Struct, frozen=True, kw_only=True):
     tasks that it has suspended because that person needs the machine.
     """
 
-    takes: farm_workers.Takes
+    takes: farm.Takes
     reason: str = ""
     person: str = ""
     held: tuple[str, ...] = ()
 
     @property
-    def availability(self) -> farm_workers.Availability:
-        """The report as a record."""
+    def availability(self) -> farm.Availability:
         held = tuple(task for text in self.held if (task := parse_task_id(text)) is not None)
-        return farm_workers.Availability(
+        return farm.Availability(
             takes=self.takes, reason=self.reason, person=self.person, held=held
         )
 
@@ -101,7 +101,7 @@ class WorkerAvailability(Struct, frozen=True, kw_only=True, omit_defaults=True):
     `is_asleep`: its machine is silent, and the farm tries to wake it when tasks wait.
     """
 
-    takes: farm_workers.Takes
+    takes: farm.Takes
     reason: str
     is_asleep: bool = False
 
@@ -141,7 +141,7 @@ class WorkerSummary(Struct, frozen=True, kw_only=True):
     last_seen: Timestamp | UnsetType = UNSET
     status_change: WorkerStatusChangeRequest | UnsetType = UNSET
     trouble: str | UnsetType = UNSET
-    presence: farm_workers.MachinePresence | UnsetType = UNSET
+    presence: farm.MachinePresence | UnsetType = UNSET
 
 
 class WorkerList(Struct, frozen=True, kw_only=True):
@@ -176,9 +176,8 @@ class Worker(WorkerSummary, frozen=True, kw_only=True):
 
 
 def parse_registration(body: bytes) -> WorkerRegistration:
-    """Return the worker to register. Raises `BadBody`."""
     worker = decode(body, WorkerRegistration, "registration")
-    return msgspec.structs.replace(worker, name=normalize_name(worker.name))
+    return structs.replace(worker, name=normalize_name(worker.name))
 
 
 def parse_sign_on(body: bytes) -> WorkerSignOn:
@@ -189,25 +188,22 @@ def parse_sign_on(body: bytes) -> WorkerSignOn:
     parse_installed(worker.blenders)
     types = tuple(text.strip().lower() for text in worker.supported_task_types)
     name = normalize_name(worker.name)
-    return msgspec.structs.replace(worker, name=name, supported_task_types=types)
+    return structs.replace(worker, name=name, supported_task_types=types)
 
 
 def parse_state_changed(body: bytes) -> WorkerStateChanged:
-    """Return the status that a worker has taken. Raises `BadBody`."""
     changed = decode(body, WorkerStateChanged, "state change")
     _reject_empty_status(changed.status, "state change")
     return changed
 
 
 def parse_status_change_request(body: bytes) -> WorkerStatusChangeRequest:
-    """Return the status that a person requests for a worker. Raises `BadBody`."""
     request = decode(body, WorkerStatusChangeRequest, "status change")
     _reject_empty_status(request.status, "status change")
     return request
 
 
-def render_registered(worker: farm_workers.Worker) -> RegisteredWorker:
-    """Return the answer to a worker's registration."""
+def render_registered(worker: farm.Worker) -> RegisteredWorker:
     return RegisteredWorker(
         uuid=format_id(worker.id),
         name=worker.name,
@@ -220,10 +216,10 @@ def render_registered(worker: farm_workers.Worker) -> RegisteredWorker:
 
 
 def render_worker_summary(
-    worker: farm_workers.Worker,
+    worker: farm.Worker,
     seen_ms: int | None,
-    availability: farm_workers.Availability | None = None,
-    presence: farm_workers.MachinePresence | None = None,
+    availability: farm.Availability | None = None,
+    presence: farm.MachinePresence | None = None,
 ) -> WorkerSummary:
     """Return a worker as lists show it. `seen_ms`: when it was last heard of."""
     if worker.status in _AWAY and worker.status_set_ms:
@@ -234,7 +230,7 @@ def render_worker_summary(
         status=visible_status(worker.status),
         version=worker.software,
         can_restart=worker.can_restart,
-        last_seen=UNSET if seen_ms is None else rfc3339(seen_ms),
+        last_seen=optional_time(seen_ms),
         status_change=render_status_request(worker.requested),
         trouble=UNSET if availability is None else availability.trouble or UNSET,
         presence=presence or UNSET,
@@ -242,11 +238,11 @@ def render_worker_summary(
 
 
 def render_workers(
-    workers: Iterable[farm_workers.Worker],
+    workers: Iterable[farm.Worker],
     seen_ms: Mapping[WorkerId, int],
     total: int | None = None,
-    availability: Mapping[WorkerId, farm_workers.Availability] | None = None,
-    presence: Callable[[farm_workers.Worker], farm_workers.MachinePresence | None] = lambda _: None,
+    availability: Mapping[WorkerId, farm.Availability] | None = None,
+    presence: Callable[[farm.Worker], farm.MachinePresence | None] = lambda _: None,
 ) -> WorkerList:
     """Return workers as lists show them, in the given order. `total`: for a page of several.
 
@@ -263,16 +259,16 @@ def render_workers(
 
 
 def render_worker(
-    worker: farm_workers.Worker,
+    worker: farm.Worker,
     seen_ms: int | None = None,
     task: farm_jobs.Task | None = None,
-    tags: Iterable[farm_workers.Tag] = (),
-    availability: farm_workers.Availability | None = None,
-    presence: farm_workers.MachinePresence | None = None,
+    tags: Iterable[farm.Tag] = (),
+    availability: farm.Availability | None = None,
+    presence: farm.MachinePresence | None = None,
 ) -> Worker:
     """Return a worker with its details. `tags`: all tags of the farm."""
     return Worker(
-        **msgspec.structs.asdict(render_worker_summary(worker, seen_ms, availability, presence)),
+        **structs.asdict(render_worker_summary(worker, seen_ms, availability, presence)),
         ip_address=worker.address,
         platform=worker.platform,
         supported_task_types=worker.task_types,
@@ -286,7 +282,7 @@ def render_worker(
 
 
 def _render_availability(
-    availability: farm_workers.Availability | None,
+    availability: farm.Availability | None,
 ) -> WorkerAvailability | UnsetType:
     if availability is None or not availability.reason:
         return UNSET
@@ -296,9 +292,8 @@ def _render_availability(
 
 
 def render_status_request(
-    request: farm_workers.StatusRequest | None,
+    request: farm.StatusRequest | None,
 ) -> WorkerStatusChangeRequest | UnsetType:
-    """Return an open request as the API shows it."""
     if request is None:
         return UNSET
     return WorkerStatusChangeRequest(status=request.status, is_lazy=request.is_lazy)
@@ -309,17 +304,14 @@ def visible_status(status: WorkerStatus) -> WorkerStatus:
     return WorkerStatus.OFFLINE if status is WorkerStatus.NEW else status
 
 
-def _worker_task(task: farm_jobs.Task, worker: farm_workers.Worker) -> WorkerTask:
-    summary = msgspec.structs.asdict(render_task_summary(task, worker))
+def _worker_task(task: farm_jobs.Task, worker: farm.Worker) -> WorkerTask:
+    summary = structs.asdict(render_task_summary(task, worker))
     return WorkerTask(**summary, job_id=format_id(task.key.job))
 
 
 def _reject_empty_status(status: WorkerStatus, what: str) -> None:
     if status is WorkerStatus.NEW:
         raise BadBody(f"The {what}'s `status` cannot be empty.")
-
-
-# --- Worker tags in the API.
 
 
 class WorkerTag(Struct, frozen=True, kw_only=True):
@@ -331,7 +323,6 @@ class WorkerTag(Struct, frozen=True, kw_only=True):
 
     @property
     def chosen_id(self) -> TagId | None:
-        """The id that the client chose, if any."""
         raw = parse_id(self.id) if self.id else None
         return None if raw is None else TagId(raw)
 
@@ -349,7 +340,6 @@ class WorkerTagChangeRequest(Struct, frozen=True, kw_only=True):
 
 
 def parse_tag(body: bytes) -> WorkerTag:
-    """Return a tag with a trimmed name. Raises `BadBody`."""
     tag = decode(body, WorkerTag, "tag")
     if tag.id and tag.chosen_id is None:
         raise BadBody("The tag's `id` should be a UUID.", remedy="Leave it out to get one.")
@@ -366,24 +356,15 @@ def parse_tag_change(body: bytes) -> tuple[TagId, ...]:
 
 
 def render_tag(tag: farm.Tag) -> WorkerTag:
-    """Return a tag as the API shows it."""
     return WorkerTag(id=format_id(tag.id), name=tag.name, description=tag.description or UNSET)
 
 
 def render_tags(tags: Iterable[farm.Tag]) -> list[WorkerTag]:
-    """Return tags as the API shows them, sorted by name."""
     return [render_tag(tag) for tag in sorted(tags, key=lambda tag: (tag.name, tag.id))]
 
 
-# --- Sleep schedules in the API. `time_zone` and `is_lazy` are additions to Flamenco's schedules.
-
-WEEK: Final = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
-LETTERS: Final = 2  # that are enough to tell one day from another
-_TIME: Final = lazy_pattern(r"([0-9]{1,2}):([0-9]{2})")
-
-
 class WorkerSleepSchedule(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The sleep schedule of a worker.
+    """The sleep schedule of a worker. `time_zone` and `is_lazy` are additions to Flamenco's.
 
     `days_of_week`: such as "mo tu we"; empty: every day. `start_time` and `end_time`: such as
     "22:00". `time_zone`: an IANA name; empty: that of the manager's machine. `is_lazy`: the worker
@@ -419,7 +400,6 @@ def parse_sleep_schedule(body: bytes) -> farm.SleepSchedule:
 
 
 def render_sleep_schedule(schedule: farm.SleepSchedule) -> WorkerSleepSchedule:
-    """Return a schedule as the API shows it."""
     return WorkerSleepSchedule(
         is_active=schedule.is_active,
         days_of_week=" ".join(WEEK[day][:LETTERS] for day in schedule.days),

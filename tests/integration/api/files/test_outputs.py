@@ -77,7 +77,7 @@ def test_all_outputs_come_in_one_archive(
     node: NodeInAThread, own_farm: Farm, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(outputs, "FETCH_TIMEOUT_S", 0.0)
-    monkeypatch.setattr(outputs, "_PAGE_SIZE", 2)
+    monkeypatch.setattr(outputs, "PAGE_SIZE", 2)
     monkeypatch.setattr(outputs, "CHUNK_BYTES", 5)
     give(own_farm, PICTURE)
     pictures = [{"path": f"shot é?/{number:04}.png", **named(PICTURE)} for number in range(5)]
