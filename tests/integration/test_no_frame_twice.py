@@ -83,7 +83,7 @@ def disturb(node: NodeInAThread, farm: Farm, job: str, random: Random) -> set[in
     manager, disturbed = node.farm.manager, set()
     for _ in range(random.randint(0, 3)):
         time.sleep(random.uniform(0, 0.15))
-        for lease in list(manager.live_state.leases.values()):
+        for lease in list(manager.live_state.holds.leases.values()):
             disturbed.add(lease.task.no)
             if random.random() < 0.5:
                 farm.set_task(farm.tasks(job)[lease.task.no - 1]["id"], "canceled")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 from msgspec import Struct
 
@@ -17,7 +18,7 @@ from flamenco_p2p.manager.live_state import LiveState, WakeUps
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.files import FileReads
-from flamenco_p2p.store.reads.history import TaskHistory
+from flamenco_p2p.store.reads.history import FailureReads, TaskHistory
 from flamenco_p2p.store.reads.lists import Lists, TaskSummaries
 
 
@@ -35,17 +36,23 @@ class ManagerContext(Struct, frozen=True, kw_only=True):
     logs: TaskLogs
 
 
+@dataclass(eq=False)
 class ManagerPart:
-    """A part that works with the context. Its constructor names the other parts that it needs."""
+    """A part that works with the context. Its further fields name the other parts that it needs."""
 
-    def __init__(self, context: ManagerContext) -> None:
+    _context: ManagerContext
+
+    def __post_init__(self) -> None:
+        context = self._context
         self._proposer = context.proposer
         self._reads = context.reads
         self._files = context.files
         self._history = TaskHistory(context.reads)
+        self._failure_reads = FailureReads(context.reads)
         self._lists = Lists(context.reads)
         self._task_summaries = TaskSummaries(context.reads)
         self._live_state = context.live_state
+        self._holds = context.live_state.holds
         self._settings = context.settings
         self._nodes = context.nodes
         self._wake_ups = context.wake_ups
@@ -56,9 +63,6 @@ class ManagerPart:
     def is_managing(self) -> bool:
         """Whether this node manages the farm now."""
         return not self._wake_ups.is_suspended
-
-
-# --- Find a job or task by its id.
 
 
 async def find_job(reads: FarmReads, job_id: JobId) -> Job:

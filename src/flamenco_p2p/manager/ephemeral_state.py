@@ -82,7 +82,7 @@ class EphemeralState(ManagerPart):
     async def run(self) -> None:
         """Send batches to the members until cancelled: twice a second while tasks run."""
         while True:
-            is_busy = self.is_managing and self._live_state.leases
+            is_busy = self.is_managing and self._holds.leases
             await clock.aligned_sleep(BATCH_INTERVAL_S if is_busy else IDLE_INTERVAL_S)
             if self.is_managing and (batch := self.next_batch()) is not None:
                 self._publish(batch)
@@ -114,7 +114,7 @@ class EphemeralState(ManagerPart):
         room = MAX_BATCH_BYTES
         leases: list[LeaseProgress] = []
         seen: list[tuple[WorkerId, int]] = []
-        for lease in self._live_state.leases.values():
+        for lease in self._holds.leases.values():
             now = LeaseProgress(
                 lease.worker, lease.attempt, lease.last_report_ms, lease.steps_done,
                 lease.activity[:MAX_ACTIVITY_LENGTH], lease.frame,
@@ -202,7 +202,7 @@ class EphemeralState(ManagerPart):
             self._wake_machines(batch.wake)
 
     def _apply_lease(self, progress: LeaseProgress) -> list[Event]:
-        leases = self._live_state.leases_of(progress.worker)
+        leases = self._holds.leases_of(progress.worker)
         lease = next((one for one in leases if one.attempt == progress.attempt), None)
         if lease is None:
             return []  # the lease ended here already, or is about to begin

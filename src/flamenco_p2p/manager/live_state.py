@@ -12,7 +12,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final
 
-from msgspec import Struct, structs
+from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.clock import wait_for
@@ -28,13 +28,14 @@ from flamenco_p2p.farm.events import (
     TasksReady,
     WorkerChanged,
 )
-from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, TagId, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
-from flamenco_p2p.farm.jobs import FrameProgress, Job
+from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Absence, Availability, MachinePresence, Tag, Worker
 from flamenco_p2p.manager.jobs.versions import JobVersions
 from flamenco_p2p.manager.queue.waiting_jobs import WaitingJobs
+from flamenco_p2p.manager.work.holds import Hold, Holds
 from flamenco_p2p.rules.jobs.job_summary import headline, job_state, job_summary
 from flamenco_p2p.rules.jobs.persistent_data import scene_key, speed_up
 from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
@@ -57,30 +58,6 @@ Otherwise jobs would change between rendering and waiting with every frame.
 """
 
 
-class Lease(Struct):
-    """A task that a worker has, and what the worker reported about it.
-
-    `started_ms`: when the task was assigned, as far as this node knows. `last_progress_ms`: when
-    the worker last reported a step, samples or log lines. `held_since_ms`: when the worker
-    suspended the task, since a person needs its machine; None: it runs. `frame`: how far its
-    present frame is, if that is known.
-    """
-
-    worker: WorkerId
-    task: TaskKey
-    attempt: AttemptId
-    name: str
-    steps_total: int
-    last_report_ms: int
-    started_ms: int
-    last_progress_ms: int
-    steps_done: int = 0
-    steps_ms: int = 0  # how long these took
-    activity: str = ""
-    held_since_ms: int | None = None
-    frame: FrameProgress | None = None
-
-
 class LiveState:
     """Workers and their leases, tags and unfinished jobs."""
 
@@ -90,8 +67,7 @@ class LiveState:
         self.workers: dict[WorkerId, Worker] = {}
         self._departed: dict[WorkerId, Worker] = {}  # temporary ones; the oldest first
         self.tags: dict[TagId, Tag] = {}
-        self.leases: dict[TaskKey, Lease] = {}
-        self._leases_of: dict[WorkerId, dict[TaskKey, Lease]] = {}
+        self.holds = Holds()
         self.absent: Mapping[WorkerId, Absence] = {}  # see `workers/presence`
         self.seen_ms: dict[WorkerId, int] = {}
         self.availability: dict[WorkerId, Availability] = {}
@@ -106,8 +82,7 @@ class LiveState:
 
     async def load(self, now_ms: int) -> None:
         """Load the present state. No events may arrive meanwhile."""
-        self.leases.clear()
-        self._leases_of.clear()
+        self.holds.reset()
         self._steps.clear()
         self._last_task.clear()
         workers = await self._reads.workers()
@@ -141,15 +116,6 @@ class LiveState:
         """Return a worker for the history of tasks: also a temporary one that has left lately."""
         return self.workers.get(worker_id) or self._departed.get(worker_id)
 
-    def lease_of(self, worker: WorkerId | None, task: TaskKey) -> Lease | None:
-        """Return the lease of a task, if this worker has it."""
-        lease = self.leases.get(task)
-        return lease if lease is not None and lease.worker == worker else None
-
-    def leases_of(self, worker: WorkerId) -> tuple[Lease, ...]:
-        """Return the leases of a worker, the oldest first."""
-        return tuple(self._leases_of.get(worker, {}).values())
-
     def with_current_steps(self, job: Job) -> Job:
         """Return a job, counting the steps that its running tasks have done so far."""
         steps = min(job.steps_done + self._steps.get(job.id, 0), job.steps_total)
@@ -162,19 +128,29 @@ class LiveState:
             known is not None and known.status is WorkerStatus.AWAKE and worker not in self.absent
         )
 
+    def awake_workers(self) -> set[WorkerId]:
+        return set(filter(self.is_awake, self.workers))
+
+    def free_workers(self) -> set[WorkerId]:
+        """Return the awake workers that have no lease."""
+        return {one for one in self.awake_workers() if not self.holds.leases_of(one)}
+
+    def availability_of(self, worker: WorkerId) -> Availability:
+        return self.availability.get(worker) or Availability()
+
     def responding_workers(self) -> list[Worker]:
         """Return the workers whose stored status still holds."""
         return [one for one in self.workers.values() if one.id not in self.absent]
 
     def presence(self, worker: Worker) -> MachinePresence:
         """Return whether a worker's machine is there, as everybody is told."""
-        leases, absence = self.leases_of(worker.id), self.absent.get(worker.id)
+        leases, absence = self.holds.leases_of(worker.id), self.absent.get(worker.id)
         job = self.jobs.get(leases[0].task.job) if leases and absence else None
         others = (one for one in self.workers.values() if self.is_awake(one.id))
         return presence_of(
             worker, absence, self.availability.get(worker.id),
-            running=[one.name for one in leases if one.held_since_ms is None],
-            held=[one.name for one in leases if one.held_since_ms is not None],
+            running=[one.name for one in leases if one.suspended_ms is None],
+            held=[one.name for one in leases if one.suspended_ms is not None],
             has_others=job is not None and any(can_work_on(job, one) for one in others),
         )  # fmt: skip
 
@@ -190,8 +166,8 @@ class LiveState:
     def at_work(self, now_ms: int) -> dict[JobId, set[WorkerId]]:
         """Return which workers are at work on each job; not absent ones, nor those that wait."""
         at_work: dict[JobId, set[WorkerId]] = {}
-        for lease in self.leases.values():
-            if lease.held_since_ms is None:
+        for lease in self.holds.leases.values():
+            if lease.suspended_ms is None:
                 at_work.setdefault(lease.task.job, set()).add(lease.worker)
         for worker, present in self.availability.items():
             if present.second_attempt is not None:
@@ -255,13 +231,13 @@ class LiveState:
 
         The time for which a task was held does not count as its run time.
         """
-        for lease in self.leases_of(worker):
+        for lease in self.holds.leases_of(worker):
             if lease.task in present.held:
-                lease.held_since_ms = lease.held_since_ms or now_ms
-            elif lease.held_since_ms is not None:
-                lease.started_ms += now_ms - lease.held_since_ms
+                lease.suspended_ms = lease.suspended_ms or now_ms
+            elif lease.suspended_ms is not None:
+                lease.started_ms += now_ms - lease.suspended_ms
                 lease.last_progress_ms = now_ms
-                lease.held_since_ms = None
+                lease.suspended_ms = None
         is_new = self.availability.get(worker) != present
         self.availability[worker] = present
         return is_new
@@ -277,16 +253,16 @@ class LiveState:
     def reset_timeouts(self, now_ms: int) -> None:
         """Restart the timeouts of all workers and leases."""
         self.seen_ms = dict.fromkeys(self.workers, now_ms)
-        for lease in self.leases.values():
+        for lease in self.holds.leases.values():
             lease.last_report_ms = lease.last_progress_ms = now_ms
 
     def restart_all_timers(self, now_ms: int) -> None:
         """Restart the timeouts, and the run times of all leases."""
         self.reset_timeouts(now_ms)
-        for lease in self.leases.values():
+        for lease in self.holds.leases.values():
             lease.started_ms = now_ms
 
-    def update_steps(self, lease: Lease, steps: int) -> None:
+    def update_steps(self, lease: Hold, steps: int) -> None:
         """Update how many steps of a task are done."""
         job = lease.task.job
         self._steps[job] = self._steps.get(job, 0) + steps - lease.steps_done
@@ -294,7 +270,7 @@ class LiveState:
             lease.frame, lease.steps_ms = None, max(0, clock.now_ms() - lease.started_ms)
         lease.steps_done = steps
 
-    def progress_events(self, lease: Lease, now_ms: int) -> list[Event]:
+    def progress_events(self, lease: Hold, now_ms: int) -> list[Event]:
         """Return the events that tell how far a task is."""
         task = TaskChanged(
             key=lease.task, name=lease.name, status=TaskStatus.ACTIVE, previous=None,
@@ -303,20 +279,6 @@ class LiveState:
         )  # fmt: skip
         job = self.jobs.get(lease.task.job)
         return [task] if job is None else [task, JobChanged(job=job)]
-
-    def _begin_lease(self, lease: Lease) -> None:
-        self._last_task.pop(lease.worker, None)
-        self.leases[lease.task] = lease
-        self._leases_of.setdefault(lease.worker, {})[lease.task] = lease
-
-    def _end_lease(self, task: TaskKey) -> None:
-        if (lease := self.leases.pop(task, None)) is None:
-            return
-        self.update_steps(lease, 0)
-        del self._leases_of[lease.worker][task]
-        if not self._leases_of[lease.worker]:
-            del self._leases_of[lease.worker]
-            self._last_task[lease.worker] = (task.job, clock.now_ms())
 
     # --- events
 
@@ -338,16 +300,8 @@ class LiveState:
                 self.tags[tag.id] = tag
             case TagChanged(tag=tag):
                 self.tags.pop(tag.id, None)
-            case TaskLeaseChanged(worker=worker_id, task=task, attempt=attempt):
-                self._end_lease(task)
-                if attempt is not None:
-                    now_ms = clock.now_ms()
-                    lease = Lease(
-                        worker_id, task, attempt, event.name, event.steps_total,
-                        self.seen_ms.get(worker_id, 0), now_ms, now_ms,
-                    )  # fmt: skip
-                    self._begin_lease(lease)
-                self._wake_ups.wake(worker_id)
+            case TaskLeaseChanged():
+                self._update_lease(event)
             case JobChanged(job=job, refresh_tasks=refresh):
                 before = self.jobs.get(job.id)
                 self._update_job(job)
@@ -363,6 +317,18 @@ class LiveState:
                 self._remove_job(job_id)
             case TasksReady() | SettingsChanged():  # the farm may have been paused before
                 self._wake_ups.wake(WORK_AVAILABLE)
+
+    def _update_lease(self, event: TaskLeaseChanged) -> None:
+        if (ended := self.holds.end_lease(event.task)) is not None:
+            self.update_steps(ended, 0)
+            if not self.holds.leases_of(ended.worker):
+                self._last_task[ended.worker] = (event.task.job, clock.now_ms())
+        if event.attempt is not None:
+            lease = self.holds.begin_lease(event.worker, event.task, event.attempt)
+            lease.name, lease.steps_total = event.name, event.steps_total
+            lease.last_report_ms = self.seen_ms.get(event.worker, 0)
+            self._last_task.pop(event.worker, None)
+        self._wake_ups.wake(event.worker)
 
     def _update_worker(self, worker: Worker) -> None:
         if worker.deleted_ms is not None:
@@ -410,9 +376,6 @@ class LiveState:
         """Count a job in `_states`: going through all jobs for each message would take long."""
         if not job.is_deleted:
             self._states[job_state(job, 0)] += change
-
-
-# --- Wakes requests that wait for something to change; each then looks for itself what did.
 
 
 class WakeUps:
@@ -483,3 +446,8 @@ class Waiter:
         if self._wake_ups.is_suspended:
             raise NotManager
         return True
+
+    async def wait_until(self, deadline_s: float) -> bool:
+        """As `wait`, by the steady clock; after the deadline, even a wake-up does not count."""
+        remaining_s = deadline_s - clock.steady_s()
+        return remaining_s > 0 and await self.wait(remaining_s)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from typing import Protocol
+from typing import Any, Protocol
 
 from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import JobCompiler
@@ -16,7 +16,6 @@ from flamenco_p2p.farm.cluster import NetworkCard, NodeView
 from flamenco_p2p.farm.decisions import Proposer
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.features.hooks.manager import Hooks
 from flamenco_p2p.features.lock.manager import AccessChanges, TemporaryKeys, WaitingRoom
 from flamenco_p2p.features.migration.manager import JobImports
@@ -35,26 +34,22 @@ from flamenco_p2p.manager.jobs.submission import JobSubmitter
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE, LiveState, WakeUps
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
-from flamenco_p2p.manager.queue.forecast import Forecast, MachinePools
+from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.queue.pause_tasks import PauseTasks
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.state_sync import StateSync
 from flamenco_p2p.manager.work.comparisons import Comparisons
-from flamenco_p2p.manager.work.dispatch import Batches, Dispatch, RunPermissions
+from flamenco_p2p.manager.work.dispatch import Dispatch
 from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.work.frame_checks import FrameChecks
-from flamenco_p2p.manager.work.holds import Reservations
-from flamenco_p2p.manager.work.images import ImageRanges, WholeImages
-from flamenco_p2p.manager.work.one_blender import OneBlender, allow_processors
-from flamenco_p2p.manager.work.ready_tasks import FrameLinks, ReadyTasks
+from flamenco_p2p.manager.work.images import Images
+from flamenco_p2p.manager.work.one_blender import OneBlender
+from flamenco_p2p.manager.work.ready_tasks import FrameGates, ReadyTasks
 from flamenco_p2p.manager.work.second_attempts import SecondAttempts
-from flamenco_p2p.manager.work.timeouts import HeldTasks, TaskTimeouts
+from flamenco_p2p.manager.work.timeouts import TaskTimeouts
 from flamenco_p2p.manager.work.updates import TaskLogNotes, TaskUpdates
 from flamenco_p2p.manager.workers.availability import (
     CapableWorkers,
-    FileAvailability,
-    Trials,
-    WorkerAvailability,
 )
 from flamenco_p2p.manager.workers.machines import Machines
 from flamenco_p2p.manager.workers.presence import PresenceWatch, WorkerHistory
@@ -73,6 +68,10 @@ class ManagerDuty(Protocol):
 
     def stop_managing(self) -> None:
         """Leave it to the new manager."""
+
+
+class _Listener(Protocol):
+    def on_event(self, event: Any) -> None: ...
 
 
 class Manager:
@@ -111,82 +110,78 @@ class Manager:
             proposer=proposer, reads=reads, files=self.files, live_state=self.live_state,
             settings=settings, nodes=nodes, wake_ups=self.wake_ups, bus=bus, logs=logs,
         )  # fmt: skip
-        self.file_availability = FileAvailability(context)
-        self.worker_availability = WorkerAvailability(context)
+        self.shaman = shaman
+        self._inherited: asyncio.TimerHandle | None = None  # releases the inherited jobs
+
+        # Workers and their machines.
+        self.workers = workers = CapableWorkers(context)
         self.presence = PresenceWatch(context)
-        self.trials = Trials(context, self.worker_availability)
-        capable_workers = CapableWorkers(
-            context, self.file_availability, self.worker_availability, self.trials
-        )
-        image_ranges = ImageRanges(context)
-        self.fair_queue = FairQueue(context)
-        self.ready_tasks = ReadyTasks(
-            reads, capable_workers, image_ranges,
-            WholeImages(context, capable_workers, image_ranges),
-            self.fair_queue, FrameLinks(context),
-        )  # fmt: skip
-        self.condition_changes = ConditionChanges(context)
-        self.job_submission = JobSubmitter(context, compiler, self.condition_changes)
-        self.sleep_scheduler = SleepScheduler(context)
-        self.worker_sessions = WorkerSessions(context, self.sleep_scheduler)
-        self.worker_administration = WorkerAdministration(context, self.sleep_scheduler)
+        self.sleep_scheduler = sleep = SleepScheduler(context)
+        self.worker_sessions = WorkerSessions(context, sleep)
+        self.worker_administration = WorkerAdministration(context, sleep)
+        self.worker_history = WorkerHistory(self.live_state)
         self.machines = Machines(context)
+
+        # The queue.
+        self.fair_queue = queue = FairQueue(context)
+        self.forecast = Forecast(context, queue, workers.use, sleep)
+        self.condition_changes = ConditionChanges(context)
+        self.pause_tasks = PauseTasks(context)
+
+        # Work.
+        images = Images(context, workers)
+        one_blender = OneBlender(context, workers)
+        log_notes = TaskLogNotes(context)
+        self.ready_tasks = ReadyTasks(context, workers, images, queue, FrameGates(context))
+        self.failures = Failures(context, workers, self.ready_tasks)
+        self.task_updates = TaskUpdates(context, workers, self.failures)
+        self.task_timeouts = TaskTimeouts(context, workers, self.failures, queue)
+        self.frame_checks = FrameChecks(thumbnails)
+        self.second_attempts = SecondAttempts(context, workers, self.frame_checks, thumbnails)
+        self.comparisons = Comparisons(context, workers)
+        self.output_tracking = OutputTracking(context, workers.files)
+        self.dispatch = Dispatch(
+            context, workers, self.ready_tasks, one_blender, images,
+            self.task_updates, self.second_attempts, self.comparisons,
+        )  # fmt: skip
+        holds = self.live_state.holds
+        holds.put_back, holds.extra_changed = self.ready_tasks.put_back, workers.use.show_extra
+
+        # Features.
         self.hooks = Hooks(context)
         self.access, self.waiting_room = AccessChanges(context), WaitingRoom()
-        self.frame_checks = FrameChecks(thumbnails)
-        self.reservations = Reservations(context, self.ready_tasks, image_ranges.is_image)
-        self.second_attempts = SecondAttempts(
-            context, self.frame_checks, thumbnails, capable_workers, self.worker_availability,
-            self.reservations,
-        )  # fmt: skip
-        one_blender = OneBlender(context, self.file_availability, self.worker_availability)
-        batches = Batches(context, self.ready_tasks, image_ranges, self.reservations)
-        self.comparisons = Comparisons(context, self.worker_availability)
-        self.dispatch = Dispatch(
-            context, self.ready_tasks, self.second_attempts, self.trials, one_blender,
-            batches, self.reservations, self.comparisons,
-        )  # fmt: skip
-        self.permissions = RunPermissions(context, self.second_attempts, self.comparisons)
-        self.failures = Failures(
-            context, self.file_availability, capable_workers, self.ready_tasks, self.trials
-        )
-        self.task_updates = TaskUpdates(
-            context, self.file_availability, capable_workers, self.failures, self.trials
-        )
+        temporary_keys = TemporaryKeys(context)
+        demand = QueueDemand(context, self.forecast, workers.files)
+        self.provider = ProviderRequests(context, demand, is_provisional)
+        self.job_imports = JobImports(context, log_notes)
+
+        # Jobs.
+        self.job_submission = JobSubmitter(context, compiler, self.condition_changes)
         self.rerendering = Rerendering(context, compiler)
         self.job_control = JobControl(context)
-        self.shaman = shaman
-        pools = MachinePools(self.live_state, self.worker_availability, self.sleep_scheduler)
-        self.forecast = Forecast(context, self.fair_queue, pools)
-        self.provider = ProviderRequests(
-            context, QueueDemand(context, self.forecast, self.file_availability), is_provisional
-        )
         self.job_reports = JobReports(
-            context, self.ready_tasks, self.file_availability, self.sleep_scheduler,
-            self.worker_availability, self.fair_queue, self.forecast, self.provider,
+            context, self.ready_tasks, workers.files, sleep, workers.use, queue, self.forecast,
+            self.provider,
         )  # fmt: skip
         self.repairs = Repairs(context, self.job_control, self.job_reports)
-        self.worker_history = WorkerHistory(self.live_state)
-        self.state_sync = StateSync(context)
-        self.task_timeouts = TaskTimeouts(context, self.failures)
-        self.output_tracking = OutputTracking(context, self.file_availability)
-        self.pause_tasks = PauseTasks(context)
         removal = JobRemoval(context, shaman)
-        temporary_keys = TemporaryKeys(context)
+        self.state_sync = StateSync(context)
+
+        # Periodic work.
         checks: tuple[Callable[[int], Awaitable[None]], ...] = (
             self.worker_sessions.fail_silent_workers,
             self.provider.check,
             self.machines.remove_temporary_workers,
             lambda _: temporary_keys.check(),
-            self.sleep_scheduler.apply_all_schedules,
+            sleep.apply_all_schedules,
             self.task_timeouts.check,
-            HeldTasks(context, capable_workers, self.fair_queue.has_room).check,
+            self.task_timeouts.move_waiting_tasks,
             self.second_attempts.check,
             self.comparisons.check,
-            self.trials.check,
+            workers.probation.check,
             self.pause_tasks.check,
-            lambda _: self.fair_queue.check(),
-            lambda _: allow_processors(proposer, reads, self.live_state),
+            lambda _: queue.check(),
+            lambda _: one_blender.allow_processors(),
             lambda _: one_blender.check(),
             lambda _: self.output_tracking.check(clock.steady_s()),
         )
@@ -194,35 +189,19 @@ class Manager:
         self.ephemeral_state = EphemeralState(
             context, self.housekeeping, self.presence, publish, wake_machines
         )
-        self.machine_waker = MachineWaker(
-            context, self.file_availability, self.sleep_scheduler, self.worker_availability,
-            cards_of, call=self.ephemeral_state.wake, has_room=self.fair_queue.has_room,
+        wake = self.ephemeral_state.wake
+        self.machine_waker = MachineWaker(context, workers, sleep, queue, cards_of, wake)
+
+        # Only the parts before `live_state` need an order: they compare events with its old state.
+        listeners: tuple[_Listener, ...] = (
+            settings, workers.use, queue, self.machine_waker, self.live_state,
+            workers.files, workers.probation, self.presence, self.worker_history,
+            self.ready_tasks, holds, images, log_notes, self.frame_checks, self.second_attempts,
+            self.comparisons, self.pause_tasks, shaman, removal, self.provider,
+            self.ephemeral_state,
         )  # fmt: skip
-        task_log_notes = TaskLogNotes(context)
-        self.job_imports = JobImports(context, task_log_notes)
-        self._hold: asyncio.TimerHandle | None = None  # of the inherited jobs
-        # The order matters: `live_state` wakes waiting workers, which need the updated index.
-        bus.subscribe(self.settings.on_event)
-        bus.subscribe(self.file_availability.on_event)
-        bus.subscribe(self.worker_availability.on_event)
-        bus.subscribe(self.presence.on_event)
-        bus.subscribe(self.trials.on_event)
-        bus.subscribe(self.fair_queue.on_event)
-        bus.subscribe(self.ready_tasks.on_event)
-        bus.subscribe(self.reservations.on_event)
-        bus.subscribe(image_ranges.on_event)
-        bus.subscribe(self.machine_waker.on_event)
-        bus.subscribe(self.live_state.on_event)
-        bus.subscribe(task_log_notes.on_event)
-        bus.subscribe(self.worker_history.on_event)
-        bus.subscribe(self.shaman.on_event)
-        bus.subscribe(self.pause_tasks.on_event)
-        bus.subscribe(self.frame_checks.on_event)
-        bus.subscribe(self.second_attempts.on_event)
-        bus.subscribe(self.comparisons.on_event)
-        bus.subscribe(removal.on_event)
-        bus.subscribe(self.provider.on_event)
-        bus.subscribe(self.ephemeral_state.on_event)
+        for listener in listeners:
+            bus.subscribe(listener.on_event)
 
     async def run(self) -> None:
         """Run the periodic work of all parts until cancelled."""
@@ -232,21 +211,21 @@ class Manager:
             group.create_task(self.ephemeral_state.run())
             group.create_task(self.machine_waker.run())
             group.create_task(self.shaman.run())
-            group.create_task(self.file_availability.run())
+            group.create_task(self.workers.files.run())
 
     def upcoming(self, node: NodeId) -> Iterator[Job]:
         """Yield the jobs of which a node's workers may get their next tasks."""
         for worker in list(self.live_state.workers.values()):
-            if worker.node == node and self.live_state.leases_of(worker.id):
-                yield from self.ready_tasks.upcoming(worker)
+            if worker.node == node and self.live_state.holds.leases_of(worker.id):
+                yield from (queue.job for queue in self.ready_tasks.queues_for(worker))
 
     def would_begin(self, node: NodeId, job: ExpectedJob) -> bool:
         """Return whether a node's worker would probably begin a job at once."""
         live_state = self.live_state
         return any(
-            would_render(job, worker, live_state.availability.get(worker.id, Availability()))
+            would_render(job, worker, live_state.availability_of(worker.id))
             for worker in live_state.workers.values()
-            if worker.node == node and not live_state.leases_of(worker.id)
+            if worker.node == node and not live_state.holds.leases_of(worker.id)
         )
 
     async def reload(self) -> None:
@@ -255,14 +234,13 @@ class Manager:
         Nothing may be applied meanwhile: its events would be taken for older ones.
         """
         await self.settings.load()
-        await self.file_availability.load()
+        await self.workers.files.load()
         await self.live_state.load(clock.now_ms())
-        await self.worker_availability.load()
+        await self.workers.use.load()
         await self.fair_queue.load()
         self.worker_history.load()
         self.pause_tasks.load()
-        self.reservations.reset()
-        self._rebuild_ready_tasks()
+        self.ready_tasks.load()
         self._bus.close()  # subscribers have missed events and must start over
 
     async def start_managing(self, inherited_wait_s: float = 0) -> None:
@@ -273,18 +251,18 @@ class Manager:
         """
         for duty in self.duties:
             duty.start_managing()
-        self._rebuild_ready_tasks()
+        self.ready_tasks.load()
         self.release_inherited_jobs()  # of an earlier time as manager
         if inherited_wait_s:
-            self.ready_tasks.hold_back(self.live_state.jobs)
+            self.ready_tasks.held_back = frozenset(self.live_state.jobs)
             loop = asyncio.get_running_loop()
-            self._hold = loop.call_later(inherited_wait_s, self.release_inherited_jobs)
+            self._inherited = loop.call_later(inherited_wait_s, self.release_inherited_jobs)
         self.live_state.reset_timeouts(clock.now_ms())
-        self.file_availability.reset_timeouts()
+        self.workers.files.reset_timeouts()
         self.frame_checks.reset()
         self.second_attempts.reset()
         self.comparisons.reset()
-        self.trials.reset()
+        self.workers.probation.reset()
         if self.settings.access.locks:
             self.waiting_room.take_over()
         self._set_managing(managing=True)
@@ -293,9 +271,9 @@ class Manager:
 
     def release_inherited_jobs(self) -> None:
         """Give out tasks of the inherited jobs now: no other node works on them."""
-        if self._hold is not None:
-            self._hold.cancel()
-            self.ready_tasks.hold_back(())
+        if self._inherited is not None:
+            self._inherited.cancel()
+            self.ready_tasks.held_back = frozenset()
             self.wake_ups.wake(WORK_AVAILABLE)
 
     async def stop_managing(self) -> None:
@@ -304,12 +282,8 @@ class Manager:
             duty.stop_managing()
         self._set_managing(managing=False)
         self.wake_ups.suspend()
-        self._rebuild_ready_tasks()
+        self.ready_tasks.load()
 
     def _set_managing(self, *, managing: bool) -> None:
         self.shaman.set_managing(managing=managing)
         self.ephemeral_state.resend_all()
-
-    def _rebuild_ready_tasks(self) -> None:
-        """Reload the index: without a manager that takes tasks out, it becomes outdated."""
-        self.ready_tasks.load(list(self.live_state.jobs.values()))

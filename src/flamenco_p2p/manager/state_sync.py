@@ -29,7 +29,8 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId, format_id, format_ta
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.manager.context import ManagerPart
-from flamenco_p2p.manager.live_state import Lease, LiveState
+from flamenco_p2p.manager.live_state import LiveState
+from flamenco_p2p.manager.work.holds import Hold
 from flamenco_p2p.store.reads.lists import JobOrder, JobQuery
 from flamenco_p2p.wire.events import FollowedJob, Message, News, Work, render_event
 from flamenco_p2p.wire.files.artifacts import NewestStill, Still
@@ -67,7 +68,7 @@ class StateSync(ManagerPart):
     async def changes_since(self, index: int, job: JobId | None) -> News:
         """Return what changed after a log entry. `job`: the one whose tasks the client follows."""
         changed, gone = await self._task_summaries.jobs_since(index)
-        running = {lease.task.job for lease in self._live_state.leases.values()}
+        running = {lease.task.job for lease in self._holds.leases.values()}
         followed: FollowedJob | UnsetType = UNSET
         if job is not None:
             cells = await self._task_summaries.page(job, since=index, limit=MAX_TASK_SUMMARIES + 1)
@@ -135,7 +136,7 @@ class StateSync(ManagerPart):
     def _changed_jobs(self, changes: ChangeSet) -> Iterable[Job]:
         """Return the changed jobs, those that wait for them, and those with other workers now."""
         waiting = {
-            lease.task.job for id_ in changes.workers for lease in self._live_state.leases_of(id_)
+            lease.task.job for id_ in changes.workers for lease in self._holds.leases_of(id_)
         }
         followers = self._live_state.waiting_jobs.followers
         for id_ in (*changes.jobs, *changes.removed):
@@ -169,8 +170,7 @@ class StateSync(ManagerPart):
 
     def _work(self, workers: Iterable[WorkerId]) -> list[Work]:
         return [
-            _work(id_, self._live_state.leases_of(id_)) or self._second_attempt(id_)
-            for id_ in workers
+            _work(id_, self._holds.leases_of(id_)) or self._second_attempt(id_) for id_ in workers
         ]
 
     def _second_attempt(self, worker: WorkerId) -> Work:
@@ -192,7 +192,7 @@ class StateSync(ManagerPart):
 
     def _with_steps(self, job: JobId, cells: list[TaskCell]) -> list[TaskCell]:
         """Return task summaries with the steps that workers have done so far."""
-        leases = self._live_state.leases.values()
+        leases = self._holds.leases.values()
         steps = {lease.task.no: lease.steps_done for lease in leases if lease.task.job == job}
         return [
             structs.replace(cell, steps_completed=steps[cell.no]) if cell.no in steps else cell
@@ -200,7 +200,7 @@ class StateSync(ManagerPart):
         ]
 
 
-def _work(worker: WorkerId, leases: Sequence[Lease]) -> Work | None:
+def _work(worker: WorkerId, leases: Sequence[Hold]) -> Work | None:
     if not leases:
         return None
     lease, *others = leases
@@ -215,7 +215,7 @@ def _work(worker: WorkerId, leases: Sequence[Lease]) -> Work | None:
         heard=rfc3339(lease.last_progress_ms),
         frame=UNSET if lease.frame is None else lease.frame,
         others=[work for other in others if (work := _work(worker, [other])) is not None],
-        held=lease.held_since_ms is not None,
+        held=lease.suspended_ms is not None,
     )
 
 

@@ -36,8 +36,8 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.cluster.replicas import alone
 
 
@@ -148,14 +148,14 @@ class SmallFarm:
 
     async def completes(self, worker: WorkerId, task: TaskKey) -> None:
         """Let a worker report that a task is completed."""
-        await self.manager.task_updates.handle(
-            worker, task, TaskUpdate(status=TaskStatus.COMPLETED)
+        await self.manager.dispatch.report(
+            worker, task, TaskUpdate(task_status=TaskStatus.COMPLETED)
         )
 
     async def fails(self, worker: WorkerId, task: TaskKey) -> None:
         """Let a worker report that a task failed."""
-        report = TaskUpdate(status=TaskStatus.FAILED, activity="it broke")
-        await self.manager.task_updates.handle(worker, task, report)
+        report = TaskUpdate(task_status=TaskStatus.FAILED, activity="it broke")
+        await self.manager.dispatch.report(worker, task, report)
 
     async def does_all(self, worker: WorkerId) -> list[TaskKey]:
         """Let a worker do all tasks; return them in the order in which it got them."""

@@ -20,8 +20,8 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.manager.ephemeral_state import FULL_BATCH_EVERY, MAX_BATCH_BYTES
 from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 
@@ -52,14 +52,14 @@ def send(farm: SmallFarm, member: SmallFarm) -> None:
 
 
 def lease_of(live_state: LiveState, worker: WorkerId) -> tuple[int, str, int]:
-    lease = live_state.leases_of(worker)[0]
+    lease = live_state.holds.leases_of(worker)[0]
     return lease.steps_done, lease.activity, lease.last_report_ms
 
 
 async def test_every_node_knows_the_progress_of_a_task(farm: SmallFarm, member: SmallFarm) -> None:
     anna, task = await rendering(farm, member)
-    report = TaskUpdate(steps_done=4, activity="frame 4", log="Fra:4")
-    await farm.manager.task_updates.handle(anna, task, report)
+    report = TaskUpdate(steps_completed=4, activity="frame 4", log="Fra:4")
+    await farm.manager.dispatch.report(anna, task, report)
     send(farm, member)
     mine, theirs = farm.manager.live_state, member.manager.live_state
     assert lease_of(theirs, anna) == lease_of(mine, anna)
@@ -87,7 +87,7 @@ async def test_unchanged_values_are_only_sent_again_with_a_full_batch(
 
 async def test_progress_of_an_ended_lease_is_ignored(farm: SmallFarm, member: SmallFarm) -> None:
     anna, task = await rendering(farm, member)
-    await farm.manager.task_updates.handle(anna, task, TaskUpdate(steps_done=4))
+    await farm.manager.dispatch.report(anna, task, TaskUpdate(steps_completed=4))
     batch = farm.manager.ephemeral_state.next_batch()
     assert batch is not None
     farm.events.clear()

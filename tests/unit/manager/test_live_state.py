@@ -18,7 +18,7 @@ from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.manager.live_state import BETWEEN_TASKS_MS, WORK_AVAILABLE
-from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from flamenco_p2p.wire.workers.workers import render_worker
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
@@ -29,12 +29,12 @@ async def test_a_worker_holds_its_task_until_it_is_done(farm: SmallFarm) -> None
     anna = await farm.worker()
     task = await farm.gets(anna)
     assert task == TaskKey(job, 1)
-    lease = live_state.lease_of(anna, task)
+    lease = live_state.holds.lease_of(anna, task)
     assert lease is not None
     assert (lease.name, lease.steps_total, lease.steps_done) == ("task 1", 5, 0)
-    assert live_state.lease_of(WorkerId(b"somebody else..."), task) is None
+    assert live_state.holds.lease_of(WorkerId(b"somebody else..."), task) is None
     await farm.completes(anna, task)
-    assert live_state.leases == {}
+    assert live_state.holds.leases == {}
 
 
 async def test_steps_of_running_tasks_count_for_the_job_until_the_lease_ends(
@@ -46,7 +46,7 @@ async def test_steps_of_running_tasks_count_for_the_job_until_the_lease_ends(
     task = await farm.gets(anna)
     assert task is not None
     for steps in (2, 4, 3, 99):
-        await farm.manager.task_updates.handle(anna, task, TaskUpdate(steps_done=steps))
+        await farm.manager.dispatch.report(anna, task, TaskUpdate(steps_completed=steps))
         shown = live_state.with_current_steps(await farm.shown(job))
         assert shown.steps_done == min(steps, 5)
     await farm.manager.worker_sessions.sign_off(anna, clock.fresh_request_id())
@@ -58,7 +58,7 @@ async def test_steps_are_not_counted_twice_when_a_task_is_done(farm: SmallFarm) 
     anna = await farm.worker()
     task = await farm.gets(anna)
     assert task is not None
-    await farm.manager.task_updates.handle(anna, task, TaskUpdate(steps_done=5))
+    await farm.manager.dispatch.report(anna, task, TaskUpdate(steps_completed=5))
     await farm.completes(anna, task)
     shown = farm.manager.live_state.with_current_steps(await farm.shown(job))
     assert shown.steps_done == 5
@@ -120,9 +120,9 @@ async def test_no_worker_is_silent_directly_after_a_restart(tmp_path: Path) -> N
     async with small_farm(tmp_path) as farm:
         live_state = farm.manager.live_state
         assert live_state.seen_ms[anna] >= begun_ms
-        assert live_state.leases_of(anna)[0].last_report_ms == live_state.seen_ms[anna]
+        assert live_state.holds.leases_of(anna)[0].last_report_ms == live_state.seen_ms[anna]
         await farm.manager.housekeeping.run_once(live_state.seen_ms[anna] + 59_000)
-        assert live_state.leases_of(anna)
+        assert live_state.holds.leases_of(anna)
 
 
 async def test_a_job_is_rendered_also_between_two_tasks(

@@ -14,7 +14,7 @@ from flamenco_p2p.farm.errors import Conflict, NotManager
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import FailTask
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once, small_farm
 
 LONG_S = 30.0
@@ -51,7 +51,7 @@ async def test_waiting_workers_are_sent_to_the_next_manager(
 
     async def waits_for_a_no() -> None:
         with pytest.raises(NotManager):
-            await manager.permissions.may_run(bert, task, LONG_S)
+            await manager.dispatch.may_run(bert, task, LONG_S)
 
     async def waits_for_a_change() -> None:
         with pytest.raises(NotManager):
@@ -68,13 +68,13 @@ async def test_a_new_manager_keeps_the_leases_and_restarts_their_timeouts(
     job, anna = await farm.job(Task()), await farm.worker()
     task = await farm.gets(anna)
     live_state = farm.manager.live_state
-    live_state.seen_ms[anna] = live_state.leases_of(anna)[0].last_report_ms = 0
+    live_state.seen_ms[anna] = live_state.holds.leases_of(anna)[0].last_report_ms = 0
     await farm.manager.stop_managing()
     now_ms = clock.now_ms()
     await farm.manager.start_managing()
-    assert live_state.leases_of(anna)[0].task == task == TaskKey(job, 1)
+    assert live_state.holds.leases_of(anna)[0].task == task == TaskKey(job, 1)
     assert live_state.seen_ms[anna] >= now_ms
-    assert live_state.leases_of(anna)[0].last_report_ms >= now_ms
+    assert live_state.holds.leases_of(anna)[0].last_report_ms >= now_ms
 
 
 async def test_tasks_that_another_manager_has_assigned_are_not_tried_one_by_one(
@@ -113,12 +113,12 @@ async def test_a_manager_knows_only_the_new_state_after_a_replacement(tmp_path: 
         anna, job = await farm.worker(), await farm.job(Task(), Task())
         assert await farm.gets(anna) == TaskKey(job, 1)
         live_state = farm.manager.live_state
-        lease = live_state.leases_of(anna)[0]
+        lease = live_state.holds.leases_of(anna)[0]
         live_state.update_steps(lease, 1)
-        live_state.leases[TaskKey(job, 2)] = lease
+        live_state.holds.leases[TaskKey(job, 2)] = lease
         live_state.jobs[JobId(b"another job.....")] = live_state.jobs[job]
         await farm.manager.reload()
-        assert list(live_state.leases) == [TaskKey(job, 1)]
+        assert list(live_state.holds.leases) == [TaskKey(job, 1)]
         assert list(live_state.jobs) == [job]
         assert live_state.with_current_steps(await farm.shown(job)).steps_done == 0
         assert await farm.gets(await farm.worker("bert")) == TaskKey(job, 2)
@@ -157,15 +157,15 @@ async def test_a_failure_whose_answer_was_lost_counts_once(farm: SmallFarm) -> N
     await farm.worker("carl")
     task = await farm.gets(anna)
     assert task is not None
-    progress, request = farm.manager.task_updates, clock.fresh_request_id()
+    dispatch, request = farm.manager.dispatch, clock.fresh_request_id()
     farm.manager.failures._proposer = ProposerWithLostAnswer(farm, FailTask)
-    failed = TaskUpdate(status=TaskStatus.FAILED, activity="it broke")
+    failed = TaskUpdate(task_status=TaskStatus.FAILED, activity="it broke")
     with pytest.raises(NotManager):
-        await progress.handle(anna, task, failed, request)
-    await progress.handle(anna, task, failed, request)
+        await dispatch.report(anna, task, failed, request)
+    await dispatch.report(anna, task, failed, request)
     assert await farm.reads.failed_tasks(job, anna, "blender") == [(1, False)]
     with pytest.raises(Conflict):
-        await progress.handle(anna, task, failed, clock.fresh_request_id())
+        await dispatch.report(anna, task, failed, clock.fresh_request_id())
 
 
 async def test_a_completion_whose_answer_was_lost_is_accepted_again(farm: SmallFarm) -> None:

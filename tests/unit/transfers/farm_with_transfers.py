@@ -30,11 +30,11 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import put_manifest
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -106,7 +106,7 @@ class Member:
             )
             for node, name in known.items()
         ]  # fmt: skip
-        self.farm.manager.file_availability.check_nodes(clock.steady_s())
+        self.farm.manager.workers.files.check_nodes(clock.steady_s())
 
     async def become_copy_of(self, other: Member) -> None:
         """Copy another node's data folder, and its artist's folders."""
@@ -179,11 +179,13 @@ class Member:
             await asyncio.to_thread(path.write_bytes, content)
         outputs = await task_files.save_outputs(request)
         assert self._worker is not None
-        update = self.farm.manager.task_updates.handle
+        update = self.farm.manager.dispatch.report
         await update(
-            self._worker, assignment.task, TaskUpdate(attempt=assignment.attempt, files=outputs)
+            self._worker,
+            assignment.task,
+            TaskUpdate(attempt=format_id(assignment.attempt), files=outputs),
         )
-        done = TaskUpdate(attempt=assignment.attempt, status=TaskStatus.COMPLETED)
+        done = TaskUpdate(attempt=format_id(assignment.attempt), task_status=TaskStatus.COMPLETED)
         await update(self._worker, assignment.task, done)
         await task_files.close(request)
         await self.transfers.location_reporter.send_pending()

@@ -11,10 +11,11 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.files import OutputFile
+from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.store.local import output_folders
 from flamenco_p2p.transfers import delivery
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.transfers.farm_with_transfers import Member
 from tests.unit.worker.test_process import until
@@ -230,10 +231,10 @@ async def test_a_result_that_is_too_large_does_not_hold_up_others(
     await anna.submit(Task(), Task())
     given, _ = await bert.start_task()
     (worker,) = await farm.reads.workers()
-    take = farm.manager.task_updates.handle
+    take = farm.manager.dispatch.report
     huge = OutputFile("huge.png", "ab" * 32, 1 << 62)
-    await take(worker.id, given.task, TaskUpdate(attempt=given.attempt, files=(huge,)))
-    done = TaskUpdate(attempt=given.attempt, status=TaskStatus.COMPLETED)
+    await take(worker.id, given.task, TaskUpdate(attempt=format_id(given.attempt), files=(huge,)))
+    done = TaskUpdate(attempt=format_id(given.attempt), task_status=TaskStatus.COMPLETED)
     await take(worker.id, given.task, done)
     await bert.render(one=b"1")
     await anna.run_background_tasks()

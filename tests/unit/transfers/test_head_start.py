@@ -94,7 +94,7 @@ async def test_only_machines_that_would_begin_the_job_get_its_files(
     ):
         assert not would_begin(bert.id, job)
     for takes in (Takes.OWN, Takes.NOTHING, Takes.EVERYTHING):  # in use, on battery, free
-        farm.manager.worker_availability.report(worker, Availability(takes=takes))
+        farm.manager.workers.use.report(worker, Availability(takes=takes))
         assert would_begin(bert.id, JOB) == (takes is Takes.EVERYTHING)
     await farm.manager.worker_sessions.record_status(
         worker, WorkerStatus.ASLEEP, fresh_request_id()
@@ -157,7 +157,7 @@ async def test_downloads_end_when_a_person_returns(farm: SmallFarm, trio: list[M
     async with storing(anna) as offer:
         offer([NOWHERE])
         await until(lambda: is_downloading(bert))
-        farm.manager.worker_availability.report(worker, Availability(takes=Takes.OWN))
+        farm.manager.workers.use.report(worker, Availability(takes=Takes.OWN))
         await until(lambda: not is_downloading(bert))
 
 

@@ -204,14 +204,9 @@ async def _store(
         if _image_type(thumbnail.picture) is None:
             raise Refused("Only JPEG and WebP pictures are accepted.", remedy="Convert it first.")
         frame = frame_in_name(thumbnail.digits, frames_of_task(commands[task]))
-        if frame is None or frame > _MAX_FRAME:
-            continue
-        if not await farm.manager.second_attempts.keep_picture(
-            worker, task, frame, thumbnail.picture
-        ):
+        if frame is not None and frame <= _MAX_FRAME:
             kept.append((task, frame, thumbnail.picture))
-    await farm.thumbnails.add_each(kept)
-    await farm.manager.frame_checks.add_each(kept, worker)
+    await farm.manager.second_attempts.add_thumbnails(worker, kept)
 
 
 def _image_type(picture: bytes) -> str | None:

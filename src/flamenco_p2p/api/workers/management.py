@@ -44,7 +44,7 @@ async def fetch_workers(request: web.Request, farm: Farm) -> wire.WorkerList:
     )
     if not (submitter := request.query.get("submitter")):
         return listed
-    availability = farm.manager.worker_availability
+    availability = farm.manager.workers.use
     own = [format_id(one.id) for one in page if availability.would_be_own(one.id, submitter)]
     return structs.replace(listed, own=own)
 
@@ -62,7 +62,7 @@ async def fetch_worker(request: web.Request, farm: Farm) -> wire.Worker:
     live_state = farm.manager.live_state
     worker = farm.manager.worker_administration.worker(_worker_in_path(request))
     task, _ = await farm.reads.last_task(worker.id) or (None, None)
-    if task is not None and (lease := live_state.lease_of(worker.id, task.key)) is not None:
+    if task is not None and (lease := live_state.holds.lease_of(worker.id, task.key)) is not None:
         task = structs.replace(task, steps_done=lease.steps_done)
     return wire.render_worker(
         worker,

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -26,21 +26,16 @@ from flamenco_p2p.api.request_context import (
     task_in_path_or_404,
 )
 from flamenco_p2p.farm.decisions import SignOnWorker
-from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import NotManager, Refused, TemporarilyUnavailable
-from flamenco_p2p.farm.files import OutputFile, TaskResult
-from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId, parse_id, parse_task_id
+from flamenco_p2p.farm.ids import TaskKey, WorkerId, parse_task_id
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.workers import StatusRequest
 from flamenco_p2p.features.lock.handlers import wait_until_admitted
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.files.artifacts.previews import make_thumbnail
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.image_slices import frame_of_slice
-from flamenco_p2p.wire.files.transferred_files import ResultFile
 from flamenco_p2p.wire.jobs import tasks as wire
 from flamenco_p2p.wire.workers import workers as wire_workers
 
@@ -131,11 +126,10 @@ async def worker_state_changed(request: web.Request, farm: Farm, worker: WorkerI
 async def report_availability(
     farm: Farm, worker: WorkerId, body: wire_workers.AvailabilityReport
 ) -> None:
-    farm.manager.worker_availability.report(worker, body.availability)
+    farm.manager.workers.use.report(worker, body.availability)
 
 
 async def schedule_task(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
-    farm.manager.live_state.mark_seen(worker, clock.now_ms())
     wait_s = requested_wait_s(request)
     running = map(parse_task_id, request.query.get("running", "").split(","))
     answer = await farm.manager.dispatch.next_task(
@@ -181,76 +175,26 @@ async def _assignment_response(
     if assignment is None:
         return empty_response()
     commands = await farm.manager.dispatch.commands_of(assignment, worker)
-    lease = farm.manager.live_state.lease_of(worker, assignment.task)
+    lease = farm.manager.live_state.holds.lease_of(worker, assignment.task)
     steps = 0 if lease is None else lease.steps_done
     job = farm.manager.live_state.jobs.get(assignment.task.job)
-    is_own = job is not None and farm.manager.worker_availability.is_own(worker, job)
+    is_own = job is not None and farm.manager.workers.use.is_own(worker, job)
     return json_response(wire.render_assigned_task(assignment, commands, steps, is_own=is_own))
 
 
 async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> None:
     task = task_in_path(request)
     update = wire.parse_task_update(await read_json(request))
-    report = TaskUpdate(
-        status=update.task_status or None,
-        activity=None if update.activity is msgspec.UNSET else update.activity,
-        log=update.log or None,
-        steps_done=None if update.steps_completed is msgspec.UNSET else update.steps_completed,
-        attempt=update.attempt_id,
-        reserved_epoch=await farm.manager.reservations.reserved_epoch(
-            worker, task, update.attempt_id
-        ),
-        outputs=update.outputs,
-        files=_output_files(update.files),
-        batch=tuple(map(_batch_result, update.batch)),
-        batch_logs=update.batch_logs,
-        redelivered=update.redelivered or context_of(request).resent,
-        needs=None if update.needs is msgspec.UNSET else await _storable_need(farm, update.needs),
-        times=None if update.times is msgspec.UNSET else update.times,
-        memory_bytes=None if update.memory_bytes is msgspec.UNSET else update.memory_bytes,
-        remarks=update.remarks,
-        cause=update.return_cause,
-        frame=None if update.frame is msgspec.UNSET else update.frame,
-        preparation=None if update.preparation is msgspec.UNSET else update.preparation,
-        gain=None if update.gain is msgspec.UNSET else update.gain,
-    )
-    if farm.manager.comparisons.report(worker, task, report):
-        return
-    if not await farm.manager.second_attempts.report(worker, task, report):
-        await farm.manager.task_updates.handle(worker, task, report, request_id(request))
-
-
-def _output_files(files: Iterable[ResultFile]) -> tuple[OutputFile, ...]:
-    return tuple(OutputFile(validate_file_path(file.path), file.sha, file.size) for file in files)
-
-
-def _batch_result(result: wire.BatchResult) -> TaskResult:
-    report = TaskUpdate(
-        activity=result.activity,
-        times=result.times,
-        memory_bytes=None if result.memory_bytes is msgspec.UNSET else result.memory_bytes,
-        remarks=result.remarks,
-    )
-    return TaskResult(
-        task=result.task,
-        attempt=AttemptId(parse_id(result.attempt) or b""),
-        epoch=result.epoch,
-        activity=report.message,
-        completion=report.completion,
-        files=_output_files(result.files),
-    )
-
-
-async def _storable_need(farm: Farm, need: DeviceNeed) -> DeviceNeed | None:
-    """Return what a task needs if the farm's tables can hold it; else its failure counts."""
-    if (need.features or need.unfit) and await farm.reads.level() < FAIR_FAILURES:
-        return None
-    return need
+    for file in chain(update.files, *(one.files for one in update.batch)):
+        validate_file_path(file.path)
+    if context_of(request).resent:
+        update = msgspec.structs.replace(update, redelivered=True)
+    await farm.manager.dispatch.report(worker, task, update, request_id(request))
 
 
 async def may_worker_run(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
     wait_s = requested_wait_s(request)
-    permission = await farm.manager.permissions.may_run(worker, task_in_path(request), wait_s)
+    permission = await farm.manager.dispatch.may_run(worker, task_in_path(request), wait_s)
     return _with_preference_applied(json_response(permission), wait_s)
 
 

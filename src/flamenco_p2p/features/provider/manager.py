@@ -318,7 +318,8 @@ class ProviderRequests(ManagerPart):
         if not (is_set or ledger.hours.running or ledger.open):
             return ledger  # after `provider off`, only its last machines still count
         leases = {
-            one.id: self._live_state.leases_of(one.id) for one in self.demand.temporary_workers()
+            one.id: self._live_state.holds.leases_of(one.id)
+            for one in self.demand.temporary_workers()
         }
         present, busy = [*map(_short, leases)], [_short(one) for one in leases if leases[one]]
         midnight = datetime.combine(_local(now_ms).date() + timedelta(days=1), time()).timestamp()
@@ -417,7 +418,9 @@ class QueueDemand(ManagerPart):
 
     def ended_workers(self) -> set[WorkerId]:
         """Return the temporary workers that are gone and have no task."""
-        return {one.id for one in self.gone_workers() if not self._live_state.leases_of(one.id)}
+        return {
+            one.id for one in self.gone_workers() if not self._live_state.holds.leases_of(one.id)
+        }
 
     def has_work(self) -> bool:
         """Return whether any job waits or runs."""

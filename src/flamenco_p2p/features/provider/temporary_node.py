@@ -131,7 +131,7 @@ class TemporaryNode:
     def _is_at_work(self, worker: Worker) -> bool:
         present = self._live_state.availability.get(worker.id)
         repeats_frame = present is not None and present.second_attempt is not None
-        return repeats_frame or bool(self._live_state.leases_of(worker.id))
+        return repeats_frame or bool(self._live_state.holds.leases_of(worker.id))
 
     async def leave(self, stop_worker: Callable[[], Awaitable[None]]) -> None:
         """Stop rendering, and stay while permanent machines copy the results that they lack."""

@@ -300,7 +300,9 @@ class Coordinator:
             return False
         state, own = context.live_state, format_id(context.node)
         busy = {
-            format_id(w.node) for w in state.workers.values() if w.node and state.leases_of(w.id)
+            format_id(w.node)
+            for w in state.workers.values()
+            if w.node and state.holds.leases_of(w.id)
         }
         if (machine := rollout.next_machine(wish, machines, own, busy)) is not None:
             source = rollout.holders(wish.build, machines)[0]

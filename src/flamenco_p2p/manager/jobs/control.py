@@ -253,7 +253,7 @@ class JobControl(ManagerPart):
         await self._proposer.propose(decision, request=request)
         if overrides == job.spec.overrides:
             return
-        leases = [one for one in self._live_state.leases.values() if one.task.job == job_id]
+        leases = [one for one in self._live_state.holds.leases.values() if one.task.job == job_id]
         await self._propose_all(
             [
                 (

@@ -101,7 +101,7 @@ class JobReports(ManagerPart):
         return list(dict.fromkeys(filter(None, remarks)))
 
     def _active_workers(self, job: JobId) -> list[Worker]:
-        leases = self._live_state.leases.values()
+        leases = self._live_state.holds.leases.values()
         ids = {lease.worker for lease in leases if lease.task.job == job}
         ids -= self._live_state.absent.keys()
         workers = [
@@ -129,7 +129,7 @@ class JobReports(ManagerPart):
 
     async def _pending_pause(self, job: Job) -> PendingPause | None:
         queue = self._ready_tasks.queue_of(job.id)
-        return await queue.pending_pause(self._reads) if queue else None
+        return await queue.pending_pause() if queue else None
 
     async def why_task(self, key: TaskKey) -> tuple[Task, Job, tuple[Reason, ...]]:
         """Return a task, its job, and the reasons why the task waits."""
@@ -150,7 +150,9 @@ class JobReports(ManagerPart):
             self._live_state.workers.values(), key=lambda worker: (worker.name, worker.id)
         )
         # Of a worker's several tasks, one of this job counts.
-        leases = sorted(self._live_state.leases.values(), key=lambda one: one.task.job == job.id)
+        leases = sorted(
+            self._live_state.holds.leases.values(), key=lambda one: one.task.job == job.id
+        )
         ended = self._provider.demand.ended_workers()  # nobody can wake these
         return FarmContext(
             workers=tuple(one for one in workers if one.id not in ended),

@@ -53,7 +53,7 @@ class FairQueue(ManagerPart):
         self._between_tasks.clear()
         self._use_settings()
         await self._recount()
-        for lease in self._live_state.leases.values():
+        for lease in self._holds.leases.values():
             self._begin(lease.worker, lease.task)
 
     async def check(self) -> None:
@@ -92,9 +92,9 @@ class FairQueue(ManagerPart):
         is_held = job.id in self._live_state.waiting_jobs.held
         return not is_held and self.order.reached_limit(job, worker) is None
 
-    def has_room(self, job: Job) -> bool:
-        """Return whether a job's limits allow another machine."""
-        return self.order.reached_limit(self.entry(job), None) is None
+    def may_grow(self, job: Job) -> bool:
+        """Return whether a job has ready tasks, and may get another machine."""
+        return job.tally.ready > 0 and is_schedulable(job) and self._may_run(self.entry(job), None)
 
     def limit_reason(self, job: Job) -> Reason | None:
         """Return why a job gets no more machines, if that is a limit."""
@@ -169,7 +169,7 @@ class FairQueue(ManagerPart):
 
     def _end(self, worker: WorkerId, task: TaskKey) -> None:
         self._end_pause(worker)
-        if (lease := self._live_state.lease_of(worker, task)) is not None:
+        if (lease := self._holds.lease_of(worker, task)) is not None:
             self.order.add_task_time(task.job, max(0, clock.now_ms() - lease.started_ms) / 1000)
         self.order.charge(clock.steady_s())  # only the manager asks for the order
         if (job := self.order.seats.leave(task, clock.steady_s())) is not None:

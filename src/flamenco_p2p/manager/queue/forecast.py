@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Final
 
 from flamenco_p2p import clock
@@ -14,10 +15,10 @@ from flamenco_p2p.farm.job_reports import FarmForecast, JobEstimate, PriorityOut
 from flamenco_p2p.farm.jobs import Job, Tally
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.live_state import Lease, LiveState
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.waiting_jobs import local_time
+from flamenco_p2p.manager.work.holds import Hold
 from flamenco_p2p.manager.workers.availability import WorkerAvailability
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.jobs.estimates import (
@@ -47,18 +48,22 @@ _KEPT_S_PER_JOB: Final = 0.02
 
 _MEASURED_AGAIN: Final = 1.05  # when so many times as many frames are done
 
+_PLANNED_S: Final = 14 * 24 * 3600
 
+_Night = tuple[float, float]  # seconds from now
+
+
+@dataclass(eq=False)
 class Forecast(ManagerPart):
-    """Forecasts when jobs are done."""
+    """Forecasts when jobs are done. `_paces`: each with the frames that were done by then."""
 
-    def __init__(self, context: ManagerContext, fair_queue: FairQueue, pools: MachinePools) -> None:
-        super().__init__(context)
-        self._fair_queue = fair_queue
-        self._pools = pools
-        self._earlier_times: dict[JobId, list[TaskDuration]] = {}
-        self._paces: dict[JobId, tuple[int, Pace | None]] = {}  # after so many frames
-        self._last: tuple[float, Queue, dict[JobId, JobEstimate]] | None = None
-        self._lock = asyncio.Lock()
+    _fair_queue: FairQueue
+    _availability: WorkerAvailability
+    _scheduler: SleepScheduler
+    _earlier_times: dict[JobId, list[TaskDuration]] = field(default_factory=dict)
+    _paces: dict[JobId, tuple[int, Pace | None]] = field(default_factory=dict)
+    _last: tuple[float, Queue, dict[JobId, JobEstimate]] | None = None
+    _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def forecast(self) -> FarmForecast | None:
         """Return when all jobs may be finished; None if there is nothing to do."""
@@ -127,12 +132,12 @@ class Forecast(ManagerPart):
         live_state = self._live_state
         queued = filter(is_schedulable, live_state.jobs.values())
         due = {job.id: live_state.with_current_steps(job) for job in queued}
-        now_ms, leases = clock.now_ms(), defaultdict[JobId, list[Lease]](list)
-        for lease in live_state.leases.values():
+        now_ms, leases = clock.now_ms(), defaultdict[JobId, list[Hold]](list)
+        for lease in live_state.holds.leases.values():
             if lease.worker not in live_state.absent:  # else its frame begins anew
                 leases[lease.task.job].append(lease)
         await self._measure(due, leases)
-        pools, periods = await self._pools.of_jobs(due.values())
+        pools, periods = await self._pools(due.values())
         jobs = [
             Remaining(
                 self._fair_queue.entry(job),
@@ -150,7 +155,7 @@ class Forecast(ManagerPart):
         self._fair_queue.order.charge(clock.steady_s())
         return Queue.of(self._fair_queue.order, jobs, periods)
 
-    async def _measure(self, due: Mapping[JobId, Job], leases: Mapping[JobId, list[Lease]]) -> None:
+    async def _measure(self, due: Mapping[JobId, Job], leases: Mapping[JobId, list[Hold]]) -> None:
         earlier = self._earlier_times = {j: t for j, t in self._earlier_times.items() if j in due}
         paces = self._paces = {job: pace for job, pace in self._paces.items() if job in due}
         new = [job for job in due.values() if job.id not in earlier and not is_sound(job.tally)]
@@ -167,26 +172,11 @@ class Forecast(ManagerPart):
                 own += [TaskDuration(one.steps_ms / 1000, one.steps_done) for one in begun]
                 paces[job.id] = done, pace_of(tally, own, earlier.get(job.id, ()))
 
+    async def _pools(self, jobs: Iterable[Job]) -> tuple[dict[JobId, int], list[Period]]:
+        """Return the number of each job's pool, and how many machines the pools have over time.
 
-# --- Finds out how many machines jobs can use, now and by the sleep schedules of the next weeks.
-
-_PLANNED_S: Final = 14 * 24 * 3600
-
-_Night = tuple[float, float]  # seconds from now
-
-
-class MachinePools:
-    """A pool is the machines that suit some jobs; the first one has all."""
-
-    def __init__(
-        self, live_state: LiveState, availability: WorkerAvailability, scheduler: SleepScheduler
-    ) -> None:
-        self._live_state = live_state
-        self._availability = availability
-        self._scheduler = scheduler
-
-    async def of_jobs(self, jobs: Iterable[Job]) -> tuple[dict[JobId, int], list[Period]]:
-        """Return the number of each job's pool, and how many machines the pools have."""
+        A pool is the machines that suit some jobs; the first one has all.
+        """
         groups = await self._by_nights()
         workers = [worker for _, some in groups for worker in some]
         pools = {frozenset(worker.id for worker in workers): 0}

@@ -8,25 +8,28 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from dataclasses import dataclass, field
+from typing import Final
 
-from msgspec import Struct, field, structs
+from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.events import JobChanged, JobRemoved
-from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, Preparation
 from flamenco_p2p.farm.jobs import Assignment, Job
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
-from flamenco_p2p.manager.work.updates import TaskUpdate
-from flamenco_p2p.manager.workers.availability import WorkerAvailability
+from flamenco_p2p.manager.work.holds import Extra
+from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.jobs import persistent_data as rules
 from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import can_render, is_schedulable, job_sort_key
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 
 log = logging.getLogger(__name__)
 
@@ -38,7 +41,8 @@ _PATIENCE: Final = 5  # times the expected duration, and `_PATIENCE_S` more
 _PATIENCE_S: Final = 300.0
 
 
-class _Measured(Struct):
+@dataclass
+class _Measured:
     """A job whose frames are prepared anew. `workers`: those that said so; only they can compare.
 
     `was_idle`: an idle machine has begun a comparison. If that has to give way, a busy one may
@@ -61,35 +65,25 @@ class _Measured(Struct):
         return rules.is_worth_a_delay(self.job, self.samples, self.starting_s)
 
 
-class _Comparison(NamedTuple):
-    task: TaskKey
-    attempt: AttemptId
+class Comparison(Extra, eq=False, kw_only=True):
     scene: str
     is_idle: bool
     until_ms: int
 
 
+@dataclass(eq=False)
 class Comparisons(ManagerPart):
-    """Begins comparisons, and keeps what they find."""
-
-    def __init__(self, context: ManagerContext, worker_availability: WorkerAvailability) -> None:
-        super().__init__(context)
-        self._worker_availability = worker_availability
-        self._measured: dict[JobId, _Measured] = {}
-        self._running: dict[WorkerId, _Comparison] = {}
+    _workers: CapableWorkers
+    _measured: dict[JobId, _Measured] = field(default_factory=dict)
 
     def reset(self) -> None:
         """Forget all but the gains, as this node begins to manage the farm."""
         self._end_where(lambda _: True)
         self._measured.clear()
 
-    def is_next(self, worker: Worker) -> bool:
+    def is_due(self, worker: Worker) -> bool:
         """Return whether a worker should compare before its next frames."""
         return self._find(worker, is_idle=False) is not None
-
-    def is_wanted(self, worker: WorkerId, task: TaskKey) -> bool:
-        """Return whether a worker should go on with a comparison."""
-        return worker in self._running and self._running[worker].task == task
 
     def _find(self, worker: Worker, *, is_idle: bool) -> _Measured | None:
         for one in self._measured.values():
@@ -99,7 +93,7 @@ class Comparisons(ManagerPart):
                 and not one.job.conditions.is_limited  # a comparison has no seat
                 and rules.scene_key(one.job) not in self._live_state.gains
                 and can_render(one.job, worker)
-                and self._worker_availability.renders(worker.id, one.job)
+                and self._workers.use.renders(worker.id, one.job)
                 and (is_idle or not self._has_jobs_ahead(one.job))
             ):
                 return one
@@ -132,36 +126,23 @@ class Comparisons(ManagerPart):
         until_ms = clock.now_ms() + round(1000 * (_PATIENCE * cost_s + _PATIENCE_S))
         log.info("%s compares a frame of %s for Persistent Data", worker.name, job.spec.name)
         scene = rules.scene_key(job)
-        self._running[worker.id] = _Comparison(middle, attempt, scene, is_idle, until_ms)
-        self._worker_availability.set_second_attempt(worker.id, middle)
+        self._holds.add_extra(
+            Comparison(worker.id, middle, attempt, scene=scene, is_idle=is_idle, until_ms=until_ms)
+        )
         assignment = Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames)
         return structs.replace(assignment, compared_frames=(first, compared))
 
-    def end(self, worker: WorkerId) -> None:
-        """End a worker's comparison, if it has one."""
-        if self._running.pop(worker, None) is not None:
-            self._worker_availability.set_second_attempt(worker, None)
-            self._wake_ups.wake(worker)
-
-    def report(self, worker: WorkerId, task: TaskKey, update: TaskUpdate) -> bool:
-        """Handle a worker's report; return False if it is not about a comparison."""
-        running = self._running.get(worker)
-        if running is None or running.attempt != update.attempt:
-            if update.preparation is not None:
-                self._add_sample(worker, task.job, update.preparation, update)
-            return False
-        self._live_state.mark_seen(worker, clock.now_ms())
-        if update.status not in (None, TaskStatus.ACTIVE):
+    def report(self, comparison: Comparison, update: TaskUpdate) -> None:
+        if update.task_status not in (UNSET, TaskStatus.ACTIVE):
             log.info("comparison for Persistent Data: %s", update.activity)
-            self.end(worker)
-            if measured := self._measured.get(task.job):
+            self._holds.end(comparison)
+            if measured := self._measured.get(comparison.task.job):
                 measured.is_settled = True
-            if update.gain is not None:
-                self._bus.publish(self._live_state.add_gains({running.scene: update.gain}))
-        return True
+            if update.gain is not UNSET:
+                self._bus.publish(self._live_state.add_gains({comparison.scene: update.gain}))
 
-    def _add_sample(
-        self, worker: WorkerId, job_id: JobId, sample: Preparation, update: TaskUpdate
+    def add_sample(
+        self, worker: WorkerId, job_id: JobId, sample: Preparation, times: TaskTimes | None
     ) -> None:
         job = self._live_state.jobs.get(job_id)
         if job is None or job.spec.checkout is None or rules.OVERRIDE in job.spec.overrides:
@@ -171,14 +152,13 @@ class Comparisons(ManagerPart):
             self._forget(next(iter(self._measured)))
         measured.samples = [*measured.samples, sample][-_SAMPLES:]
         measured.workers.add(worker)
-        if update.times is not None and update.times.starting:
-            measured.starting_s = update.times.starting
+        if times is not None and times.starting:
+            measured.starting_s = times.starting
 
     async def check(self, now_ms: int) -> None:
         """End comparisons that hang, or whose workers have left."""
-        for worker, running in list(self._running.items()):
-            if not self._live_state.is_awake(worker) or now_ms > running.until_ms:
-                self.end(worker)
+        is_awake = self._live_state.is_awake
+        self._end_where(lambda one: not is_awake(one.worker) or now_ms > one.until_ms)
 
     def on_event(self, event: JobChanged | JobRemoved) -> None:
         """Update from an event."""
@@ -209,10 +189,10 @@ class Comparisons(ManagerPart):
         self._measured.pop(job, None)
         self._end_where(lambda one: one.task.job == job)
 
-    def _end_where(self, is_over: Callable[[_Comparison], bool]) -> None:
-        for worker, running in list(self._running.items()):
-            if is_over(running):
-                self.end(worker)
+    def _end_where(self, is_over: Callable[[Comparison], bool]) -> None:
+        for extra in list(self._holds.extras.values()):
+            if isinstance(extra, Comparison) and is_over(extra):
+                self._holds.end(extra)
 
 
 def _has_work(job: Job) -> bool:

@@ -1,35 +1,38 @@
-"""Gives tasks to workers, which can wait for one (long polling), once that is durable."""
+"""Answers the requests of workers about tasks: for work, with reports, and whether to go on."""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import partial
 
-from msgspec import structs
+from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.decisions import SetWorkerStatus
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
-from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.jobs import Assignment, BatchTask, Tally
 from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
-from flamenco_p2p.manager.work.comparisons import Comparisons
-from flamenco_p2p.manager.work.holds import Reservations
-from flamenco_p2p.manager.work.images import ImageRanges
+from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.manager.work.comparisons import Comparison, Comparisons
+from flamenco_p2p.manager.work.holds import Hold, Range, Stage
+from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.work.one_blender import OneBlender
-from flamenco_p2p.manager.work.ready_tasks import Candidate, ReadyTasks
-from flamenco_p2p.manager.work.second_attempts import SecondAttempts
-from flamenco_p2p.manager.workers.availability import Trials
+from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
+from flamenco_p2p.manager.work.second_attempts import SecondAttempt, SecondAttempts
+from flamenco_p2p.manager.work.updates import TaskUpdates
+from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.batches import MOST_FRAMES, following_frames, granted_size
 from flamenco_p2p.rules.frames.image_slices import following_slices
-from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, is_outdated, reserved_attempt
+from flamenco_p2p.rules.jobs import scheduling
 from flamenco_p2p.rules.jobs.worker_commands import (
     add_rendered_frames,
     commands_for_worker,
@@ -37,33 +40,32 @@ from flamenco_p2p.rules.jobs.worker_commands import (
     makes_video,
 )
 from flamenco_p2p.store.reads.farm import RejectionReason
-from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING, MayKeepRunning
+from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING, MayKeepRunning, TaskUpdate
+
+_NOT_HELD = MayKeepRunning(
+    may_keep_running=False,
+    status_change_requested=False,
+    reason="the task no longer belongs to this worker: it was canceled, "
+    "requeued, deleted or given to another worker",
+)
 
 
+class _WorkerRefused(Exception):
+    """The farm assigns this worker nothing now: it is busy, or asked to sleep."""
+
+
+@dataclass(eq=False)
 class Dispatch(ManagerPart):
-    """Assigns tasks to workers."""
-
-    def __init__(
-        self,
-        context: ManagerContext,
-        ready_tasks: ReadyTasks,
-        second_attempts: SecondAttempts,
-        trials: Trials,
-        one_blender: OneBlender,
-        batches: Batches,
-        reservations: Reservations,
-        comparisons: Comparisons,
-    ) -> None:
-        super().__init__(context)
-        self._comparisons = comparisons
-        self._batches = batches
-        self._reservations = reservations
-        self._one_blender = one_blender
-        self._trials = trials
-        self._ready_tasks = ready_tasks
-        self._second_attempts = second_attempts
-        self._choice_lock = asyncio.Lock()
-        self._being_assigned: set[TaskKey] = set()
+    _workers: CapableWorkers
+    _ready_tasks: ReadyTasks
+    _one_blender: OneBlender
+    _images: Images
+    _updates: TaskUpdates
+    _second_attempts: SecondAttempts
+    _comparisons: Comparisons
+    _choosing: asyncio.Lock = field(default_factory=asyncio.Lock)
+    # The batch sizes that workers have asked for tell how quick each one is.
+    _wishes: dict[WorkerId, tuple[JobId, int]] = field(default_factory=dict)
 
     async def next_task(
         self,
@@ -78,52 +80,49 @@ class Dispatch(ManagerPart):
         Also None if the worker has disconnected: a task given to nobody would wait for its timeout.
         Raises `Conflict` if the worker is not awake.
         """
-        deadline = clock.steady_s() + wait_s
-        self._comparisons.end(worker_id)  # it has forgotten its last one
+        holds, deadline = self._holds, clock.steady_s() + wait_s
+        self._live_state.mark_seen(worker_id, clock.now_ms())
+        holds.end(holds.extras.get(worker_id))  # the worker has forgotten it
         if not running:
-            self._reservations.expect_no_report(worker_id)
+            holds.end_lost(worker_id)  # it reports before it asks
         with self._wake_ups.subscribe((WORK_AVAILABLE, worker_id)) as waiter:
             while is_connected():
                 worker = await self._require_awake(worker_id)
-                if worker.requested is not None:
-                    self._reservations.release_next(worker_id)
-                    return worker.requested
-                leases = self._live_state.leases_of(worker_id)
-                has_begun_one = self._reservations.next_of(worker_id) is not None
-                missed = next((one for one in leases if one.task not in running), None)
-                # A request stays open when its machine's cable is pulled.
-                is_absent = worker.node is not None and worker_id in self._live_state.absent
-                if missed is not None:
-                    task = await self._assign_again(worker, missed)
-                elif self._settings.now.is_paused or is_absent:
-                    self._reservations.release_next(worker_id)
-                    task = None
-                elif not has_begun_one and self._comparisons.is_next(worker):
-                    # Other frames on the machine would distort its times.
-                    task = None if leases else await self._begin_comparison(worker)
-                elif running and leases:  # they may have ended while it waited
-                    task = await self._assign_next(worker)
-                else:
-                    task = (
-                        await self._assign_doubtful(worker)
-                        or await self._assign_next(worker)
-                        or await self._second_attempts.next_task(worker, is_idle=True)
-                        or await self._comparisons.begin(worker, is_idle=True)
-                    )
-                # A worker that does not get its reserved task must end it now.
-                if task is not None or (
-                    has_begun_one and not self._reservations.next_of(worker_id)
-                ):
-                    return task
-                remaining_s = deadline - clock.steady_s()
-                if remaining_s <= 0 or not await waiter.wait(remaining_s):
-                    return None
-                self._mark_waiting(worker_id)
+                reserved = holds.reserved_for(worker_id)
+                with suppress(_WorkerRefused):
+                    if (work := await self._first_priority(worker, running)) is not None:
+                        return work
+                if reserved is not None and holds.reserved_for(worker_id) is None:
+                    break  # the worker must end that task now
+                if not await waiter.wait_until(deadline):
+                    break
+                if worker_id not in self._live_state.absent:
+                    self._live_state.mark_seen(worker_id, clock.now_ms())
         return None
 
-    def _mark_waiting(self, worker: WorkerId) -> None:
-        if worker not in self._live_state.absent:
-            self._live_state.mark_seen(worker, clock.now_ms())
+    async def _first_priority(
+        self, worker: Worker, running: Collection[TaskKey]
+    ) -> Assignment | StatusRequest | None:
+        leases = self._holds.leases_of(worker.id)
+        missed = next((one for one in leases if one.task not in running), None)
+        # A request stays open when its machine's cable is pulled.
+        is_absent = worker.node is not None and worker.id in self._live_state.absent
+        if missed is not None and worker.requested is None:
+            return await self._assign_again(missed)
+        if worker.requested is not None or self._settings.now.is_paused or is_absent:
+            self._holds.withdraw(self._holds.reserved_for(worker.id))
+            return worker.requested
+        if reserved := await self._assign_reserved(worker):
+            return reserved
+        if leases:  # a comparison waits for their end, as they would distort its times
+            return None if self._comparisons.is_due(worker) else await self._assign_ready(worker)
+        return (
+            await self._comparisons.begin(worker, is_idle=False)
+            or await self._second_attempts.begin(worker, is_idle=False)
+            or await self._assign_ready(worker)
+            or await self._second_attempts.begin(worker, is_idle=True)
+            or await self._comparisons.begin(worker, is_idle=True)
+        )
 
     async def task_beside(
         self, worker_id: WorkerId, present: TaskKey, batch: int = 1
@@ -133,21 +132,84 @@ class Dispatch(ManagerPart):
         Returns None if there is none, or if the worker would get a task of another job next.
         `batch`: how many frames it wants to render in one go.
         """
-        worker = self._live_state.worker(worker_id)
-        may_have_more = (
-            worker.requested is None
-            and not self._settings.now.is_paused
-            and not self._trials.streak_of(worker_id).is_long
-            and self._live_state.lease_of(worker_id, present) is not None
-            and await self._reads.level() >= SEVERAL_TASKS  # older members allow only one task
-        )
-        assignment = await self._assign_next(worker, present.job) if may_have_more else None
+        worker, assignment = self._live_state.worker(worker_id), None
+        # Older members allow only one task.
+        if self._may_have_more(worker, present) and await self._reads.level() >= SEVERAL_TASKS:
+            with suppress(_WorkerRefused):
+                assignment = await self._assign_ready(worker, present.job)
         if assignment is None:
             return None
-        async with self._choice_lock:
-            assignment = await self._batches.extend(assignment, worker_id, batch)
-        self._reservations.release_unassigned_batch(worker_id, assignment)
-        return assignment
+        async with self._choosing:
+            hold = self._holds.find(worker_id, assignment.task, assignment.attempt)
+            return assignment if hold is None else await self._add_frames(hold, assignment, batch)
+
+    async def reserve_next(
+        self, worker_id: WorkerId, present: TaskKey, batch: int = 1, *, is_early: bool = False
+    ) -> Assignment | None:
+        """Return the task that a worker will get after its present one; None if that is unknown.
+
+        The worker may begin it, but the task is its own only once `next_task` has returned the
+        same assignment. `batch`: as in `task_beside`. `is_early`: it still renders the present one.
+        """
+        worker = self._live_state.worker(worker_id)
+        async with self._choosing:
+            hold = self._holds.reserved_for(worker_id)
+            if hold is None or hold.after != present:  # else it is renewed
+                self._holds.withdraw(hold)
+                if not await self._may_reserve(worker, present, is_early=is_early):
+                    return None
+                if (hold := await self._choose_following(worker, present, batch)) is None:
+                    return None
+            self._holds.reserve(hold, present)
+            return hold.offer
+
+    async def report(
+        self, worker: WorkerId, task: TaskKey, update: TaskUpdate, request: RequestId | None = None
+    ) -> None:
+        """Handle a worker's report; when this returns, its outcome is durable.
+
+        Raises `Unknown` if there is no such task, `Conflict` if it is not this worker's.
+        """
+        self._live_state.mark_seen(worker, clock.now_ms())
+        if update.preparation is not UNSET:
+            self._comparisons.add_sample(worker, task.job, update.preparation, update.times or None)
+        match self._holds.find(worker, task, update.attempt_id):
+            case Comparison() as comparison:
+                self._comparisons.report(comparison, update)
+            case SecondAttempt() as second:
+                await self._second_attempts.report(second, update)
+            case Hold() as lease:
+                await self._updates.report(lease, update, request)
+            case None:
+                await self._updates.report_without_lease(worker, task, update, request)
+
+    async def may_run(self, worker: WorkerId, task: TaskKey, wait_s: float = 0) -> MayKeepRunning:
+        """Return whether the worker may go on: "no" at once, "yes" after `wait_s` at the latest."""
+        # Only now: a request stays open when its machine has gone.
+        self._live_state.mark_seen(worker, clock.now_ms())
+        deadline = clock.steady_s() + wait_s
+        with self._wake_ups.subscribe((worker,)) as waiter:
+            while True:
+                requested = self._live_state.worker(worker).requested
+                if requested is not None and not requested.is_lazy:
+                    reason = f"worker is asked to be {requested.status}"
+                    return structs.replace(_NOT_HELD, reason=reason, status_change_requested=True)
+                if (hold := self._holds.find(worker, task, None)) is None:
+                    return _NOT_HELD
+                hold.last_report_ms = clock.now_ms()
+                if not await waiter.wait_until(deadline):
+                    return KEEP_RUNNING
+
+    async def commands_of(self, assignment: Assignment, worker: WorkerId) -> bytes:
+        """Return a task's commands for a worker; for a video, with the frames that it shows."""
+        commands, platform = assignment.commands, self._live_state.worker(worker).platform
+        if makes_video(commands):
+            add_frames = partial(add_rendered_frames, assignment.name, commands)
+            commands = await self._reads.from_dependency_commands(assignment.task, add_frames)
+        variables = self._settings.variables
+        job = await self._reads.job(assignment.task.job) if has_braces_in_path(commands) else None
+        name = "" if job is None else job.spec.name
+        return commands_for_worker(commands, assignment.overrides, variables, platform, name)
 
     async def _require_awake(self, worker_id: WorkerId) -> Worker:
         worker = self._live_state.worker(worker_id)
@@ -164,188 +226,139 @@ class Dispatch(ManagerPart):
             )
         return worker
 
-    async def _assign_again(self, worker: Worker, lease: Lease) -> Assignment | None:
-        """Assign the worker's present task again: it may have restarted, or missed the answer."""
+    # --- assigning
+
+    async def _assign_again(self, lease: Hold) -> Assignment | None:
+        """Assign a worker's present task again: it may have restarted, or missed the answer."""
         try:
-            return await self._assign(worker.id, lease.task, lease.attempt)
+            return await self._assign(lease)
         except Refused:
             return None
 
-    async def _assign_doubtful(self, worker: Worker) -> Assignment | None:
-        """Assign a second attempt, unless the worker may have begun its reserved task already."""
-        if self._reservations.next_of(worker.id) is not None:
+    async def _assign_reserved(self, worker: Worker) -> Assignment | None:
+        if self._holds.reserved_for(worker.id) is None:
             return None
-        return await self._second_attempts.next_task(worker, is_idle=False)
+        async with self._choosing:  # a renewal may be waiting
+            hold = self._holds.claim_reserved(worker.id)
+        return None if hold is None else await self._confirm(worker, hold)
 
-    async def _begin_comparison(self, worker: Worker) -> Assignment | None:
-        comparison = await self._comparisons.begin(worker, is_idle=False)
-        return comparison or await self._assign_next(worker)
+    async def _assign_ready(self, worker: Worker, job: JobId | None = None) -> Assignment | None:
+        """Assign the next task of the queue. `job`: only if it is of this job."""
+        while (hold := await self._choose(worker, job)) is not None:
+            if assignment := await self._confirm(worker, hold):
+                return assignment
+        return None
 
-    async def _assign_next(self, worker: Worker, job: JobId | None = None) -> Assignment | None:
-        while True:
-            chosen, reserved = await self._choose(worker, job)
-            if chosen is None:
-                return None
-            self._being_assigned.add(chosen.task)
+    async def _choose(self, worker: Worker, job: JobId | None) -> Hold | None:
+        async with self._choosing:  # also for the slices of a range, which must be neighbours
+            hold = await self._ready_tasks.take(worker, job)
             try:
-                is_frame = chosen.type == BLENDER_TASK_TYPE
-                if not await self._has_variables(worker, chosen) or (
-                    is_frame and not await self._one_blender.may_get(worker, chosen.task)
-                ):
-                    self._reservations.put_back(chosen)
-                    continue
-                attempt = self._attempt(worker.id, reserved)
-                try:
-                    task = await self._assign(worker.id, chosen.task, attempt, again=chosen.again)
-                    if reserved is None or not self._batches.is_image(chosen.job):
-                        return task
-                    return structs.replace(task, batch=reserved.batch)
-                except (Conflict, Unknown):
-                    reason = await self._reads.rejection_reason(chosen.task, worker.id)
+                if isinstance(hold, Range) and (offer := await self._offer(worker, hold)):
+                    size = self._images.size_of(hold)
+                    hold.offer = await self._extend(hold, offer, size, following_slices)
+                    hold.slices = 1 + len(hold.batch)
             except BaseException:
-                self._reservations.put_back(chosen)
+                self._holds.withdraw(hold)
                 raise
-            finally:
-                self._being_assigned.discard(chosen.task)
-                self._reservations.release_unassigned_batch(worker.id, reserved)
-            if reason is RejectionReason.TASK:
-                self._ready_tasks.drop(chosen)  # an event follows when it is ready again
-                continue
-            self._reservations.put_back(chosen)
-            if reason is RejectionReason.WORKER:
-                return None  # it is busy, or asked to sleep
-            if queue := self._ready_tasks.queue_of(chosen.job):
-                queue.exclude(chosen, worker.id, reason)
+        return hold
 
-    async def _has_variables(self, worker: Worker, chosen: Candidate) -> bool:
-        """Return whether the variables of a task have values on a worker's system.
-
-        If not, the worker gets no such tasks any more. Where all variables have values, only the
-        first task of a type is read, as it may name a variable that does not exist.
-        """
-        queue, this = self._ready_tasks.queue_of(chosen.job), (chosen.type, worker.platform)
-        fitting = queue.fitting_types if queue else set()
-        if this in fitting and not self._settings.variables.has_gaps(worker.platform):
-            return True
-        found = await self._reads.task(chosen.task)
-        missing = found and self._settings.missing_variables(found[0].commands, worker.platform)
-        if not missing:
-            fitting.add(this)
-            return True
-        has_others = await self._reads.has_ready_task_without(
-            chosen.job, chosen.type, f"{{{missing[0]}}}"
-        )
-        if queue := self._ready_tasks.queue_of(chosen.job):
-            queue.pass_over(chosen, worker.id, whole_type=not has_others)
-        return False
-
-    async def _choose(
-        self, worker: Worker, job: JobId | None
-    ) -> tuple[Candidate | None, Assignment | None]:
-        """Take out the next task for a worker: the reserved one, if there is one.
-
-        That comes with the assignment that the worker expects. `job`: only a task of this job, and
-        not the reserved one.
-        """
-        async with self._choice_lock:
-            reservation = None if job else self._reservations.take_next(worker.id)
-            if reservation is not None:
-                return reservation.candidate, reservation.assignment
-            chosen = await self._take(worker)
-            if chosen is not None and job not in (None, chosen.job):
-                self._ready_tasks.put_back(chosen)
-                chosen = None
-            if chosen is None or not self._batches.is_image(chosen.job):
-                return chosen, None
-            try:  # inside the lock, as the slices of a range must be neighbours
-                first = await self._expected_assignment(worker, chosen)
-                return chosen, first and await self._batches.extend_range(first, worker.id)
-            except BaseException:
-                self._reservations.put_back(chosen)
-                raise
-
-    async def _take(self, worker: Worker) -> Candidate | None:
-        """Take out a ready task. An index that was just read anew also has those being assigned."""
-        chosen, leases = await self._ready_tasks.take(worker), self._live_state.leases
-        if chosen is None or not (chosen.task in self._being_assigned or chosen.task in leases):
-            return chosen
+    async def _confirm(self, worker: Worker, hold: Hold) -> Assignment | None:
+        """Assign a chosen task, or else withdraw it. Raises `_WorkerRefused`."""
+        chosen, offer = hold.chosen, hold.offer
+        assert chosen is not None  # noqa: S101 -- it is from the index
         try:
-            return await self._take(worker)
+            if not await self._ready_tasks.has_variables(worker, chosen):
+                return None
+            if not await self._one_blender.may_get(worker, chosen):
+                return None
+            job = self._live_state.jobs.get(chosen.job)
+            if offer and not (job and scheduling.is_outdated(offer, worker.id, job)):
+                hold.attempt = offer.attempt  # else the worker starts over
+            assignment = await self._assign(hold, again=chosen.again)
+        except (Conflict, Unknown):
+            self._holds.withdraw(hold, put_back=False)
+            if await self._ready_tasks.reject(chosen, worker.id) is RejectionReason.WORKER:
+                raise _WorkerRefused from None
+            return None
         finally:
-            self._ready_tasks.drop(chosen)
-            if chosen.task not in leases:  # its assignment may still fail
-                self._ready_tasks.put_back(chosen)
-
-    def _attempt(self, worker: WorkerId, reserved: Assignment | None) -> AttemptId:
-        """Return the reserved attempt; a new one if the worker has not prepared what it gets."""
-        job = None if reserved is None else self._live_state.jobs.get(reserved.task.job)
-        if reserved is None or (job is not None and is_outdated(reserved, worker, job)):
-            return clock.fresh_attempt_id()
-        return reserved.attempt
-
-    async def reserve_next(
-        self, worker_id: WorkerId, present: TaskKey, batch: int = 1, *, is_early: bool = False
-    ) -> Assignment | None:
-        """Return the task that a worker will get after its present one; None if that is unknown.
-
-        The worker may prepare the task and begin to render. The task is its own only once
-        `next_task` has returned the same assignment. Only tasks whose files are copied are
-        reserved, as they change nothing before that. `batch`: how many frames of the same job the
-        worker wants to render in one go. `is_early`: it still renders the present task.
-        """
-        worker = self._live_state.worker(worker_id)
-        async with self._choice_lock:
-            reserved = self._reservations.next_of(worker_id)
-            if reserved is not None and reserved.present == present:
-                self._reservations.reserve_next(
-                    worker_id, reserved.candidate, reserved.assignment, present
-                )
-                return reserved.assignment  # the worker may have begun it
-            self._reservations.release_next(worker_id)
-            if not await self._may_reserve(worker, present, is_early=is_early):
-                return None
-            if (chosen := await self._take(worker)) is None:
-                return None
-            assignment = None
-            try:
-                # Others may be ready for an image sooner. And the present task may be all that
-                # its job's video waits for.
-                if not self._batches.is_image(chosen.job) and (
-                    chosen.job == present.job or not self._has_waiting_tasks(present.job)
-                ):
-                    assignment = await self._expected_assignment(worker, chosen)
-                if assignment is not None and chosen.job == present.job:
-                    assignment = await self._batches.extend(assignment, worker_id, batch)
-            finally:
-                is_present = self._live_state.lease_of(worker_id, present) is not None
-                if assignment is None or not is_present or worker.requested is not None:
-                    assignment = None
-                    self._reservations.release_batch(chosen.task)
-                    self._reservations.put_back(chosen)
-            if assignment is not None:
-                self._reservations.reserve_next(worker_id, chosen, assignment, present)
+            self._holds.withdraw(hold)  # unless the decision's event has confirmed it
+        if offer is None or offer.attempt != hold.attempt:
+            self._holds.release_batch(hold)
+        elif isinstance(hold, Range):  # the worker knows a reserved batch already
+            return structs.replace(assignment, batch=offer.batch)
         return assignment
 
-    async def _may_reserve(self, worker: Worker, present: TaskKey, *, is_early: bool) -> bool:
-        """Return whether an ordinary task will be a worker's next one."""
-        return not (
-            self._settings.now.is_paused
-            or self._trials.streak_of(worker.id).is_long
-            or (is_early and self._reservations.is_near_end(present.job, worker.id))
-            or await self._second_attempts.find(worker, is_idle=False) is not None
-            or self._comparisons.is_next(worker)
-            or self._comparisons.is_wanted(worker.id, present)
+    async def _assign(self, hold: Hold, *, again: bool = False) -> Assignment:
+        others = [one for one in self._holds.leases_of(hold.worker) if one.task != hold.task]
+        decision = AssignTask(
+            job=hold.task.job, task=hold.task.no, worker=hold.worker, attempt=hold.attempt,
+            at_once=len(others) + 1, again=again,
+        )  # fmt: skip
+        assignment = (await self._proposer.propose(decision)).assignment
+        assert assignment is not None  # noqa: S101 -- an applied decision has one
+        hold.last_report_ms = clock.now_ms()
+        return assignment
+
+    # --- reserving
+
+    def _may_have_more(self, worker: Worker, present: TaskKey) -> bool:
+        return (
+            worker.requested is None
+            and not self._settings.now.is_paused
+            and not self._workers.probation.streak_of(worker.id).is_long
+            and self._holds.lease_of(worker.id, present) is not None
         )
 
-    def _has_waiting_tasks(self, job_id: JobId) -> bool:
+    async def _may_reserve(self, worker: Worker, present: TaskKey, *, is_early: bool) -> bool:
+        """Return whether a task of the queue will be a worker's first priority."""
+        return self._may_have_more(worker, present) and not (
+            (is_early and self._is_near_end(present.job, worker.id))
+            or await self._second_attempts.find(worker, is_idle=False) is not None
+            or self._comparisons.is_due(worker)
+        )
+
+    def _is_near_end(self, job_id: JobId, worker: WorkerId) -> bool:
+        """Return whether other workers may be free for a job's last tasks before this one."""
+        if (job := self._live_state.jobs.get(job_id)) is None:
+            return False
+        holds = self._holds
+        reserved = sum(one.stage is Stage.RESERVED and one.task.job == job_id for one in holds)
+        others = len(holds.workers_on(job_id) - {worker})
+        return scheduling.are_last_tasks(left=holds.count_waiting(job) - reserved, others=others)
+
+    async def _choose_following(self, worker: Worker, present: TaskKey, batch: int) -> Hold | None:
+        if (hold := await self._ready_tasks.take(worker)) is None:
+            return None
+        try:
+            is_same_job = hold.task.job == present.job
+            # Others may be ready for an image sooner. And the present task may be all that its
+            # job's video waits for.
+            if isinstance(hold, Range) or (not is_same_job and self._is_blocked(present.job)):
+                return None
+            offer = await self._offer(worker, hold)
+            if offer is not None and is_same_job:
+                offer = await self._add_frames(hold, offer, batch)
+            if self._holds.lease_of(worker.id, present) is not None:  # it may have ended meanwhile
+                hold.offer = offer
+            return None if hold.offer is None else hold
+        finally:
+            if hold.offer is None:
+                self._holds.release_batch(hold)  # the worker has never heard of it
+                self._holds.withdraw(hold)
+
+    def _is_blocked(self, job_id: JobId) -> bool:
         """Return whether a job has no ready tasks, but some that wait for the running ones."""
         tally = job.tally if (job := self._live_state.jobs.get(job_id)) else Tally()
         ended = tally.done + tally.failed + tally.canceled
         return not tally.ready and tally.total > ended + tally.active
 
-    async def _expected_assignment(self, worker: Worker, chosen: Candidate) -> Assignment | None:
-        """Return the assignment that `next_task` would return, if the job's files are copied."""
-        found = None if chosen.type != BLENDER_TASK_TYPE else await self._reads.task(chosen.task)
+    async def _offer(self, worker: Worker, hold: Hold) -> Assignment | None:
+        """Return the assignment that the decision will make.
+
+        Only for frames of jobs with copied files, which change nothing outside their own folders.
+        """
+        is_frame = hold.chosen is not None and hold.chosen.type == scheduling.BLENDER_TASK_TYPE
+        found = await self._reads.task(hold.task) if is_frame else None
         if found is None or found[1].spec.checkout is None:
             return None
         task, present, _ = found
@@ -353,158 +366,50 @@ class Dispatch(ManagerPart):
             return None
         knows_devices = await self._reads.level() >= DEVICE_NEEDS
         device = job.spec.device_of_frames if knows_devices else CPU_ALLOWED
-        fresh = clock.fresh_attempt_id()
-        attempt = reserved_attempt(fresh, worker.id, task.key, task.epoch, job)
+        attempt = scheduling.reserved_attempt(hold.attempt, worker.id, task.key, task.epoch, job)
         return Assignment.with_copied_files(job, task, attempt, device)
 
-    async def _assign(
-        self, worker: WorkerId, task: TaskKey, attempt: AttemptId, *, again: bool = False
-    ) -> Assignment:
-        others = [one for one in self._live_state.leases_of(worker) if one.task != task]
-        decision = AssignTask(
-            job=task.job, task=task.no, worker=worker, attempt=attempt, at_once=len(others) + 1,
-            again=again,
-        )  # fmt: skip
-        assignment = (await self._proposer.propose(decision)).assignment
-        assert assignment is not None  # noqa: S101 -- an applied decision has one
-        if (lease := self._live_state.lease_of(worker, task)) is not None:
-            lease.last_report_ms = clock.now_ms()
-        return assignment
+    # --- batches; see `rules/frames/batches`
 
-    async def commands_of(self, assignment: Assignment, worker: WorkerId) -> bytes:
-        """Return a task's commands for a worker; for a video, with the frames that it shows."""
-        commands, platform = assignment.commands, self._live_state.worker(worker).platform
-        if makes_video(commands):
-            add_frames = partial(add_rendered_frames, assignment.name, commands)
-            commands = await self._reads.from_dependency_commands(assignment.task, add_frames)
-        variables = self._settings.variables
-        job = await self._reads.job(assignment.task.job) if has_braces_in_path(commands) else None
-        name = "" if job is None else job.spec.name
-        return commands_for_worker(commands, assignment.overrides, variables, platform, name)
-
-
-# --- Chooses the tasks that a worker renders together with an assigned one, as a batch or a range.
-
-_Following = Callable[[bytes, Iterable[bytes]], list[int]]
-
-
-class Batches(ManagerPart):
-    """Extends assignments, and reserves the added tasks; see `rules/frames/batches`."""
-
-    def __init__(
-        self,
-        context: ManagerContext,
-        ready_tasks: ReadyTasks,
-        image_ranges: ImageRanges,
-        reservations: Reservations,
-    ) -> None:
-        super().__init__(context)
-        self.is_image = image_ranges.is_image
-        self._image_ranges = image_ranges
-        self._ready_tasks = ready_tasks
-        self._reservations = reservations
-        self._wishes: dict[WorkerId, tuple[JobId, int]] = {}  # they tell how quick each one is
-
-    async def extend(self, first: Assignment, worker: WorkerId, wanted: int) -> Assignment:
-        """Return an assignment with the tasks that follow it, `wanted` at most with itself."""
-        if first.task in self._reservations.single:
+    async def _add_frames(self, hold: Hold, first: Assignment, wanted: int) -> Assignment:
+        """Return an assignment with the frames that follow it, `wanted` at most with its own."""
+        job, wanted = self._live_state.jobs.get(hold.task.job), min(wanted, MOST_FRAMES)
+        if wanted < 2 or job is None or hold.batch or hold.task in self._holds.unbatched:
             return first
-        size = self._size(first.task.job, worker, min(wanted, MOST_FRAMES))
-        return await self._extend(first, size, following_frames)
+        if any(one.by_frame for one in job.conditions.after):
+            return first  # each task has other files
+        awake = self._live_state.awake_workers()
+        self._wishes = {one: wish for one, wish in self._wishes.items() if one in awake}
+        self._wishes[hold.worker] = job.id, wanted
+        known = {one: size for one, (of, size) in self._wishes.items() if of == job.id}
+        others = sum(known.get(one, wanted) for one in awake - {hold.worker})
+        size = granted_size(wanted, waiting=self._holds.count_waiting(job), others=others)
+        return await self._extend(hold, first, size, following_frames)
 
-    async def extend_range(self, first: Assignment, worker: WorkerId) -> Assignment:
-        """Return an assignment with the slices of its image that a worker renders with it."""
-        size = self._image_ranges.size(worker, first.task.job, self._waiting(first.task.job))
-        extended = await self._extend(first, size, following_slices)
-        self._image_ranges.begin(worker, first.task, 1 + len(extended.batch))
-        return extended
-
-    async def _extend(self, first: Assignment, size: int, following: _Following) -> Assignment:
+    async def _extend(
+        self,
+        hold: Hold,
+        first: Assignment,
+        size: int,
+        following: Callable[[bytes, Iterable[bytes]], list[int]],
+    ) -> Assignment:
+        """Add those of the next tasks to a hold and its assignment that `following` accepts."""
         if size < 2 or first.checkout is None or await self._reads.level() < BATCHES:
             return first
-        queue = self._ready_tasks.queue_of(first.task.job)
-        taken = await queue.take_following(self._reads, first.type, size - 1) if queue else []
-        batch: tuple[BatchTask, ...] = ()
+        queue = self._ready_tasks.queue_of(hold.task.job)
+        taken = await queue.take_following(first.type, size - 1) if queue else []
+        frames: list[int] = []
         try:
-            batch = await self._fitting(first, taken, following)
+            keys = [hold.task, *(one.task for one in taken)]
+            tasks = (await self._reads.untried_commands(keys))[1:]
+            if hold.stage is not Stage.ENDED:
+                frames = following(first.commands, (commands for _, _, commands in tasks))
+                self._holds.add_batch(hold, taken[: len(frames)])
         finally:
-            self._reservations.put_back(*taken[len(batch) :])
-        own = Candidate(first.task.job, first.type, (-first.priority, first.task.no))
-        self._reservations.reserve_batch(own, taken[: len(batch)])
-        return structs.replace(first, batch=batch)
-
-    def _size(self, job_id: JobId, worker: WorkerId, wanted: int) -> int:
-        job = self._live_state.jobs.get(job_id)
-        if wanted < 2 or job is None or any(link.by_frame for link in job.conditions.after):
-            return 1  # frame by frame, each task has other files
-        awake = [*filter(self._live_state.is_awake, self._live_state.workers)]
-        self._wishes = {one: self._wishes[one] for one in awake if one in self._wishes}
-        self._wishes[worker] = job_id, wanted
-        known = {one: size for one, (of, size) in self._wishes.items() if of == job_id}
-        others = sum(known.get(one, wanted) for one in awake if one != worker)
-        return granted_size(wanted, waiting=self._waiting(job_id), others=others)
-
-    def _waiting(self, job_id: JobId) -> int:
-        job = self._live_state.jobs.get(job_id)
-        return 0 if job is None else job.tally.ready - self._reservations.count_in_batches(job_id)
-
-    async def _fitting(
-        self, first: Assignment, taken: list[Candidate], following: _Following
-    ) -> tuple[BatchTask, ...]:
-        keys = [first.task, *(one.task for one in taken)]
-        tasks = (await self._reads.untried_commands(keys))[1:]
-        frames = following(first.commands, (commands for _, _, commands in tasks))
-        return tuple(
+            for one in taken[len(frames) :]:
+                self._ready_tasks.put_back(one)
+        batch = (
             BatchTask(task=no, attempt=clock.fresh_attempt_id(), epoch=epoch, frame=frame)
             for (no, epoch, _), frame in zip(tasks, frames, strict=False)
         )
-
-
-# --- Tells workers whether they may go on with their tasks; they can wait for a "no".
-
-
-class RunPermissions(ManagerPart):
-    """Answers for assigned tasks, second attempts and comparisons."""
-
-    def __init__(
-        self, context: ManagerContext, second_attempts: SecondAttempts, comparisons: Comparisons
-    ) -> None:
-        super().__init__(context)
-        self._second_attempts = second_attempts
-        self._comparisons = comparisons
-
-    async def may_run(
-        self, worker_id: WorkerId, task: TaskKey, wait_s: float = 0
-    ) -> MayKeepRunning:
-        """Return whether the worker may go on: "no" at once, "yes" after `wait_s` at the latest."""
-        # Only now: a request stays open when its machine has gone.
-        self._live_state.mark_seen(worker_id, clock.now_ms())
-        deadline = clock.steady_s() + wait_s
-        with self._wake_ups.subscribe((worker_id,)) as waiter:
-            while True:
-                now_ms = clock.now_ms()
-                permission = self._check_permission(worker_id, task)
-                if not permission.may_keep_running:
-                    return permission
-                if (lease := self._live_state.lease_of(worker_id, task)) is not None:
-                    lease.last_report_ms = now_ms
-                remaining_s = deadline - clock.steady_s()
-                if remaining_s <= 0 or not await waiter.wait(remaining_s):
-                    return permission
-
-    def _check_permission(self, worker_id: WorkerId, task: TaskKey) -> MayKeepRunning:
-        worker = self._live_state.worker(worker_id)
-        if (requested := worker.requested) is not None and not requested.is_lazy:
-            reason = f"worker is asked to be {requested.status}"
-            return MayKeepRunning(
-                may_keep_running=False, reason=reason, status_change_requested=True
-            )
-        is_theirs = self._live_state.lease_of(worker_id, task) is not None
-        is_theirs = is_theirs or self._comparisons.is_wanted(worker_id, task)
-        if not is_theirs and not self._second_attempts.is_wanted(worker_id, task):
-            return MayKeepRunning(
-                may_keep_running=False, status_change_requested=False,
-                reason="the task no longer belongs to this worker: it was canceled, "
-                "requeued, deleted or given to another worker",
-            )  # fmt: skip
-        return KEEP_RUNNING
+        return structs.replace(first, batch=tuple(batch))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from dataclasses import dataclass, field
 
 from msgspec import UNSET, structs
 
@@ -16,9 +17,9 @@ from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTas
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.levels import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
+from flamenco_p2p.manager.context import ManagerPart, find_task
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
-from flamenco_p2p.manager.workers.availability import CapableWorkers, FileAvailability, Trials
+from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.errors import normalize_message
 from flamenco_p2p.rules.jobs.blender_needs import (
     blender_fits,
@@ -33,28 +34,14 @@ from flamenco_p2p.rules.jobs.retry_policy import (
     judge_failure,
 )
 from flamenco_p2p.rules.jobs.scheduling import can_render
-from flamenco_p2p.store.reads.history import FailureReads
 
 
+@dataclass(eq=False)
 class Failures(ManagerPart):
-    """Records failures of workers."""
-
-    def __init__(
-        self,
-        context: ManagerContext,
-        file_availability: FileAvailability,
-        capable_workers: CapableWorkers,
-        ready_tasks: ReadyTasks,
-        trials: Trials,
-    ) -> None:
-        super().__init__(context)
-        self._failures = FailureReads(context.reads)
-        self._file_availability = file_availability
-        self._capable_workers = capable_workers
-        self._ready_tasks = ready_tasks
-        self._trials = trials
-        self._claims: dict[JobId, dict[WorkerId, DeviceNeed]] = {}
-        self._judging = asyncio.Lock()
+    _workers: CapableWorkers
+    _ready_tasks: ReadyTasks
+    _claims: dict[JobId, dict[WorkerId, DeviceNeed]] = field(default_factory=dict)
+    _judging: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def record(
         self,
@@ -73,14 +60,14 @@ class Failures(ManagerPart):
         """
         async with self._judging:
             task, job, failed_by = await find_task(self._reads, key)
-            others = await self._capable_workers.available(job, task.type, task.commands) - {worker}
+            others = await self._workers.available(job, task.type, task.commands) - {worker}
             if needs is not None and await self._hand_on(
                 worker, job, attempt, activity, needs, others, request
             ):
                 return
             cause = normalize_message(activity)
             now = FailedTry(task=key.no, worker=worker, cause=cause)
-            tries = (*await self._failures.tries(task), now)
+            tries = (*await self._failure_reads.tries(task), now)
             facts = FailureFacts(
                 tries=tries,
                 untried=len(others - {*failed_by}),
@@ -100,7 +87,7 @@ class Failures(ManagerPart):
                 ),
                 request=request,
             )  # fmt: skip
-        await self._trials.record_failure(worker)
+        await self._workers.probation.record_failure(worker)
         stamp = clock.local_now().isoformat(timespec="seconds")
         reason = f"{stamp} {activity}\n" if timed_out else ""  # else its worker has logged it
         await self._logs.append(key, reason + _verdict_note(verdict, why, task, stamp))
@@ -110,15 +97,15 @@ class Failures(ManagerPart):
 
         0 if it fails everything, so that it does not matter which job these tasks are of.
         """
-        count = await self._failures.done_by_others(task.key.job, worker, task.type)
-        await self._trials.update(worker)
-        return count if count > self._trials.streak_of(worker).done_by_others else 0
+        count = await self._failure_reads.done_by_others(task.key.job, worker, task.type)
+        await self._workers.probation.update(worker)
+        return count if count > self._workers.probation.streak_of(worker).done_by_others else 0
 
     async def _fault_of_scene(
         self, job: Job, task: Task, now: FailedTry, facts: FailureFacts, activity: str
     ) -> str:
         """Return why the whole job fails, or ""."""
-        earlier = await self._failures.tries_if_none_succeeded(job, task.type)
+        earlier = await self._failure_reads.tries_if_none_succeeded(job, task.type)
         if earlier is None or now.worker in facts.doubtful:
             return ""
         doubtful = self._doubtful(earlier, set(), job, task.type)
@@ -148,12 +135,10 @@ class Failures(ManagerPart):
     ) -> frozenset[WorkerId]:
         """Return those who fail everything, if somebody does better or may do so."""
         workers = {*others, *(one.worker for one in tries)}
-        bad = {one for one in workers if self._trials.streak_of(one).is_long}
+        bad = {one for one in workers if self._workers.probation.streak_of(one).is_long}
         if bad != workers:
             return frozenset(bad)
-        return frozenset(
-            one for one in bad if self._capable_workers.is_at_fault(one, job, task_type)
-        )
+        return frozenset(one for one in bad if self._workers.is_at_fault(one, job, task_type))
 
     async def _hand_on(
         self,
@@ -172,7 +157,7 @@ class Failures(ManagerPart):
         the worker would get the task again.
         """
         worker = self._live_state.workers.get(worker_id)
-        if worker is None or await self._reads.level() < DEVICE_NEEDS:
+        if worker is None or not can_store(needs, await self._reads.level()):
             return False
         known = job.spec.device
         if join_device_needs(known, needs) == known:
@@ -188,7 +173,7 @@ class Failures(ManagerPart):
                     return False
                 await self._proposer.propose(AddDeviceNeed(job=job.id, device=confirmed))
             elif others or needs.unfit:  # others may be the second witness, or able to render it
-                self._file_availability.record_decline(job, worker_id, activity)
+                self._workers.files.record_decline(job, worker_id, activity)
             else:
                 return False
         await self._proposer.propose(
@@ -252,10 +237,10 @@ class Failures(ManagerPart):
         """
         async with self._judging:
             task, job, failed_by = await find_task(self._reads, key)
-            lease = None if task.worker is None else self._live_state.lease_of(task.worker, key)
+            lease = self._holds.lease_of(task.worker, key)
             if lease is None:
                 raise Conflict("No machine runs this task any more.", remedy="Look at its status.")
-            there = await self._capable_workers.available(job, task.type, task.commands)
+            there = await self._workers.available(job, task.type, task.commands)
             decision: FailTask | HandBackTasks
             if there - {lease.worker, *failed_by}:
                 decision = FailTask(
@@ -268,6 +253,11 @@ class Failures(ManagerPart):
                     worker=lease.worker, attempt=lease.attempt, activity=activity
                 )
             await self._proposer.propose(decision, request=request)
+
+
+def can_store(need: DeviceNeed, level: int) -> bool:
+    """Return whether the farm's tables can hold what a task needs; else its failure counts."""
+    return level >= (FAIR_FAILURES if need.features or need.unfit else DEVICE_NEEDS)
 
 
 def _verdict_note(verdict: FailureVerdict, fault_of_scene: str, task: Task, stamp: str) -> str:

@@ -34,6 +34,8 @@ _FAR_REACH: Final = 4
 _LONGEST_END: Final = 300  # frames
 _TOLERANCE: Final = 2.0  # for the farther ones
 
+Picture = tuple[TaskKey, int, bytes]  # a task, its frame, and the thumbnail
+
 
 class SeenFrame(Struct, frozen=True):
     """A rendered frame. `worker`: None if it was rendered before this node managed the farm."""
@@ -70,14 +72,8 @@ class FrameChecks:
         """Forget all frames, as this node begins to manage the farm: it has missed some."""
         self._jobs.clear()
 
-    async def add(self, task: TaskKey, frame: int, thumbnail: bytes, worker: WorkerId) -> None:
-        """Check a frame that a worker has rendered, and its neighbours."""
-        await self.add_each([(task, frame, thumbnail)], worker)
-
-    async def add_each(
-        self, frames: Iterable[tuple[TaskKey, int, bytes]], worker: WorkerId
-    ) -> None:
-        """Check several frames, each with the arguments of `add`; common neighbours only once."""
+    async def add(self, frames: Iterable[Picture], worker: WorkerId) -> None:
+        """Check frames that a worker has rendered, and their neighbours."""
         for job_id, of_job in groupby(frames, key=lambda one: one[0].job):
             looks = [(task, frame, read_look(picture)) for task, frame, picture in of_job]
             seen = {frame: SeenFrame(task.no, worker, look) for task, frame, look in looks if look}

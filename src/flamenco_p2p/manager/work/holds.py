@@ -1,214 +1,312 @@
-"""Keeps tasks from other workers: a worker's next task, and the tasks of its batches.
+"""The table of held work: which worker has which tasks, for what purpose, and how firmly.
 
-They are reserved only in this manager's memory, and the farm's data learns of them with their
-results. Those that are not finished by then are given out again.
+    CHOSEN ────▶ CONFIRMED ────▶ LOST ────▶ ENDED
+      ▲ ▼
+    RESERVED
+
+A hold can be lost in any stage. It ends at once then, unless its worker may still report a batch.
+
+The farm's data knows only the first task of a confirmed hold: its *lease*. Every node follows the
+leases by events. All the rest exists only in the manager's memory, until results are reported.
 """
 
 from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Sequence
-from typing import Final, NamedTuple
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from enum import Enum, auto
+from typing import Any, Final, NamedTuple
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, field
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.events import JobRemoved, TaskChanged, TaskLeaseChanged, WorkerChanged
+from flamenco_p2p.farm.events import JobRemoved, TaskChanged, WorkerChanged
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.jobs import Assignment, FrameProgress, Job
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE
-from flamenco_p2p.manager.work.ready_tasks import Candidate, ReadyTasks
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
-from flamenco_p2p.rules.jobs.scheduling import are_last_tasks, reserved_epoch
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 
 RESERVED_S: Final = 12.0
-"""Workers renew a reservation long before, while they need it."""
+"""A reservation expires after this time. Workers renew it much sooner."""
 REPORT_S: Final = 10.0
-"""So long at most, a batch waits for a worker that has lost it to report the finished frames."""
+"""How long a lost batch waits for its worker to report the finished frames."""
+
+QueuePosition = tuple[int, int]  # (-priority, number): the smallest is given out first
 
 
-class NextTask(NamedTuple):
-    """A task that a worker will get after its present one.
+class Candidate(NamedTuple):
+    """A task that was taken out of the index. `again`: the worker has failed it before."""
 
-    `expiry`: gives it to others, unless the worker asks for it again.
-    """
+    job: JobId
+    type: str
+    position: QueuePosition
+    again: bool = False
 
-    candidate: Candidate
-    assignment: Assignment
-    present: TaskKey
-    expiry: asyncio.TimerHandle
-
-
-class _Batch(Struct):
-    """`reporting`: the worker that has lost it, and may still report frames."""
-
-    first: Candidate
-    others: list[TaskKey]
-    began_s: float = math.inf
-    reporting: WorkerId | None = None
-    is_completed: bool = False
+    @property
+    def task(self) -> TaskKey:
+        return TaskKey(self.job, self.position[1])
 
 
-class Reservations(ManagerPart):
-    """The next task of each worker, and the batches by their first task.
+class Stage(Enum):
+    CHOSEN = auto()  # the manager is about to assign or reserve it
+    RESERVED = auto()  # it follows the worker's present task; the worker may have begun it
+    CONFIRMED = auto()  # the worker may run it and report
+    LOST = auto()  # nobody else gets its batch until the worker has reported the finished frames
+    ENDED = auto()  # no longer in the table
 
-    `single`: tasks that were left behind a long frame. They may be long, too, so begin no batch.
-    """
 
-    def __init__(
-        self, context: ManagerContext, ready_tasks: ReadyTasks, is_image: Callable[[JobId], bool]
-    ) -> None:
-        super().__init__(context)
-        self._is_image = is_image
-        self._ready_tasks = ready_tasks
-        self._reserved = ready_tasks.reserved
-        self._next: dict[WorkerId, NextTask] = {}
-        self._batches: dict[TaskKey, _Batch] = {}
-        self.single: set[TaskKey] = set()
+class Hold(Struct, eq=False):
+    """A worker's attempt at a task. Subclasses are holds for other purposes."""
+
+    worker: WorkerId
+    task: TaskKey
+    attempt: AttemptId
+    stage: Stage = Stage.CHOSEN
+    chosen: Candidate | None = None  # None: not from this node's index
+    batch: dict[TaskKey, Candidate] = field(default_factory=dict)  # its other unfinished tasks
+    offer: Assignment | None = None  # the assignment, if it was made before the decision
+    after: TaskKey | None = None  # the task that it is reserved to follow
+    expiry: asyncio.TimerHandle | None = None  # of this stage
+
+    # From its confirmation on, as far as this node knows:
+    name: str = ""
+    confirmed_s: float = math.inf  # by the steady clock
+    started_ms: int = 0  # moved forward by suspensions
+    suspended_ms: int | None = None  # since when a person needs the machine
+    last_report_ms: int = 0
+    last_progress_ms: int = 0
+    steps_total: int = 0
+    steps_done: int = 0
+    steps_ms: int = 0  # how long these took
+    activity: str = ""
+    frame: FrameProgress | None = None
+
+    def keep_for_report(self) -> bool:
+        """Prepare for the stage `LOST`; return False if there is no report to wait for."""
+        if self.batch and self.chosen is not None:
+            self.batch[self.task] = self.chosen  # the first frame is probably finished
+        return bool(self.batch)
+
+    def note_report(self, update: TaskUpdate) -> None:
+        """Restart the timeouts. Workers also report while their programs do nothing."""
+        self.last_report_ms = clock.now_ms()
+        if update.log or update.frame or update.steps_completed not in (UNSET, self.steps_done):
+            self.last_progress_ms = self.last_report_ms
+
+
+class Range(Hold, eq=False):
+    """Neighbouring slices of an image, which have one result; see `images`."""
+
+    slices: int = 0  # 0: not timed
+
+    def keep_for_report(self) -> bool:
+        return self.stage is Stage.CONFIRMED  # workers never begin a range in advance
+
+
+class Extra(Hold, eq=False):
+    """Work that only borrows a task's commands: it has no lease, and keeps the task from nobody."""
+
+
+class Holds:
+    """All holds. Only this class changes their stages and batches."""
+
+    def __init__(self) -> None:
+        self._by_worker: dict[WorkerId, list[Hold]] = {}
+        self._by_task: dict[TaskKey, list[Hold]] = {}
+        self._in_batch: dict[TaskKey, Hold] = {}
+        self.leases: dict[TaskKey, Hold] = {}
+        self.extras: dict[WorkerId, Extra] = {}
+        self.unbatched: set[TaskKey] = set()  # left behind a long frame, so they may be long, too
+        self.put_back: Callable[[Candidate], None] = lambda _: None  # into the index
+        self.extra_changed: Callable[[WorkerId], None] = lambda _: None
+
+    def __iter__(self) -> Iterator[Hold]:
+        return iter([hold for holds in self._by_worker.values() for hold in holds])
+
+    def at(self, task: TaskKey) -> Sequence[Hold]:
+        """Return the holds that begin with a task, the oldest first."""
+        return tuple(self._by_task.get(task, ()))
+
+    def _of(self, worker: WorkerId, stage: Stage) -> list[Hold]:
+        return [hold for hold in self._by_worker.get(worker, ()) if hold.stage is stage]
+
+    def find(self, worker: WorkerId, task: TaskKey, attempt: AttemptId | None) -> Hold | None:
+        """Return the confirmed hold that a worker's request is about."""
+        for hold in self._of(worker, Stage.CONFIRMED):
+            if hold.task == task and attempt in (None, hold.attempt):
+                return hold
+        return None
+
+    def lease_of(self, worker: WorkerId | None, task: TaskKey) -> Hold | None:
+        lease = self.leases.get(task)
+        return lease if lease is not None and lease.worker == worker else None
+
+    def leases_of(self, worker: WorkerId) -> list[Hold]:
+        """Return a worker's leases, the oldest first."""
+        return [hold for hold in self._of(worker, Stage.CONFIRMED) if not isinstance(hold, Extra)]
+
+    def reserved_for(self, worker: WorkerId) -> Hold | None:
+        return next(iter(self._of(worker, Stage.RESERVED)), None)
+
+    def workers_on(self, job: JobId) -> set[WorkerId]:
+        return {lease.worker for lease in self.leases.values() if lease.task.job == job}
+
+    def is_taken(self, task: TaskKey) -> bool:
+        """Return whether a task is held. An index that was read anew has such tasks, too."""
+        return task in self._in_batch or any(
+            hold.stage is not Stage.LOST and not isinstance(hold, Extra) for hold in self.at(task)
+        )
+
+    def count_waiting(self, job: Job) -> int:
+        """Return how many of a job's ready tasks are in no batch."""
+        return job.tally.ready - sum(len(hold.batch) for hold in self if hold.task.job == job.id)
+
+    # --- getting work
+
+    def add(self, hold: Hold) -> None:
+        self._by_worker.setdefault(hold.worker, []).append(hold)
+        self._by_task.setdefault(hold.task, []).append(hold)
+
+    def add_extra(self, extra: Extra) -> None:
+        """Add and confirm extra work. A worker has at most one."""
+        self.end(self.extras.get(extra.worker))
+        self.add(extra)
+        self._confirm(extra)
+        self.extras[extra.worker] = extra
+        self.extra_changed(extra.worker)
+
+    def add_batch(self, hold: Hold, tasks: Iterable[Candidate]) -> None:
+        """Add tasks to a hold. They replace a lost batch that began with the same task."""
+        for earlier in self.at(hold.task):
+            self.release_batch(earlier)
+        hold.batch = {one.task: one for one in tasks}
+        self._in_batch |= dict.fromkeys(hold.batch, hold)
+
+    def reserve(self, hold: Hold, after: TaskKey) -> None:
+        """Reserve a worker's next task, or renew the reservation."""
+        _set_stage(hold, Stage.RESERVED)
+        hold.after = after
+        hold.expiry = asyncio.get_running_loop().call_later(RESERVED_S, self.withdraw, hold)
+
+    def claim_reserved(self, worker: WorkerId) -> Hold | None:
+        """Return a worker's reserved hold, which the caller must assign or withdraw."""
+        if (hold := self.reserved_for(worker)) is not None:
+            _set_stage(hold, Stage.CHOSEN)
+        return hold
+
+    def begin_lease(self, worker: WorkerId, task: TaskKey, attempt: AttemptId) -> Hold:
+        """Confirm an attempt that the farm has assigned, be it another manager's choice."""
+        hold = next((one for one in self.at(task) if one.attempt == attempt), None)
+        if hold is None:
+            self.add(hold := Hold(worker, task, attempt))
+        self._remove_from_batch(task)
+        self._confirm(hold)
+        self.leases[task] = hold
+        return hold
+
+    def _confirm(self, hold: Hold) -> None:
+        _set_stage(hold, Stage.CONFIRMED)
+        hold.confirmed_s = clock.steady_s()
+        hold.started_ms = hold.last_progress_ms = clock.now_ms()
+        self._by_worker[hold.worker].sort(key=lambda one: one.confirmed_s)
+
+    # --- losing work
+
+    def withdraw(self, hold: Hold | None, *, put_back: bool = True) -> None:
+        """Take back a hold, unless it has been confirmed."""
+        if hold is not None and hold.stage in (Stage.CHOSEN, Stage.RESERVED):
+            self._lose(hold)
+            if put_back and hold.chosen is not None:
+                self.put_back(hold.chosen)
+
+    def end_lease(self, task: TaskKey) -> Hold | None:
+        """Note that a lease has ended. An event follows if its task is ready again."""
+        if (lease := self.leases.pop(task, None)) is not None:
+            self._lose(lease)
+        return lease
+
+    def _lose(self, hold: Hold) -> None:
+        if hold.keep_for_report():
+            _set_stage(hold, Stage.LOST)
+            self._in_batch |= dict.fromkeys(hold.batch, hold)
+            hold.expiry = asyncio.get_running_loop().call_later(REPORT_S, self.end, hold)
+        else:
+            self.end(hold)
+
+    def end_lost(self, worker: WorkerId) -> None:
+        """Stop waiting for a worker's reports."""
+        for hold in self._of(worker, Stage.LOST):
+            self.end(hold)
+
+    def end(self, hold: Hold | None) -> None:
+        """Remove a hold that has no lease."""
+        if hold is None or hold.stage is Stage.ENDED:
+            return
+        _set_stage(hold, Stage.ENDED)
+        self.release_batch(hold)
+        _remove(self._by_worker, hold.worker, hold)
+        _remove(self._by_task, hold.task, hold)
+        if isinstance(hold, Extra):
+            del self.extras[hold.worker]
+            self.extra_changed(hold.worker)
+
+    def release_batch(self, hold: Hold) -> None:
+        """Give the unfinished tasks of a batch to other workers."""
+        if clock.steady_s() - hold.confirmed_s >= LONG_FRAME_S:
+            self.unbatched.update(hold.batch)
+        left, hold.batch = hold.batch, {}
+        for task, candidate in left.items():
+            self._in_batch.pop(task, None)
+            self.put_back(candidate)
+
+    def _remove_from_batch(self, task: TaskKey) -> None:
+        if (hold := self._in_batch.pop(task, None)) is not None:
+            del hold.batch[task]
 
     def reset(self) -> None:
-        """Forget all batches, as the events that end them may have been missed."""
-        self._batches.clear()
-        self._reserved.clear()
+        """Forget all leases and batches, as the events that end them may have been missed."""
+        for hold in self:
+            self.release_batch(hold)
+        while self.leases:
+            self.end(self.leases.popitem()[1])
 
-    def put_back(self, *tasks: Candidate) -> None:
-        """Give others tasks that were taken out of the index."""
-        for task in tasks:
-            self._ready_tasks.put_back(task)
-        if tasks:
-            self._wake_ups.wake(WORK_AVAILABLE)  # workers that asked meanwhile have missed them
-
-    async def reserved_epoch(
-        self, worker: WorkerId, task: TaskKey, attempt: AttemptId | None
-    ) -> int:
-        """Return the epoch of a task that was only reserved for a worker, if its frames count.
-
-        The worker may have rendered some before the job was paused, for example. 0: none count.
-        """
-        lease = self._live_state.lease_of(worker, task)
-        if attempt is None or (lease is not None and lease.attempt == attempt):
-            return 0
-        found = await self._reads.task(task)
-        if found is None or any(one.id == attempt for one in await self._history.attempts(task)):
-            return 0
-        return reserved_epoch(attempt, worker, task, found[0].epoch, found[1])
-
-    # --- next tasks
-
-    def next_of(self, worker: WorkerId) -> NextTask | None:
-        """Return the task that is reserved as a worker's next one; it may have begun it."""
-        return self._next.get(worker)
-
-    def is_near_end(self, job_id: JobId, worker: WorkerId) -> bool:
-        """Return whether other workers may be free for a job's last tasks before this one."""
-        if (job := self._live_state.jobs.get(job_id)) is None:
-            return False
-        at_work = {one.worker for one in self._live_state.leases.values() if one.task.job == job_id}
-        following = sum(one.candidate.job == job_id for one in self._next.values())
-        left = job.tally.ready - following - self.count_in_batches(job_id)
-        return are_last_tasks(left=left, others=len(at_work - {worker}))
-
-    def reserve_next(
-        self, worker: WorkerId, chosen: Candidate, assignment: Assignment, present: TaskKey
-    ) -> None:
-        """Reserve a worker's next task, or renew that."""
-        self.take_next(worker)
-        expiry = asyncio.get_running_loop().call_later(RESERVED_S, self.release_next, worker)
-        self._next[worker] = NextTask(chosen, assignment, present, expiry)
-        self._reserved[chosen.task] = chosen
-
-    def take_next(self, worker: WorkerId) -> NextTask | None:
-        """End the reservation of a worker's next task; the caller assigns it or puts it back."""
-        if (held := self._next.pop(worker, None)) is not None:
-            held.expiry.cancel()
-            self._reserved.pop(held.candidate.task, None)
-        return held
-
-    def release_next(self, worker: WorkerId) -> None:
-        """Give others a worker's next task; with a batch, after the worker's report."""
-        if (held := self.take_next(worker)) is not None:
-            self._expect_report(worker, held.candidate.task)
-            self.put_back(held.candidate)
-
-    # --- batches
-
-    def count_in_batches(self, job: JobId) -> int:
-        """Return how many tasks of a job are reserved in batches."""
-        return sum(len(one.others) for one in self._batches.values() if one.first.job == job)
-
-    def begins_batch(self, task: TaskKey) -> bool:
-        """Return whether other frames are rendered together with a task."""
-        batch = self._batches.get(task)
-        return batch is not None and bool(batch.others) and not self._is_image(task.job)
-
-    def reserve_batch(self, first: Candidate, others: Sequence[Candidate]) -> None:
-        """Reserve tasks until the lease of the first one ends, or until `release_batch`."""
-        self.release_batch(first.task)  # a worker that has lost it may have had other ones
-        self._batches[first.task] = _Batch(first, [one.task for one in others])
-        self._reserved |= {one.task: one for one in others}
-
-    def release_batch(self, first: TaskKey) -> None:
-        """Give others the tasks of a batch that have not ended."""
-        if first in self._batches:
-            self._release(self._batches[first])
-
-    def release_unassigned_batch(self, worker: WorkerId, first: Assignment | None) -> None:
-        """Release the batch of an assignment unless the worker has just this one."""
-        if first is None:
-            return
-        lease = self._live_state.lease_of(worker, first.task)
-        if lease is None and not self._is_image(first.task.job):
-            self._expect_report(worker, first.task)  # it may have begun
-        elif lease is None or lease.attempt != first.attempt:
-            self.release_batch(first.task)
-
-    def _expect_report(self, worker: WorkerId, first: TaskKey) -> None:
-        """Keep a batch that a worker has lost, or will not get, until that one has reported."""
-        batch = self._batches.get(first)
-        if batch is None or batch.reporting is not None or batch.is_completed:
-            return
-        batch.reporting = worker
-        if batch.others and not self._is_image(first.job):
-            batch.others.append(first)
-            self._reserved[first] = batch.first
-        asyncio.get_running_loop().call_later(REPORT_S, self._release, batch)
-
-    def expect_no_report(self, worker: WorkerId) -> None:
-        """Release the batches that a worker has lost. It reports them before anything else."""
-        for batch in [one for one in self._batches.values() if one.reporting == worker]:
-            self._release(batch)
-
-    def _release(self, batch: _Batch) -> None:
-        if self._batches.get(batch.first.task) is batch:  # else that is done
-            del self._batches[batch.first.task]
-            found = (self._reserved.pop(key, None) for key in batch.others)
-            left = [one for one in found if one is not None]
-            if clock.steady_s() - batch.began_s >= LONG_FRAME_S:
-                self.single.update(one.task for one in left)
-            self.put_back(*left)
-
-    def on_event(self, event: TaskLeaseChanged | TaskChanged | WorkerChanged | JobRemoved) -> None:
-        """Update from an event."""
+    def on_event(self, event: TaskChanged | WorkerChanged | JobRemoved) -> None:
+        """Stop waiting for reports, but only after the other events of the same decision."""
         match event:
-            case TaskLeaseChanged(task=key, attempt=None, worker=worker):
-                self._expect_report(worker, key)
-            case TaskLeaseChanged(task=key) if key in self._batches:
-                self._batches[key].began_s = min(self._batches[key].began_s, clock.steady_s())
-            case WorkerChanged(worker=changed) if changed.status is not WorkerStatus.AWAKE:
-                asyncio.get_running_loop().call_soon(self.release_next, changed.id)
-                asyncio.get_running_loop().call_soon(self.expect_no_report, changed.id)
             case TaskChanged(key=key, status=TaskStatus.COMPLETED):
-                self._reserved.pop(key, None)
-                self.single.discard(key)
-                if key in self._batches:  # the events of its other tasks follow
-                    self._batches[key].is_completed = True
-                    asyncio.get_running_loop().call_soon(self._release, self._batches[key])
+                self._remove_from_batch(key)
+                self.unbatched.discard(key)
+                for hold in self.at(key):
+                    asyncio.get_running_loop().call_soon(self._after_completion, hold)
+            case WorkerChanged(worker=worker) if worker.status is not WorkerStatus.AWAKE:
+                asyncio.get_running_loop().call_soon(self._after_leaving, worker.id)
             case JobRemoved(job=job):
-                for key in [key for key in self._batches if key.job == job]:
-                    self.release_batch(key)
-                self.single = {key for key in self.single if key.job != job}
+                for hold in (one for one in self if one.task.job == job):
+                    self.release_batch(hold)
+                self.unbatched = {key for key in self.unbatched if key.job != job}
             case _:
                 pass
+
+    def _after_completion(self, hold: Hold) -> None:
+        self._remove_from_batch(hold.task)  # the hold may have been lost meanwhile
+        self.release_batch(hold)
+        if hold.stage is Stage.LOST:
+            self.end(hold)
+
+    def _after_leaving(self, worker: WorkerId) -> None:
+        self.withdraw(self.reserved_for(worker))
+        self.end_lost(worker)
+
+
+def _set_stage(hold: Hold, stage: Stage) -> None:
+    if hold.expiry is not None:
+        hold.expiry.cancel()
+    hold.stage, hold.expiry = stage, None
+
+
+def _remove(index: dict[Any, list[Hold]], key: object, hold: Hold) -> None:
+    index[key].remove(hold)
+    if not index[key]:
+        del index[key]

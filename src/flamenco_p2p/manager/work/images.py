@@ -6,15 +6,18 @@ This is only in the manager's memory. A new manager gives each machine one slice
 from __future__ import annotations
 
 import asyncio
-from typing import Final, NamedTuple
+import math
+from dataclasses import dataclass, field
+from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.manager.work.holds import Range
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.image_slices import (
     IMAGE_JOB_TYPE,
@@ -29,58 +32,40 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.store.reads.history import Timeline
 
 PATIENCE_S: Final = 2.0
-"""So long a waiting task is left to a quicker machine that has none: it may be gone."""
+"""How long a waiting task is left to a quicker machine that has none: it may be gone."""
 
 
-class _Range(NamedTuple):
-    worker: WorkerId
-    slices: int
-    began_s: float
+_SPEEDS_KEPT_S: Final = 60.0
 
 
+@dataclass
 class _Image:
-    """`ended_s`: when the last range has ended."""
-
-    def __init__(self) -> None:
-        self.paces: dict[WorkerId, Pace] = {}
-        self.running: dict[TaskKey, _Range] = {}
-        self.ended_s = 0.0
-        self.wake_up: asyncio.TimerHandle | None = None
+    paces: dict[WorkerId, Pace] = field(default_factory=dict)
+    ended_s: float = 0.0  # when the last range has ended
+    wake_up: asyncio.TimerHandle | None = None
 
 
-class ImageRanges(ManagerPart):
-    """The jobs whose images are being rendered in slices."""
+@dataclass(eq=False)
+class Images(ManagerPart):
+    _workers: CapableWorkers
+    _images: dict[JobId, _Image] = field(default_factory=dict)
+    _waiting_since: dict[TaskKey, float] = field(default_factory=dict)
+    _speeds: dict[WorkerId, float] = field(default_factory=dict)  # by frames of the same jobs
+    _measured_s: float = -math.inf
 
-    def __init__(self, context: ManagerContext) -> None:
-        super().__init__(context)
-        self._images: dict[JobId, _Image] = {}
-
-    def is_image(self, job_id: JobId) -> bool:
-        """Return whether a job may have slices."""
-        job = self._live_state.jobs.get(job_id)
-        return job is not None and job.spec.type == IMAGE_JOB_TYPE
-
-    def size(self, worker: WorkerId, job: JobId, waiting: int) -> int:
-        """Return how many of a job's waiting slices a worker should get."""
-        image = self._images.get(job) or _Image()
-        leases = self._live_state.leases.values()
-        others = {one.worker for one in leases if one.task.job == job} - {worker}
-        paces = [image.paces.get(one) for one in others]
+    def size_of(self, new: Range) -> int:
+        """Return how many slices a new range should have."""
+        if (job := self._live_state.jobs.get(new.task.job)) is None:
+            return 1
+        paces = self._images.setdefault(job.id, _Image()).paces
+        others = [paces.get(one) for one in self._holds.workers_on(job.id) - {new.worker}]
         begun = sum(
-            image.paces[one.worker].left_of(one.slices, clock.steady_s() - one.began_s)
-            for key, one in image.running.items()
-            if one.worker in image.paces and self._live_state.lease_of(one.worker, key)
+            paces[one.worker].left_of(one.slices, clock.steady_s() - one.confirmed_s)
+            for one in self._holds.leases.values()
+            if isinstance(one, Range) and one.task.job == job.id and one.worker in paces
         )
-        return range_size(image.paces.get(worker), paces, waiting=waiting, begun=begun)
-
-    def begin(self, worker: WorkerId, first: TaskKey, slices: int) -> None:
-        """Note that a worker begins a range."""
-        image = self._images.setdefault(first.job, _Image())
-        image.running[first] = _Range(worker, slices, clock.steady_s())
-
-    def forget(self, job: JobId) -> None:
-        """Forget how quick machines are with a job."""
-        self._images.pop(job, None)
+        waiting = self._holds.count_waiting(job)
+        return range_size(paces.get(new.worker), others, waiting=waiting, begun=begun)
 
     def would_save_time(self, worker: WorkerId, job: Job) -> bool:
         """Return whether a job is done sooner if this worker gets a task of it now."""
@@ -103,60 +88,46 @@ class ImageRanges(ManagerPart):
 
     def _goes_on(self, worker_id: WorkerId, job: JobId, *, is_recent: bool) -> bool:
         """Return whether a worker will probably take more of a job."""
-        if leases := self._live_state.leases_of(worker_id):
-            return any(one.task.job == job and one.held_since_ms is None for one in leases)
+        if leases := self._holds.leases_of(worker_id):
+            return any(one.task.job == job and one.suspended_ms is None for one in leases)
         return is_recent and self._live_state.is_awake(worker_id)
 
     def on_event(self, event: TaskChanged | JobChanged | JobRemoved) -> None:
         """Update from an event."""
         match event:
             case TaskChanged(key=key, status=TaskStatus.COMPLETED) if key.job in self._images:
-                image = self._images[key.job]
-                if (ended := image.running.pop(key, None)) is not None:
-                    image.ended_s = clock.steady_s()
-                    image.paces[ended.worker] = add_range(
-                        image.paces.get(ended.worker), ended.slices, image.ended_s - ended.began_s
-                    )
+                image, now_s = self._images[key.job], clock.steady_s()
+                ranges = [one for one in self._holds.at(key) if isinstance(one, Range)]
+                if ranges and (last := ranges[-1]).slices and last.confirmed_s <= now_s:
+                    pace, took_s = image.paces.get(last.worker), now_s - last.confirmed_s
+                    image.paces[last.worker] = add_range(pace, last.slices, took_s)
+                    image.ended_s, last.slices = now_s, 0
             case JobChanged(job=job) if job.status in ENDED_STATUSES:
-                self.forget(job.id)
+                self._images.pop(job.id, None)
             case JobRemoved(job=job_id):
-                self.forget(job_id)
+                self._images.pop(job_id, None)
             case _:
                 pass
 
-
-# --- Leaves an image that cannot be divided to the fastest of the idle machines.
-
-_SPEEDS_KEPT_S: Final = 60.0
-
-
-class WholeImages(ManagerPart):
-    """Compares machines by the frames that they have rendered of the same jobs."""
-
-    def __init__(
-        self, context: ManagerContext, capable_workers: CapableWorkers, image_ranges: ImageRanges
-    ) -> None:
-        super().__init__(context)
-        self._capable_workers = capable_workers
-        self._image_ranges = image_ranges
-        self._speeds: dict[WorkerId, float] = {}
-        self._measured_s = float("-inf")
-        self._waiting_since: dict[TaskKey, float] = {}
+    # --- images that cannot be divided go to the fastest idle machine
 
     async def waits_for_faster(self, worker: WorkerId, job: Job, key: TaskKey) -> bool:
         """Return whether a worker should leave a task to others for now."""
-        if not self._image_ranges.is_image(job.id):
+        if job.spec.type != IMAGE_JOB_TYPE:
             return False
-        if clock.steady_s() - self._waiting_since.get(key, float("inf")) >= PATIENCE_S:
+        if clock.steady_s() - self._waiting_since.get(key, math.inf) >= PATIENCE_S:
             return False
         found = await self._reads.task(key)
         if found is None or frame_of_slice(found[0].commands) is not None:
             return False
         task, _, failed_by = found
-        there = await self._capable_workers.available(job, task.type, task.commands)
-        idle = [one for one in there - {*failed_by} if not self._live_state.leases_of(one)]
+        there = await self._workers.available(job, task.type, task.commands)
+        idle = [one for one in there - {*failed_by} if not self._holds.leases_of(one)]
         faster = count_faster(worker, idle, await self._recent_speeds())
-        if faster < max(1, job.tally.ready) or await self._has_ranges(key):
+        if faster < max(1, job.tally.ready):
+            return False
+        # Only Blender knows whether a scene can be divided: if not, its slices make nothing.
+        if any([page async for page in self._files.dependency_outputs(key)]):
             return False
         self._begin_waiting(key)
         return True
@@ -167,16 +138,12 @@ class WholeImages(ManagerPart):
             self._measured_s = clock.steady_s()
         return self._speeds
 
-    async def _has_ranges(self, key: TaskKey) -> bool:
-        """Only Blender knows whether a scene can be divided: if not, its slices make nothing."""
-        return any([page async for page in self._files.dependency_outputs(key)])
-
     def _begin_waiting(self, key: TaskKey) -> None:
         if key in self._waiting_since:
             return
         jobs, waiting = self._live_state.jobs, self._waiting_since
         self._waiting_since = {one: at_s for one, at_s in waiting.items() if one.job in jobs}
         self._waiting_since[key] = clock.steady_s()
-        self._image_ranges.forget(key.job)  # the times of empty slices would keep others away
+        self._images.pop(key.job, None)  # the times of empty slices would keep others away
         self._wake_ups.wake(WORK_AVAILABLE)
         asyncio.get_running_loop().call_later(1.1 * PATIENCE_S, self._wake_ups.wake, WORK_AVAILABLE)

@@ -4,52 +4,48 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from dataclasses import dataclass, field
 
 import msgspec
 from msgspec import UNSET, structs
 
-from flamenco_p2p.farm.decisions import Proposer
 from flamenco_p2p.farm.devices import CPU_ALLOWED, DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Unknown
-from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.levels import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.manager.workers.availability import FileAvailability, WorkerAvailability
+from flamenco_p2p.manager.work.holds import Candidate
+from flamenco_p2p.manager.workers.availability import (
+    CapableWorkers,
+)
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
 from flamenco_p2p.rules.jobs.one_blender import can_go_on, is_settled, next_choice
-from flamenco_p2p.rules.jobs.scheduling import can_render, is_schedulable
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, can_render, is_schedulable
 from flamenco_p2p.rules.settings.flamenco_configuration import PLATFORMS
-from flamenco_p2p.store.reads.farm import FarmReads
 
 
+@dataclass(eq=False)
 class OneBlender(ManagerPart):
-    """Chooses it before the first frame, and again if no machine can go on with it."""
+    """Chooses before a job's first frame, and again if no machine can go on with the choice."""
 
-    def __init__(
-        self,
-        context: ManagerContext,
-        file_availability: FileAvailability,
-        worker_availability: WorkerAvailability,
-    ) -> None:
-        super().__init__(context)
-        self._file_availability = file_availability
-        self._worker_availability = worker_availability
-        self._choosing: dict[JobId, asyncio.Lock] = {}
-        self._seen: list[Worker | Availability] = []
-        self._waiting: dict[JobId, Job] = {}  # those that only other workers can change
+    _workers: CapableWorkers
+    _choosing: dict[JobId, asyncio.Lock] = field(default_factory=dict)
+    _seen: list[Worker | Availability] = field(default_factory=list)
+    _waiting: dict[JobId, Job] = field(default_factory=dict)  # until the workers change
 
-    async def may_get(self, worker: Worker, task: TaskKey) -> bool:
+    async def may_get(self, worker: Worker, chosen: Candidate) -> bool:
         """Choose the Blender of a job, if necessary; return whether a worker may still get a frame.
 
         Workers that ask at the same time wait for the same choice.
         """
-        jobs = self._live_state.jobs
-        if (job := jobs.get(task.job)) is None or is_settled(job):
+        jobs, task = self._live_state.jobs, chosen.task
+        job = jobs.get(task.job)
+        if chosen.type != BLENDER_TASK_TYPE or job is None or is_settled(job):
             return True
         found = await self._reads.task(task)
         if found is None or not await self._is_free(found[0]):
@@ -65,7 +61,7 @@ class OneBlender(ManagerPart):
         """Return a job as it will be when a worker gets this frame; None: another one gets it."""
         if is_settled(job) or not await self._is_free(task):
             return job
-        if (choice := next_choice(job, self._workers(), self._in_use(job))) is not None:
+        if (choice := next_choice(job, self._all_workers(), self._in_use(job))) is not None:
             job = job.with_choice(choice.blender)
         return job if can_render(job, worker) else None
 
@@ -80,7 +76,7 @@ class OneBlender(ManagerPart):
         names = {expand(one, platform=platform) for one in programs for platform in PLATFORMS}
         return bool(names) and names.issubset(BEST_BLENDER)
 
-    def _workers(self) -> list[Worker]:
+    def _all_workers(self) -> list[Worker]:
         """Return all workers; those that render for nobody are as good as off."""
         present = self._live_state.availability
         return [
@@ -92,19 +88,19 @@ class OneBlender(ManagerPart):
 
     def _in_use(self, job: Job) -> set[WorkerId]:
         """Return the workers that do not render a job now, as people need their machines."""
-        renders = self._worker_availability.renders
+        renders = self._workers.use.renders
         return {one for one in self._live_state.availability if not renders(one, job)}
 
     async def _choose(self, job: Job) -> None:
         """Choose the Blender of a job, if that is necessary and possible."""
-        choice = next_choice(job, self._workers(), self._in_use(job))
+        choice = next_choice(job, self._all_workers(), self._in_use(job))
         if choice is None:
             return
         try:
             await self._proposer.propose(choice)
         except (Conflict, Unknown):
             return  # the job has changed; the next request or round looks again
-        self._file_availability.forget_declines(job.id)  # they were about another Blender
+        self._workers.files.forget_declines(job.id)  # they were about another Blender
 
     async def check(self) -> None:
         """Choose again for jobs that wait, as no machine can go on with their Blender."""
@@ -112,7 +108,7 @@ class OneBlender(ManagerPart):
         seen: list[Worker | Availability] = [*state.workers.values(), *state.availability.values()]
         if seen != self._seen:
             self._seen, self._waiting = seen, {}
-        workers = self._workers()
+        workers = self._all_workers()
         for job in list(state.jobs.values()):
             need = job.spec.blender
             if (
@@ -127,24 +123,21 @@ class OneBlender(ManagerPart):
                 self._waiting[job.id] = job
                 await self._choose(job)
 
+    async def allow_processors(self) -> None:
+        """Let processors render scenes for graphics cards if no machine has one, as Blender does.
 
-# --- Lets processors render scenes for graphics cards if no machine of the farm has a card.
-# Blender alone does the same. If any machine has one, on or off, the job waits for it: people may
-# prefer that to a slow processor.
-
-
-async def allow_processors(proposer: Proposer, reads: FarmReads, live_state: LiveState) -> None:
-    """Allow them for the jobs that would wait for a card that nobody has."""
-    waiting = {
-        job.id: job.spec.device
-        for job in live_state.jobs.values()
-        if job.spec.device.gpu and not job.spec.device.cpu_allowed and is_schedulable(job)
-    }
-    unmet = {need for need in set(waiting.values()) if _has_no_card(live_state, need)}
-    if unmet and await reads.level() >= DEVICE_NEEDS:
-        for job in (job for job, need in waiting.items() if need in unmet):
-            with suppress(Conflict, Unknown):  # the job has changed; the next round looks again
-                await proposer.propose(AddDeviceNeed(job=job, device=CPU_ALLOWED))
+        If any machine has a card, on or off, the job waits: people may prefer that.
+        """
+        waiting = {
+            job.id: job.spec.device
+            for job in self._live_state.jobs.values()
+            if job.spec.device.gpu and not job.spec.device.cpu_allowed and is_schedulable(job)
+        }
+        unmet = {need for need in set(waiting.values()) if _has_no_card(self._live_state, need)}
+        if unmet and await self._reads.level() >= DEVICE_NEEDS:
+            for job in (job for job, need in waiting.items() if need in unmet):
+                with suppress(Conflict, Unknown):  # the job has changed; the next round looks again
+                    await self._proposer.propose(AddDeviceNeed(job=job, device=CPU_ALLOWED))
 
 
 def with_processors(job: Job, live_state: LiveState) -> Job:

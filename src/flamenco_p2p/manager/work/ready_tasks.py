@@ -2,15 +2,17 @@
 
 For each job and task type it holds a window of the first ready tasks, filled from the database a
 thousand at a time and updated by events. So it starts at once, and stays small with a million
-tasks. A task taken from here is verified when it is assigned; if that fails, use `put_back`.
+tasks. A task taken from here is verified when it is assigned.
 """
 
 from __future__ import annotations
 
 import heapq
-from collections.abc import Collection, Container, Iterable, Iterator, Sequence
-from typing import NamedTuple
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 
+from flamenco_p2p import clock
 from flamenco_p2p.farm.events import (
     Event,
     JobChanged,
@@ -26,93 +28,90 @@ from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
-from flamenco_p2p.manager.work.images import ImageRanges, WholeImages
+from flamenco_p2p.manager.work.holds import Candidate, Hold, Holds, QueuePosition, Range
+from flamenco_p2p.manager.work.images import Images
 from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.jobs.approval import PendingPause
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable
 from flamenco_p2p.rules.queue.waiting import FrameGate
 from flamenco_p2p.store.reads.farm import FarmReads, RejectionReason
 from flamenco_p2p.store.reads.history import QueueReads
 
+WINDOW = 1000
+MOST_REPEATED = 10
+"""So many tasks that a worker has failed are looked at when it asks for one."""
 
-class ReadyTasks:
-    """All schedulable jobs with their ready tasks, in the order in which they get workers.
+Freed = tuple[JobId, Sequence[int] | None]
+"""Tasks of a job that may be free now; None: any of them."""
 
-    `reserved`: tasks that nobody gets, even if their job is read anew, as after a pause. Only
-    `Reservations` changes it.
-    """
 
-    def __init__(
-        self,
-        reads: FarmReads,
-        capable_workers: CapableWorkers,
-        image_ranges: ImageRanges,
-        whole_images: WholeImages,
-        fair_queue: FairQueue,
-        frame_links: FrameLinks,
-    ) -> None:
-        self._frame_links = frame_links
-        self._fair_queue = fair_queue
-        self._image_ranges = image_ranges
-        self._whole_images = whole_images
-        self._reads = reads
-        self._capable_workers = capable_workers
-        self._queues: dict[JobId, Queue] = {}
-        self.held_back: frozenset[JobId] = frozenset()
-        self.reserved: dict[TaskKey, Candidate] = {}
+@dataclass(eq=False)
+class ReadyTasks(ManagerPart):
+    """All schedulable jobs with their ready tasks. `held_back`: jobs that get no workers yet."""
 
-    def load(self, jobs: Sequence[Job]) -> None:
-        """Start over with these jobs."""
+    _workers: CapableWorkers
+    _images: Images
+    _fair_queue: FairQueue
+    _gates: FrameGates
+    _queues: dict[JobId, Queue] = field(default_factory=dict)
+    held_back: frozenset[JobId] = frozenset()
+
+    def load(self) -> None:
+        """Start over: without a manager that takes tasks out, the index becomes outdated."""
         self._queues.clear()
         self._fair_queue.give_up_all()
-        self._frame_links.reset()
-        for job in jobs:
+        self._gates.reset()
+        for job in self._live_state.jobs.values():
             self._update_job(job)
 
-    def hold_back(self, jobs: Iterable[JobId]) -> None:
-        """Give out no tasks of these jobs until the next call."""
-        self.held_back = frozenset(jobs)
-
-    async def take(self, worker: Worker) -> Candidate | None:
-        """Take out the next task for this worker.
+    async def take(self, worker: Worker, job: JobId | None = None) -> Hold | None:
+        """Choose a worker's next task. `job`: only if it is of this job.
 
         Those that it has failed come last within their job, and only if nobody else can try them.
         """
-        failed = self._capable_workers.failed_jobs(worker.id)
-        queues: Iterable[Queue] = self._queues_for(worker)
+        failed = self._workers.failed_jobs(worker.id)
+        queues: Iterable[Queue] = self.queues_for(worker)
         if failed:
             queues = sorted(queues, key=lambda one: one.job.id in failed)
         for queue in queues:
-            if not self._image_ranges.would_save_time(worker.id, queue.job):
+            if not self._images.would_save_time(worker.id, queue.job):
                 continue
             if (queue.gates or queue.job.conditions.after) and not await self._update_gates(queue):
                 continue
             types = [
                 one
                 for one in allowed_task_types(queue.job, worker)
-                if not await self._capable_workers.must_leave(worker.id, queue.job, one)
+                if not await self._workers.must_leave(worker.id, queue.job, one)
             ]
             chosen = await self._repeated(queue, worker, types) if queue.repeats_first else None
-            chosen = chosen or await queue.take(self._reads, worker.id, types)
+            chosen = chosen or await queue.take(worker.id, types)
             chosen = chosen or await self._repeated(queue, worker, types)
-            if chosen is not None and not await self._leaves_to_others(worker.id, queue, chosen):
-                self._fair_queue.choose(worker.id, chosen.task, queue.job)
-                return chosen
+            if chosen is None or await self._leaves_to_others(worker.id, queue, chosen):
+                continue
+            self._fair_queue.choose(worker.id, chosen.task, queue.job)
+            if job not in (None, chosen.job):
+                self.put_back(chosen)
+                return None
+            purpose = Range if queue.job.spec.type == IMAGE_JOB_TYPE else Hold
+            hold = purpose(worker.id, chosen.task, clock.fresh_attempt_id(), chosen=chosen)
+            self._holds.add(hold)
+            return hold
         return None
 
     async def _leaves_to_others(self, worker: WorkerId, queue: Queue, chosen: Candidate) -> bool:
         """Return whether a faster machine should get a task, which is then put back."""
         is_left = True  # also if the request ends meanwhile
         try:
-            is_left = await self._whole_images.waits_for_faster(worker, queue.job, chosen.task)
+            is_left = await self._images.waits_for_faster(worker, queue.job, chosen.task)
         finally:
             if is_left:
-                queue.window(chosen.type).add(chosen.position)
+                queue.windows[chosen.type].add(chosen.position)
         return is_left
 
     async def _update_gates(self, queue: Queue) -> bool:
         """Return False if the jobs have just changed; waiting workers are woken then."""
-        if (gates := await self._frame_links.gates(queue.job)) is None:
+        if (gates := await self._gates.gates(queue.job)) is None:
             return False
         if gates != queue.gates:
             queue.gates = gates
@@ -131,35 +130,64 @@ class ReadyTasks:
             found = await self._reads.task(one.task)
             if (
                 found is not None
-                and await self._capable_workers.may_repeat(worker.id, *found)
-                and queue.window(one.type).remove(one.position)
+                and await self._workers.may_repeat(worker.id, *found)
+                and not self._holds.is_taken(one.task)
+                and queue.windows[one.type].remove(one.position)
             ):
                 return one._replace(again=True)
         return None
 
-    def upcoming(self, worker: Worker) -> Iterator[Job]:
+    def queues_for(self, worker: Worker) -> Iterator[Queue]:
         """Yield the jobs of which a worker may get tasks, the next one first."""
-        for queue in self._queues_for(worker):
-            yield queue.job
-
-    def _queues_for(self, worker: Worker) -> Iterator[Queue]:
         for entry in self._fair_queue.jobs_for(worker.id):
             queue = self._queues.get(entry.id)
             if queue is None or queue.job.tally.ready == 0 or entry.id in self.held_back:
                 continue
             job = queue.job
-            if allowed_task_types(job, worker) and self._capable_workers.takes(worker, job):
+            if allowed_task_types(job, worker) and self._workers.takes(worker, job):
                 yield queue
 
     def put_back(self, chosen: Candidate) -> None:
         """Return a task that was taken out but not assigned."""
-        self.drop(chosen)
-        if (queue := self._queues.get(chosen.job)) is not None:
-            queue.window(chosen.type).add(chosen.position)
-
-    def drop(self, chosen: Candidate) -> None:
-        """Note that the worker does not get a task that was taken out for it."""
         self._fair_queue.give_up(chosen.task)
+        if (queue := self._queues.get(chosen.job)) is not None:
+            queue.windows[chosen.type].add(chosen.position)
+        self._wake_ups.wake(WORK_AVAILABLE)  # workers that asked meanwhile have missed it
+
+    async def reject(self, chosen: Candidate, worker: WorkerId) -> RejectionReason:
+        """Find out why the farm has refused a choice, so that it is not made again."""
+        reason = RejectionReason.WORKER
+        try:
+            reason = await self._reads.rejection_reason(chosen.task, worker)
+        finally:
+            if reason is RejectionReason.TASK:  # an event follows when it is ready again
+                self._fair_queue.give_up(chosen.task)
+            else:
+                self.put_back(chosen)
+        if (queue := self.queue_of(chosen.job)) is not None:
+            queue.exclude(chosen, worker, reason)
+        return reason
+
+    async def has_variables(self, worker: Worker, chosen: Candidate) -> bool:
+        """Return whether the variables of a task have values on a worker's system.
+
+        If not, the worker gets no such tasks any more. Where all variables have values, only the
+        first task of a type is read, as it may name a variable that does not exist.
+        """
+        queue, this = self.queue_of(chosen.job), (chosen.type, worker.platform)
+        fitting = queue.fitting_types if queue else set()
+        if this in fitting and not self._settings.variables.has_gaps(worker.platform):
+            return True
+        found = await self._reads.task(chosen.task)
+        missing = found and self._settings.missing_variables(found[0].commands, worker.platform)
+        if not missing:
+            fitting.add(this)
+            return True
+        variable = f"{{{missing[0]}}}"
+        has_others = await self._reads.has_ready_task_without(chosen.job, chosen.type, variable)
+        if queue := self.queue_of(chosen.job):
+            queue.pass_over(chosen, worker.id, whole_type=not has_others)
+        return False
 
     # --- events
 
@@ -188,7 +216,7 @@ class ReadyTasks:
                 pass
 
     def _open_gates(self, event: Event) -> None:
-        for waiting, numbers in self._frame_links.on_event(event):
+        for waiting, numbers in self._gates.on_event(event):
             if (queue := self._queues.get(waiting)) is not None:
                 queue.try_gates_again(numbers)
 
@@ -197,7 +225,7 @@ class ReadyTasks:
         if not is_schedulable(job):
             self._queues.pop(job.id, None)
         elif queue is None or _begins_anew(queue.job, job):
-            self._queues[job.id] = Queue(job, self.reserved)
+            self._queues[job.id] = Queue(job, self._reads, self._holds)
         else:
             queue.job = job
 
@@ -205,15 +233,6 @@ class ReadyTasks:
 def _begins_anew(before: Job, job: Job) -> bool:
     """Return whether another Blender renders the finished tasks again; no event names them."""
     return job.spec.blender != before.spec.blender and job.tally.done < before.tally.done
-
-
-# --- The first ready tasks of one job, and which workers cannot have them.
-
-WINDOW = 1000
-MOST_REPEATED = 10
-"""So many tasks that a worker has failed are looked at when it asks for one."""
-
-QueuePosition = tuple[int, int]  # (-priority, number): the smallest is given out first
 
 
 class Window:
@@ -266,9 +285,8 @@ class Window:
         heapq.heapify(self._heap)
         return True
 
-    def last(self, without: Container[int]) -> QueuePosition | None:
-        """Return the last task that is loaded, except for some."""
-        return max((one for one in self._heap if one[1] not in without), default=None)
+    def __iter__(self) -> Iterator[QueuePosition]:
+        return iter(self._heap)
 
     async def refill(self, reads: FarmReads, job: JobId, task_type: str) -> None:
         """Load the next page of tasks."""
@@ -290,30 +308,14 @@ class Window:
                 self.push(position)
 
 
-class Candidate(NamedTuple):
-    """A task that was taken out of the index, and its position there.
-
-    `again`: the worker has failed it before.
-    """
-
-    job: JobId
-    type: str
-    position: QueuePosition
-    again: bool = False
-
-    @property
-    def task(self) -> TaskKey:
-        """Return the task."""
-        return TaskKey(self.job, self.position[1])
-
-
 class Queue:
     """The ready tasks of one job, and which workers cannot have them."""
 
-    def __init__(self, job: Job, reserved: Container[TaskKey]) -> None:
+    def __init__(self, job: Job, reads: FarmReads, holds: Holds) -> None:
         self.job = job
-        self._reserved = reserved
-        self._windows: dict[str, Window] = {}
+        self._reads = reads
+        self._holds = holds
+        self.windows: defaultdict[str, Window] = defaultdict(Window)  # by task type
         self._failed: dict[WorkerId, dict[int, Candidate]] = {}
         self._blocked: set[tuple[str, WorkerId]] = set()
         self._doubted: dict[str, Collection[int]] = {}
@@ -325,17 +327,11 @@ class Queue:
         self._pause: PendingPause | None = None
         self._may_pause = True
 
-    def window(self, task_type: str) -> Window:
-        """Return the window of a type."""
-        if (window := self._windows.get(task_type)) is None:
-            window = self._windows[task_type] = Window()
-        return window
-
     def exclude(self, task: Candidate, worker: WorkerId, why: RejectionReason) -> None:
         """Note that a worker cannot have a task, or any task of its type."""
         if why is RejectionReason.FAILED:
             self._failed.setdefault(worker, {})[task.position[1]] = task
-        else:
+        elif why is RejectionReason.BLOCKED:
             self._blocked.add((task.type, worker))
 
     def pass_over(self, task: Candidate, worker: WorkerId, *, whole_type: bool) -> None:
@@ -349,7 +345,7 @@ class Queue:
         """Note that a task is ready."""
         self.clear_exclusions(position[1])
         self._unfit_types = {one for one in self._unfit_types if one[0] != task_type}
-        self.window(task_type).push(position)
+        self.windows[task_type].push(position)
 
     def clear_exclusions(self, no: int | None = None) -> None:
         """Let all workers have a task again, or all tasks: something has changed."""
@@ -370,10 +366,10 @@ class Queue:
 
     # --- frames of other jobs, and approval
 
-    async def pending_pause(self, reads: FarmReads) -> PendingPause | None:
+    async def pending_pause(self) -> PendingPause | None:
         """Read anew which pause holds the later tasks, until there is none."""
         if self._may_pause:
-            pause = await reads.pending_pause(self.job.id)
+            pause = await self._reads.pending_pause(self.job.id)
             if self._pause and (pause is None or pause.no != self._pause.no):
                 self.try_gates_again(None)
             self._may_pause = pause is not None
@@ -388,13 +384,16 @@ class Queue:
 
     def _pop(self, task_type: str) -> QueuePosition | None:
         """Take out the first loaded task that passes the gates; put those before it aside."""
-        window = self.window(task_type)
+        window = self.windows[task_type]
         while (position := window.pop()) is not None:
             if not self._passes(position):
                 self._gated[position[1]] = task_type, position
-            elif TaskKey(self.job.id, position[1]) not in self._reserved:
+            elif not self._is_taken(position):  # else it comes back when its hold ends
                 return position
         return None
+
+    def _is_taken(self, position: QueuePosition) -> bool:
+        return self._holds.is_taken(TaskKey(self.job.id, position[1]))
 
     def _passes(self, position: QueuePosition) -> bool:
         if self._pause and position[1] > self._pause.no:
@@ -405,7 +404,7 @@ class Queue:
         """Bring tasks back that were put aside; None: all of them."""
         for no in list(self._gated) if numbers is None else numbers:
             if (gated := self._gated.pop(no, None)) is not None:
-                self.window(gated[0]).add(gated[1])
+                self.windows[gated[0]].add(gated[1])
 
     # --- doubts about the whole job
 
@@ -429,16 +428,14 @@ class Queue:
         if status is TaskStatus.COMPLETED:
             self._doubted.clear()
 
-    async def take(
-        self, reads: FarmReads, worker: WorkerId, types: Sequence[str]
-    ) -> Candidate | None:
+    async def take(self, worker: WorkerId, types: Sequence[str]) -> Candidate | None:
         """Take out the first task that this worker can have."""
-        await self.pending_pause(reads)
+        await self.pending_pause()
         firsts: list[tuple[QueuePosition, str]] = []
         try:
             for task_type in types:
                 if (task_type, worker) not in self._blocked | self._unfit_types:
-                    position = await self._next_position(reads, worker, task_type)
+                    position = await self._next_position(worker, task_type)
                     if position is not None:
                         firsts.append((position, task_type))
             if not firsts:
@@ -447,24 +444,22 @@ class Queue:
             return Candidate(self.job.id, task_type, position)
         finally:
             for position, task_type in firsts:
-                self.window(task_type).add(position)
+                self.windows[task_type].add(position)
 
-    async def take_following(self, reads: FarmReads, task_type: str, most: int) -> list[Candidate]:
+    async def take_following(self, task_type: str, most: int) -> list[Candidate]:
         """Take out the first tasks of a type, unless the job is doubted or not approved yet."""
-        await self.pending_pause(reads)
+        await self.pending_pause()
         if self._may_pause:  # a batch would hurry past the approval
             return []
-        window, taken = self.window(task_type), list[Candidate]()
+        window, taken = self.windows[task_type], list[Candidate]()
         if window.is_empty and not window.is_complete:
-            await window.refill(reads, self.job.id, task_type)
+            await window.refill(self._reads, self.job.id, task_type)
         while not self._doubted and len(taken) < most and (position := self._pop(task_type)):
             taken.append(Candidate(self.job.id, task_type, position))
         return taken
 
-    async def _next_position(
-        self, reads: FarmReads, worker: WorkerId, task_type: str
-    ) -> QueuePosition | None:
-        window, barred = self.window(task_type), {*self._failed.get(worker, ())}
+    async def _next_position(self, worker: WorkerId, task_type: str) -> QueuePosition | None:
+        window, barred = self.windows[task_type], {*self._failed.get(worker, ())}
         barred |= self._unfit.get(worker, set())
         excluded: list[QueuePosition] = []
         try:
@@ -473,14 +468,14 @@ class Queue:
                 if position is None:
                     if self._has_loaded_all(window):
                         return None
-                    await window.refill(reads, self.job.id, task_type)
+                    await window.refill(self._reads, self.job.id, task_type)
                 elif position[1] in barred:
                     excluded.append(position)
                 elif position[1] in self._doubted.get(task_type, (position[1],)):
                     return position
                 else:
                     window.add(position)
-                    last = window.last(without=barred) or position
+                    last = max(p for p in window if p[1] not in barred and not self._is_taken(p))
                     last = last if self._passes(last) else position
                     window.remove(last)
                     return last
@@ -489,13 +484,7 @@ class Queue:
                 window.add(position)
 
 
-# --- Keeps the gates of jobs that follow others frame by frame; see `rules/queue/waiting`.
-
-Freed = tuple[JobId, Sequence[int] | None]
-"""Tasks of a job that may be free now; None: any of them."""
-
-
-class FrameLinks(ManagerPart):
+class FrameGates(ManagerPart):
     """The gates, read when a worker first asks for a task of their job."""
 
     def __init__(self, context: ManagerContext) -> None:

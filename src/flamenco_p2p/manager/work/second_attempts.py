@@ -10,9 +10,12 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
 from typing import Final
 
-from msgspec import Struct, field
+import msgspec
+from msgspec import UNSET
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError
@@ -25,12 +28,12 @@ from flamenco_p2p.farm.levels import SECOND_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.files.artifacts.previews import Thumbnails, read_look
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.live_state import WORK_AVAILABLE, Lease
-from flamenco_p2p.manager.work.frame_checks import FrameChecks
-from flamenco_p2p.manager.work.holds import Reservations
-from flamenco_p2p.manager.work.updates import TaskUpdate, assignment_note
-from flamenco_p2p.manager.workers.availability import CapableWorkers, WorkerAvailability
+from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.manager.live_state import WORK_AVAILABLE
+from flamenco_p2p.manager.work.frame_checks import FrameChecks, Picture
+from flamenco_p2p.manager.work.holds import Extra, Hold, Range
+from flamenco_p2p.manager.work.updates import assignment_note, completion_of, files_of, message_of
+from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.batches import LONGEST_BATCH_S
 from flamenco_p2p.rules.frames.frame_faults import (
     BAD_FRAMES,
@@ -46,6 +49,7 @@ from flamenco_p2p.rules.jobs.estimates import (
     usual_step_ms,
 )
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, can_render, is_schedulable
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 
 log = logging.getLogger(__name__)
 
@@ -53,7 +57,7 @@ PICTURE_TIMEOUT_MS: Final = 20_000
 """Thumbnails are uploaded beside the next frame, so some arrive after their task's end."""
 
 DECISION_TIMEOUT_MS: Final = 30_000
-"""So long a decision may wait for more frames to compare with."""
+"""How long a verdict may wait for more frames to compare with."""
 
 
 _ENDED: Final = (TaskStatus.COMPLETED, TaskStatus.FAILED, TaskStatus.CANCELED)
@@ -61,84 +65,54 @@ _ENDED: Final = (TaskStatus.COMPLETED, TaskStatus.FAILED, TaskStatus.CANCELED)
 Frames = tuple[int, ...]
 
 
-class SecondAttempt(Struct):
-    """A second attempt at a task. `first`: the worker of the first one.
-
-    `frames`: the doubtful ones; none: the first attempt is slow. `pictures`: thumbnails that belong
-    to no result yet. `ended_ms`, `report`: when it had rendered everything, and what it said then.
-    `last_progress_ms`: see `TaskUpdate.shows_progress`.
-    """
-
-    task: TaskKey
-    attempt: AttemptId
-    worker: WorkerId
-    first: WorkerId | None
+class SecondAttempt(Extra, eq=False, kw_only=True):
+    first: WorkerId | None  # the worker of the first attempt
     epoch: int
-    frames: Frames
-    started_ms: int
-    last_progress_ms: int
-    steps_done: int = 0
-    files: list[OutputFile] = field(default_factory=list)
-    pictures: dict[int, bytes] = field(default_factory=dict)
-    report: TaskUpdate = TaskUpdate()
-    ended_ms: int | None = None
+    frames: Frames  # the doubtful ones; none: the first attempt is slow
+    files: tuple[OutputFile, ...] = ()
+    pictures: dict[int, bytes] = msgspec.field(default_factory=dict)  # thumbnails, by frame
+    result: TaskUpdate = TaskUpdate()  # its last report
 
 
+@dataclass(eq=False)
 class SecondAttempts(ManagerPart):
-    """Begins, follows and judges second attempts."""
+    _workers: CapableWorkers
+    _frame_checks: FrameChecks
+    _thumbnails: Thumbnails
+    _rendered: list[SecondAttempt] = field(default_factory=list)  # not judged yet
+    _judging: asyncio.Lock = field(default_factory=asyncio.Lock)
+    _slow: list[Hold] = field(default_factory=list)
+    _doubled: set[AttemptId] = field(default_factory=set)  # slow ones that have had a second
+    _bad_frames: Counter[tuple[JobId, WorkerId | None]] = field(default_factory=Counter)
+    _false_alarms: Counter[JobId] = field(default_factory=Counter)
 
-    def __init__(
-        self,
-        context: ManagerContext,
-        frame_checks: FrameChecks,
-        thumbnails: Thumbnails,
-        capable_workers: CapableWorkers,
-        worker_availability: WorkerAvailability,
-        reservations: Reservations,
-    ) -> None:
-        super().__init__(context)
-        self._reservations = reservations
-        self._frame_checks = frame_checks
-        self._thumbnails = thumbnails
-        self._capable_workers = capable_workers
-        self._worker_availability = worker_availability
-        self._running: dict[WorkerId, SecondAttempt] = {}
-        self._rendered: list[SecondAttempt] = []
-        self._judging = asyncio.Lock()
-        self._slow: list[Lease] = []
-        self._beside: set[AttemptId] = set()  # slow attempts that have had a second one
-        self._bad_frames: Counter[tuple[JobId, WorkerId | None]] = Counter()
-        self._false_alarms: Counter[JobId] = Counter()
+    def _running(self) -> list[SecondAttempt]:
+        return [one for one in self._holds.extras.values() if isinstance(one, SecondAttempt)]
 
     def reset(self) -> None:
         """Forget everything, as this node begins to manage the farm."""
-        for worker in list(self._running):
-            self._end(worker)
+        for second in self._running():
+            self._holds.end(second)
         self._rendered.clear()
         self._bad_frames.clear()
         self._false_alarms.clear()
 
     # --- for workers
 
-    async def next_task(self, worker: Worker, *, is_idle: bool) -> Assignment | None:
+    async def begin(self, worker: Worker, *, is_idle: bool) -> Assignment | None:
         """Begin a second attempt with a worker, if one is wanted; see `find`."""
-        self._end(worker.id)  # it has forgotten its last one
         if (found := await self.find(worker, is_idle=is_idle)) is None:
             return None
         task, job, frames = found
         if not frames and task.attempt is not None:
-            self._beside.add(task.attempt)
-        attempt, now_ms = clock.fresh_attempt_id(), clock.now_ms()
-        self._running[worker.id] = SecondAttempt(
-            task.key, attempt, worker.id, task.worker, task.epoch, frames, now_ms, now_ms
+            self._doubled.add(task.attempt)
+        attempt = clock.fresh_attempt_id()
+        second = SecondAttempt(
+            worker.id, task.key, attempt, first=task.worker, epoch=task.epoch, frames=frames
         )
-        self._worker_availability.set_second_attempt(worker.id, task.key)
+        self._holds.add_extra(second)
         self._logs.append_buffered(task.key, assignment_note(worker.name, attempt))
         return Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames)
-
-    def _end(self, worker: WorkerId) -> None:
-        if self._running.pop(worker, None) is not None:
-            self._worker_availability.set_second_attempt(worker, None)
 
     async def find(self, worker: Worker, *, is_idle: bool) -> tuple[Task, Job, Frames] | None:
         """Return a task that a worker should render again, and its doubtful frames.
@@ -176,12 +150,12 @@ class SecondAttempts(ManagerPart):
             if is_worthwhile and worker != seen.worker:
                 wanted[key] = (*wanted.get(key, ()), frame)
         if is_idle:
-            wanted |= {one.task: () for one in self._slow if one.attempt not in self._beside}
+            wanted |= {one.task: () for one in self._slow if one.attempt not in self._doubled}
         taken = self._tasks()
         return [(key, frames) for key, frames in wanted.items() if key not in taken]
 
     def _tasks(self) -> set[TaskKey]:
-        return {second.task for second in (*self._running.values(), *self._rendered)}
+        return {second.task for second in (*self._running(), *self._rendered)}
 
     async def _can_render(self, worker: Worker, task: Task, job: Job) -> bool:
         return (
@@ -190,64 +164,56 @@ class SecondAttempts(ManagerPart):
             and (is_schedulable(job) or job.status is JobStatus.COMPLETED)
             and task.type == BLENDER_TASK_TYPE
             and can_render(job, worker)
-            and self._capable_workers.takes(worker, job)
+            and self._workers.takes(worker, job)
             and (worker.id, task.type) not in await self._reads.blocked_workers(job.id)
         )
 
-    def is_wanted(self, worker: WorkerId, task: TaskKey) -> bool:
-        """Return whether a worker should go on with a second attempt."""
-        second = self._running.get(worker)
-        return second is not None and second.task == task
-
-    async def report(self, worker: WorkerId, task: TaskKey, update: TaskUpdate) -> bool:
-        """Handle a worker's report; return False if it is not about a second attempt."""
-        second = self._running.get(worker)
-        if second is None or second.task != task or update.attempt not in (None, second.attempt):
-            return False
-        now_ms = clock.now_ms()
-        self._live_state.mark_seen(worker, now_ms)
-        if update.shows_progress(second.steps_done):
-            second.last_progress_ms = now_ms
-            second.steps_done = update.steps_done or second.steps_done
+    async def report(self, second: SecondAttempt, update: TaskUpdate) -> None:
+        second.note_report(update)
+        second.steps_done = update.steps_completed or second.steps_done
         if update.log:
-            await self._logs.append(task, update.log, skip_duplicate=update.redelivered)
-        second.files += update.files
-        if update.status is TaskStatus.COMPLETED:
-            self._end(worker)
-            second.report, second.ended_ms = update, clock.now_ms()
+            await self._logs.append(second.task, update.log, skip_duplicate=update.redelivered)
+        second.files += files_of(update)
+        if update.task_status is TaskStatus.COMPLETED:
+            self._holds.end(second)
+            second.result = update
             if second.frames:
                 self._rendered.append(second)
                 await self._judge_rendered(clock.now_ms())
             else:
                 await self._use(second, "Another machine was faster")
-        elif update.status not in (None, TaskStatus.ACTIVE):
+        elif update.task_status not in (UNSET, TaskStatus.ACTIVE):
             await self._give_up(second)
-        return True
 
     async def _give_up(self, second: SecondAttempt) -> None:
         """Forget an attempt without a result. Its frames stay doubtful, but are not tried again."""
-        self._end(second.worker)
+        self._holds.end(second)
         faults = await self._frame_checks.faults(second.task.job) if second.frames else {}
         for frame in second.frames:
             self._frame_checks.accept(second.task.job, frame, faults.get(frame, ""))
 
-    async def keep_picture(
-        self, worker: WorkerId, task: TaskKey, frame: int, thumbnail: bytes
-    ) -> bool:
-        """Keep a thumbnail until the attempt is judged; False: it belongs to no second attempt."""
-        for second in (*self._running.values(), *self._rendered):
-            if second.worker == worker and second.task == task:
-                second.pictures[frame] = thumbnail
+    async def add_thumbnails(self, worker: WorkerId, pictures: Iterable[Picture]) -> None:
+        """Store and check thumbnails; those of a second attempt only once it is used."""
+        ordinary = []
+        for task, frame, picture in pictures:
+            seconds = (one for one in (*self._running(), *self._rendered) if one.task == task)
+            if second := next((one for one in seconds if one.worker == worker), None):
+                second.pictures[frame] = picture
                 await self._judge_rendered(clock.now_ms())
-                return True
-        return False
+            else:
+                ordinary.append((task, frame, picture))
+        await self._store(worker, ordinary)
+
+    async def _store(self, worker: WorkerId, pictures: Sequence[Picture]) -> None:
+        await self._thumbnails.add_each(pictures)
+        await self._frame_checks.add(pictures, worker)
 
     # --- judgement
 
     async def _judge_rendered(self, now_ms: int) -> None:
         async with self._judging:
             for second in list(self._rendered):
-                is_late = now_ms - (second.ended_ms or now_ms) > PICTURE_TIMEOUT_MS
+                is_late = now_ms - second.last_report_ms > PICTURE_TIMEOUT_MS
                 is_complete = second.pictures.keys() >= set(second.frames)
                 if (is_late or is_complete) and await self._judge(second, now_ms):
                     self._rendered = [one for one in self._rendered if one is not second]
@@ -271,7 +237,7 @@ class SecondAttempts(ManagerPart):
                 self._frame_checks.distrust(job, second.first)
             await self._use(second, why)
             return True
-        if unknown and now_ms - (second.ended_ms or now_ms) < DECISION_TIMEOUT_MS:
+        if unknown and now_ms - second.last_report_ms < DECISION_TIMEOUT_MS:
             return False
         self._false_alarms[job] += len(second.frames) - len(unknown)
         for frame in second.frames:
@@ -311,33 +277,27 @@ class SecondAttempts(ManagerPart):
                     job=second.task.job, task=second.task.no, worker=second.worker,
                     attempt=second.attempt, started_ms=second.started_ms,
                     epoch=job.epoch + 1 if second.frames else second.epoch,
-                    files=tuple(second.files), why=why, activity=second.report.message,
-                    completion=second.report.completion,
+                    files=second.files, why=why, activity=message_of(second.result),
+                    completion=completion_of(second.result),
                     blocked=second.first if second.frames and is_bad else None,
                 )
             )  # fmt: skip
         except FarmError as error:
             log.info("the second attempt at task %s is not used: %s", second.task.no, error)
             return
-        for frame, thumbnail in second.pictures.items():
-            await self._thumbnails.add(second.task, frame, thumbnail)
-            await self._frame_checks.add(second.task, frame, thumbnail, second.worker)
+        await self._store(second.worker, [(second.task, *one) for one in second.pictures.items()])
 
     # --- housekeeping
 
     async def check(self, now_ms: int) -> None:
         """Look for slow tasks while workers are idle, and forget attempts of workers that left."""
         await self._judge_rendered(now_ms)
-        for worker, second in list(self._running.items()):
-            if not self._live_state.is_awake(worker) or await self._hangs(second, now_ms):
+        for second in self._running():
+            if not self._live_state.is_awake(second.worker) or await self._hangs(second, now_ms):
                 await self._give_up(second)
-                self._wake_ups.wake(worker)
-        is_anybody_idle = any(
-            worker not in self._running and not self._live_state.leases_of(worker)
-            for worker in filter(self._live_state.is_awake, self._live_state.workers)
-        )
+        is_anybody_idle = bool(self._live_state.free_workers() - self._holds.extras.keys())
         self._slow = await self._slow_tasks(now_ms) if is_anybody_idle else []
-        self._beside &= {lease.attempt for lease in self._live_state.leases.values()}
+        self._doubled &= {lease.attempt for lease in self._holds.leases.values()}
         if is_anybody_idle and self._wanted(None, is_idle=True):
             self._wake_ups.wake(WORK_AVAILABLE)
 
@@ -353,18 +313,18 @@ class SecondAttempts(ManagerPart):
         )
         return bool(why)
 
-    async def _slow_tasks(self, now_ms: int) -> list[Lease]:
+    async def _slow_tasks(self, now_ms: int) -> list[Hold]:
         usual: dict[JobId, int] = {}
         slow = []
-        for lease in list(self._live_state.leases.values()):
+        for lease in list(self._holds.leases.values()):
             job = self._live_state.jobs.get(lease.task.job)
-            if job is None or job.spec.checkout is None or lease.held_since_ms is not None:
+            if job is None or job.spec.checkout is None or lease.suspended_ms is not None:
                 continue
             if job.id not in usual:
                 durations = await self._history.task_durations(job, BLENDER_TASK_TYPE)
                 usual[job.id] = usual_step_ms(durations)
             # A batch reports its frames at its end, so it looks slow until then.
-            is_batch = self._reservations.begins_batch(lease.task)
+            is_batch = bool(lease.batch) and not isinstance(lease, Range)
             if not is_slow(
                 ran_ms=now_ms - lease.started_ms - is_batch * round(1000 * LONGEST_BATCH_S),
                 steps_done=lease.steps_done,
@@ -373,14 +333,14 @@ class SecondAttempts(ManagerPart):
             ):
                 continue
             if is_batch:  # its other frames come before a second attempt
-                self._reservations.release_batch(lease.task)
+                self._holds.release_batch(lease)
             else:
                 slow.append(lease)
         return slow
 
     def on_event(self, event: TaskChanged | JobChanged | JobRemoved) -> None:
         """Update from an event: end attempts of canceled jobs, and at tasks that have ended."""
-        for worker, second in list(self._running.items()):
+        for second in self._running():
             match event:
                 case TaskChanged(key=key, status=status):
                     is_over = key == second.task and not second.frames and status in _ENDED
@@ -389,8 +349,7 @@ class SecondAttempts(ManagerPart):
                 case _:
                     is_over = event.job == second.task.job
             if is_over:
-                self._end(worker)
-                self._wake_ups.wake(worker)
+                self._holds.end(second)
 
 
 def _is_given_up(job: Job) -> bool:

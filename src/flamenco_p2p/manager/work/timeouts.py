@@ -6,16 +6,16 @@ Also lists the running tasks, with those first that look stuck.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from dataclasses import dataclass
 
 from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.errors import FarmError, Unknown
-from flamenco_p2p.farm.ids import WorkerId, format_id, format_task_id
+from flamenco_p2p.farm.ids import format_id, format_task_id
 from flamenco_p2p.farm.job_decisions import HandBackTasks
-from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.live_state import Lease
+from flamenco_p2p.manager.context import ManagerPart
+from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.work.failures import Failures
+from flamenco_p2p.manager.work.holds import Hold
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.jobs.estimates import (
     MIN_STALLED_MS,
@@ -26,7 +26,6 @@ from flamenco_p2p.rules.jobs.estimates import (
     suspicious_reason,
     usual_step_ms,
 )
-from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.wire.workers.machines import RunningTask
 
 log = logging.getLogger(__name__)
@@ -34,13 +33,12 @@ log = logging.getLogger(__name__)
 STALL_CHECK_INTERVAL_MS = 30_000
 
 
+@dataclass(eq=False)
 class TaskTimeouts(ManagerPart):
-    """Checks running tasks."""
-
-    def __init__(self, context: ManagerContext, failures: Failures) -> None:
-        super().__init__(context)
-        self._failures = failures
-        self._stalls_checked_ms = 0
+    _workers: CapableWorkers
+    _failures: Failures
+    _fair_queue: FairQueue
+    _stalls_checked_ms: int = 0
 
     async def check(self, now_ms: int) -> None:
         """Do one round."""
@@ -56,9 +54,9 @@ class TaskTimeouts(ManagerPart):
             self._stalls_checked_ms = now_ms
             await self._end_stalled(now_ms)
 
-    def _running_leases(self) -> list[Lease]:
+    def _running_leases(self) -> list[Hold]:
         """Return all leases but those whose machine is in use: these tasks wait."""
-        return [one for one in self._live_state.leases.values() if one.held_since_ms is None]
+        return [one for one in self._holds.leases.values() if one.suspended_ms is None]
 
     async def running_tasks(self, now_ms: int) -> list[RunningTask]:
         """Return the running tasks: first those that look stuck, then by run time."""
@@ -81,7 +79,7 @@ class TaskTimeouts(ManagerPart):
         ]
         return sorted(running, key=lambda one: (not one.stuck, -one.ran_s, one.worker_id))
 
-    def _describe(self, lease: Lease, now_ms: int, usual_ms: int) -> RunningTask:
+    def _describe(self, lease: Hold, now_ms: int, usual_ms: int) -> RunningTask:
         ran_ms = max(0, now_ms - lease.started_ms)
         silent_ms = max(0, now_ms - lease.last_progress_ms)
         job = self._live_state.jobs.get(lease.task.job)
@@ -119,7 +117,7 @@ class TaskTimeouts(ManagerPart):
             if why:
                 await self._time_out(lease, why)
 
-    async def _time_out(self, lease: Lease, why: str) -> None:
+    async def _time_out(self, lease: Hold, why: str) -> None:
         """End an attempt as timed out, unless it has just ended by itself."""
         try:
             await self._failures.record(
@@ -128,30 +126,14 @@ class TaskTimeouts(ManagerPart):
         except FarmError as error:
             log.info("task %s ended by itself meanwhile: %s", format_task_id(lease.task), error)
 
+    async def move_waiting_tasks(self, now_ms: int) -> None:
+        """Requeue tasks that are suspended on a machine in use, or whose node has ended.
 
-# --- Gives tasks that wait at a machine in use, or whose program has ended, back to the queue.
-# A suspended frame goes on when its machine is free again. Another worker would have to render it
-# from the start. So it waits there for as long as it has been rendered, but not longer: that costs
-# at most twice the time of the better choice, which nobody can know before. It does not wait if the
-# machine's own person has a job for it.
-
-
-class HeldTasks(ManagerPart):
-    """`has_room`: whether a job's limits allow another machine."""
-
-    def __init__(
-        self,
-        context: ManagerContext,
-        capable_workers: CapableWorkers,
-        has_room: Callable[[Job], bool],
-    ) -> None:
-        super().__init__(context)
-        self._capable_workers = capable_workers
-        self._has_room = has_room
-
-    async def check(self, now_ms: int) -> None:
-        """Do one round."""
-        for lease in list(self._live_state.leases.values()):
+        Another worker must render a suspended frame from the start. So the frame waits for as long
+        as it has been rendered: that costs at most twice the time of the better choice, which
+        nobody can know. It does not wait if the machine's own person has a job for it.
+        """
+        for lease in list(self._holds.leases.values()):
             try:
                 activity = await self._why_move(lease, now_ms)
             except Unknown:  # its job has just been removed
@@ -161,50 +143,37 @@ class HeldTasks(ManagerPart):
                     HandBackTasks(worker=lease.worker, attempt=lease.attempt, activity=activity)
                 )
 
-    async def _why_move(self, lease: Lease, now_ms: int) -> str:
-        absence, held_ms = self._live_state.absent.get(lease.worker), lease.held_since_ms
+    async def _why_move(self, lease: Hold, now_ms: int) -> str:
+        absence, since_ms = self._live_state.absent.get(lease.worker), lease.suspended_ms
         if (
             absence is not None
             and absence.contact is Contact.ENDED
             and await self._has_taker(lease)
         ):
             return "Given to another machine, as flamenco-p2p has ended on its own one"
-        if held_ms is None:
+        if since_ms is None:
             return ""
-        if now_ms - held_ms >= held_ms - lease.started_ms and await self._has_taker(lease):
+        if now_ms - since_ms >= since_ms - lease.started_ms and await self._has_taker(lease):
             return "Given to another machine, as its own one is in use"
         if await self._blocks_own_job(lease):
             return "Returned, as its machine renders a job of the person who uses it"
         return ""
 
-    def _free_workers(self) -> set[WorkerId]:
-        state = self._live_state
-        return {one for one in state.workers if state.is_awake(one) and not state.leases_of(one)}
+    async def _has_taker(self, lease: Hold) -> bool:
+        free = self._live_state.free_workers()
+        return bool(free and free & await self._workers.untried(lease.task, lease.worker))
 
-    async def _has_taker(self, lease: Lease) -> bool:
-        free = self._free_workers()
-        return bool(free and free & await self._capable_workers.untried(lease.task, lease.worker))
-
-    async def _blocks_own_job(self, lease: Lease) -> bool:
+    async def _blocks_own_job(self, lease: Hold) -> bool:
         """Return whether the worker would begin a task now for which no other one is free."""
-        state, capable = self._live_state, self._capable_workers
+        state, capable = self._live_state, self._workers
         worker = state.workers.get(lease.worker)
         if worker is None or self._settings.now.is_paused:
             return False
         for job in list(state.jobs.values()):
-            if job.id != lease.task.job and self._may_grow(job) and capable.takes(worker, job):
+            may_grow = self._fair_queue.may_grow(job) and not state.waiting_jobs.open_links(job)
+            if job.id != lease.task.job and may_grow and capable.takes(worker, job):
                 for task_type in await self._history.ready_types(job.id):
                     able = await capable.available(job, task_type)
-                    if worker.id in able and not able & self._free_workers():
+                    if worker.id in able and not able & self._live_state.free_workers():
                         return True
         return False
-
-    def _may_grow(self, job: Job) -> bool:
-        waiting = self._live_state.waiting_jobs
-        return (
-            job.tally.ready > 0
-            and is_schedulable(job)
-            and job.id not in waiting.held
-            and not waiting.open_links(job)
-            and self._has_room(job)
-        )

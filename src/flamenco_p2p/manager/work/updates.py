@@ -1,17 +1,22 @@
 """Handles what workers report about tasks: progress, logs and results.
 
 How a task ended is replicated, its log goes into a file, and its progress is only published.
+
+A report that arrives twice, for instance because the manager changed, takes effect once: a failure
+by its request id, a log by `redelivered`; repeating a completion changes nothing.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import NamedTuple
 
-from msgspec import UNSET, Struct, structs
+from msgspec import UNSET
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.completion import Completion, TaskTimes
+from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged
@@ -24,125 +29,86 @@ from flamenco_p2p.farm.job_decisions import (
     HandBackTasks,
     RecordResults,
 )
-from flamenco_p2p.farm.job_reports import Preparation
-from flamenco_p2p.farm.jobs import FrameProgress, Task
+from flamenco_p2p.farm.jobs import Task
 from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, TASK_TIMES
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.artifacts.task_logs import attempt_marker
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
-from flamenco_p2p.manager.live_state import Lease
+from flamenco_p2p.manager.context import ManagerPart, find_task
 from flamenco_p2p.manager.work.failures import Failures
-from flamenco_p2p.manager.workers.availability import CapableWorkers, FileAvailability, Trials
-from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
+from flamenco_p2p.manager.work.holds import Hold
+from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, reserved_epoch
 from flamenco_p2p.rules.jobs.worker_commands import is_automatic_preview
 from flamenco_p2p.wire.jobs.tasks import (
     BatchLog,
+    BatchResult,
+    TaskUpdate,
     add_times,
     completion_message,
     reported_completion,
 )
 
 
-class TaskUpdate(Struct, frozen=True, kw_only=True):
-    """A worker's report about a task; all fields are optional.
+class _Attempt(NamedTuple):
+    """The subject of a report. `id`: None: the worker's last attempt at the task."""
 
-    `needs`: the devices that the scene needs and the worker lacks, for which the task failed.
-    `times`, `memory_bytes`, `remarks`: of a completed task. `frame`: how far the present frame is.
-    `batch`, `batch_logs`: results and logs of the tasks that were rendered with this one.
-    `cause`: why the task is returned. `preparation`, `gain`: see `persistent_data`.
-    """
-
-    status: TaskStatus | None = None
-    activity: str | None = None
-    log: str | None = None
-    steps_done: int | None = None
-    attempt: AttemptId | None = None
-    reserved_epoch: int = 0  # see `Reservations.reserved_epoch`
-    outputs: tuple[str, ...] = ()
-    files: tuple[OutputFile, ...] = ()
-    redelivered: bool = False
-    needs: DeviceNeed | None = None
-    times: TaskTimes | None = None
-    memory_bytes: int | None = None
-    remarks: tuple[str, ...] = ()
-    frame: FrameProgress | None = None
-    batch: tuple[TaskResult, ...] = ()
-    batch_logs: tuple[BatchLog, ...] = ()
-    cause: ReturnCause | None = None
-    preparation: Preparation | None = None
-    gain: float | None = None
-
-    def shows_progress(self, steps_before: int) -> bool:
-        """Return whether the task's program has done something; its worker also reports if not."""
-        has_output = bool(self.log) or self.frame is not None
-        return has_output or self.steps_done not in (None, steps_before)
-
-    @property
-    def message(self) -> str:
-        """The activity, with how the time was used."""
-        activity = self.activity or ""
-        return activity if self.times is None else add_times(activity, self.times)
-
-    @property
-    def completion(self) -> Completion:
-        """What a completed task has measured."""
-        return reported_completion(self.activity or "", self.times, self.memory_bytes, self.remarks)
+    worker: WorkerId
+    task: TaskKey
+    id: AttemptId | None
+    reserved_epoch: int = 0  # see `TaskUpdates._reserved_epoch`
 
 
+@dataclass(eq=False)
 class TaskUpdates(ManagerPart):
-    """Handles task updates."""
+    _workers: CapableWorkers
+    _failures: Failures
 
-    def __init__(
-        self,
-        context: ManagerContext,
-        file_availability: FileAvailability,
-        capable_workers: CapableWorkers,
-        failures: Failures,
-        trials: Trials,
+    async def report(self, lease: Hold, update: TaskUpdate, request: RequestId | None) -> None:
+        self._show_progress(lease, update)  # before anything is awaited: the lease may end
+        await self._append_log(lease.worker, lease.task, update)
+        attempt = _Attempt(lease.worker, lease.task, lease.attempt)
+        await self._record_outcome(attempt, update, request)
+
+    async def report_without_lease(
+        self, worker: WorkerId, key: TaskKey, update: TaskUpdate, request: RequestId | None
     ) -> None:
-        super().__init__(context)
-        self._capable_workers = capable_workers
-        self._failures = failures
-        self._trials = trials
-        self._file_availability = file_availability
+        """Accept finished work and last log lines of a task that was lost, or only reserved."""
+        epoch = await self._reserved_epoch(worker, key, update.attempt_id)
+        if update.task_status in (TaskStatus.COMPLETED, TaskStatus.FAILED) or update.files:
+            # The decision is refused if the worker never had the task, or it no longer counts.
+            attempt = _Attempt(worker, key, update.attempt_id, epoch)
+            await self._record_outcome(attempt, update, request)
+        else:
+            task, _, _ = await find_task(self._reads, key)
+            if not epoch and not _is_late_log(update, task, worker):
+                raise Conflict("This task is not assigned to this worker.")
+        await self._append_log(worker, key, update)
 
-    async def handle(
-        self,
-        worker_id: WorkerId,
-        key: TaskKey,
-        update: TaskUpdate,
-        request: RequestId | None = None,
-    ) -> None:
-        """Handle a report; when this returns, its outcome is durable.
+    async def _reserved_epoch(
+        self, worker: WorkerId, key: TaskKey, attempt: AttemptId | None
+    ) -> int:
+        """Return the epoch of an attempt that was only reserved, if its frames count; else 0.
 
-        A report that arrives twice, for instance because the manager changed, takes effect once: a
-        failure by its `request`, a log by `redelivered`; repeating a completion changes nothing.
-        Raises `Unknown` if there is no such task, `Conflict` if it is not this worker's.
+        The worker may have rendered some before the job was paused, for example.
         """
-        now_ms = clock.now_ms()
-        self._live_state.mark_seen(worker_id, now_ms)
-        lease = self._live_state.lease_of(worker_id, key)
-        if lease is None or update.attempt not in (None, lease.attempt):
-            ended = update.status in (TaskStatus.COMPLETED, TaskStatus.FAILED)
-            if not ended and not update.files:
-                task, _, _ = await find_task(self._reads, key)
-                if not update.reserved_epoch and not _is_late_log(update, task, worker_id):
-                    raise Conflict("This task is not assigned to this worker.")
-                await self._append_log(worker_id, key, update)
-                return
-            # Refused if the worker never had the task, or has it no more.
-            await self._record_outcome(worker_id, key, update, request)
-            await self._append_log(worker_id, key, update)
-            return
-        lease.last_report_ms = now_ms
-        if update.shows_progress(lease.steps_done):
-            lease.last_progress_ms = now_ms
-        # Before anything is awaited: the lease may end meanwhile.
-        self._update_lease(lease, update)
-        await self._append_log(worker_id, key, update)
-        await self._record_outcome(
-            worker_id, key, structs.replace(update, attempt=lease.attempt), request
-        )
+        if attempt is None or (found := await self._reads.task(key)) is None:
+            return 0
+        if any(one.id == attempt for one in await self._history.attempts(key)):
+            return 0
+        return reserved_epoch(attempt, worker, key, found[0].epoch, found[1])
+
+    def _show_progress(self, lease: Hold, update: TaskUpdate) -> None:
+        lease.note_report(update)
+        if update.activity is not UNSET:
+            lease.activity = update.activity
+        if update.frame is not UNSET:
+            lease.frame = update.frame
+            self._bus.publish(self._live_state.progress_events(lease, clock.now_ms())[:1])
+        if update.steps_completed is not UNSET and update.steps_completed != lease.steps_done:
+            self._live_state.update_steps(
+                lease, min(max(0, update.steps_completed), lease.steps_total)
+            )
+            self._bus.publish(self._live_state.progress_events(lease, clock.now_ms()))
 
     async def _append_log(self, worker_id: WorkerId, key: TaskKey, update: TaskUpdate) -> None:
         if update.batch_logs:
@@ -155,98 +121,71 @@ class TaskUpdates(ManagerPart):
         if update.log:
             await self._logs.append(key, update.log, skip_duplicate=update.redelivered)
 
-    def _update_lease(self, lease: Lease, update: TaskUpdate) -> None:
-        """Update the lease, and publish the progress."""
-        if update.activity is not None:
-            lease.activity = update.activity
-        if update.frame is not None:
-            lease.frame = update.frame
-            self._bus.publish(self._live_state.progress_events(lease, clock.now_ms())[:1])
-        if update.steps_done is None or update.steps_done == lease.steps_done:
-            return
-        steps = min(max(0, update.steps_done), lease.steps_total)
-        self._live_state.update_steps(lease, steps)
-        self._bus.publish(self._live_state.progress_events(lease, clock.now_ms()))
-
     async def _record_outcome(
-        self, worker: WorkerId, key: TaskKey, update: TaskUpdate, request: RequestId | None
+        self, attempt: _Attempt, update: TaskUpdate, request: RequestId | None
     ) -> None:
-        activity = update.activity or ""
-        if update.status is not TaskStatus.COMPLETED:
-            await self._record_results(worker, key, update)
-        match update.status:
-            case TaskStatus.COMPLETED:
-                await self._complete(worker, key, update)
-                self._trials.record_success(worker)
-                # An open Blender keeps more data than a frame needs.
-                if update.times is None or update.times.starting or update.times.reopening:
-                    await self._learn_memory(key, update.completion.peak_bytes)
-            case TaskStatus.FAILED:
-                await self._failures.record(
-                    worker, key, update.attempt, activity, needs=update.needs, request=request
-                )
-            case TaskStatus.QUEUED | TaskStatus.PAUSED | TaskStatus.CANCELED:
-                availability = self._live_state.availability.get(worker)
-                is_in_use = availability is not None and bool(availability.reason)
-                job = self._live_state.jobs.get(key.job)
-                is_unshared = update.cause is ReturnCause.NOT_SHARED
-                if job is not None and (
-                    is_unshared or (not is_in_use and job.spec.checkout is not None)
-                ):
-                    # A drive can be mounted at any moment.
-                    self._file_availability.record_decline(
-                        job, worker, activity, is_growing=not is_unshared
-                    )
-                is_full = update.cause is ReturnCause.NO_DISK_SPACE
-                if is_full and await self._is_impossible_preview(worker, key):
-                    name = f"“{self._live_state.worker(worker).name}”"
-                    remark = f"There is no preview video. {activity.replace('This machine', name)}"
-                    await self._proposer.propose(
-                        CompleteTask(
-                            job=key.job, task=key.no, worker=worker, attempt=update.attempt,
-                            activity=completion_message(0, [remark]),
-                            completion=Completion(remarks=remark),
-                        )
-                    )  # fmt: skip
-                    return
-                await self._proposer.propose(
-                    HandBackTasks(
-                        worker=worker, attempt=update.attempt,
-                        activity=activity or "Handed back by its machine",
-                    ),
-                    request=request,
-                )  # fmt: skip
-            case _:
-                pass
-
-    async def _record_results(self, worker: WorkerId, key: TaskKey, update: TaskUpdate) -> None:
-        if update.files and update.attempt is not None:
-            await self._proposer.propose(
-                RecordResults(
-                    job=key.job, task=key.no, worker=worker, attempt=update.attempt,
-                    files=update.files,
-                )
+        if update.task_status is TaskStatus.COMPLETED:
+            await self._complete(attempt, update)
+            self._workers.probation.record_success(attempt.worker)
+            # An open Blender keeps more data than a frame needs.
+            if not update.times or update.times.starting or update.times.reopening:
+                await self._learn_memory(attempt.task, completion_of(update).peak_bytes)
+            return
+        await self._record_results(attempt, update)
+        if update.task_status is TaskStatus.FAILED:
+            await self._failures.record(
+                attempt.worker, attempt.task, attempt.id, update.activity or "",
+                needs=update.needs or None, request=request,
             )  # fmt: skip
+        elif update.task_status in (TaskStatus.QUEUED, TaskStatus.PAUSED, TaskStatus.CANCELED):
+            await self._take_back(attempt, update, request)
 
-    async def _complete(self, worker: WorkerId, key: TaskKey, update: TaskUpdate) -> None:
+    async def _take_back(
+        self, attempt: _Attempt, update: TaskUpdate, request: RequestId | None
+    ) -> None:
+        worker, key, activity = attempt.worker, attempt.task, update.activity or ""
+        job, cause = self._live_state.jobs.get(key.job), update.return_cause
+        if job and cause is ReturnCause.NOT_SHARED:  # a drive can be mounted at any moment
+            self._workers.files.record_decline(job, worker, activity, is_growing=False)
+        elif job and job.spec.checkout and not self._live_state.availability_of(worker).reason:
+            self._workers.files.record_decline(job, worker, activity)
+        if cause is ReturnCause.NO_DISK_SPACE and await self._is_impossible_preview(worker, key):
+            name = f"“{self._live_state.worker(worker).name}”"
+            remark = f"There is no preview video. {activity.replace('This machine', name)}"
+            skipped = TaskUpdate(activity=completion_message(0, [remark]), remarks=(remark,))
+            await self._complete(attempt, skipped)
+        else:
+            activity = activity or "Handed back by its machine"
+            decision = HandBackTasks(worker=worker, attempt=attempt.id, activity=activity)
+            await self._proposer.propose(decision, request=request)
+
+    async def _record_results(self, attempt: _Attempt, update: TaskUpdate) -> None:
+        worker, (job, no), id_, _ = attempt
+        if update.files and id_ is not None:
+            await self._proposer.propose(
+                RecordResults(job=job, task=no, worker=worker, attempt=id_, files=files_of(update))
+            )
+
+    async def _complete(self, attempt: _Attempt, update: TaskUpdate) -> None:
+        worker, (job, no), id_, epoch = attempt
         level = await self._reads.level()
-        if (update.files or update.batch) and update.attempt is not None and level >= BATCHES:
-            others = {one.task: one for one in update.batch if one.task != key.no}
+        if (update.files or update.batch) and id_ is not None and level >= BATCHES:
+            others = {one.task: _task_result(one) for one in update.batch if one.task != no}
             await self._proposer.propose(
                 CompleteWithResults(
-                    job=key.job, task=key.no, worker=worker, attempt=update.attempt,
-                    activity=update.message, files=update.files, batch=tuple(others.values()),
-                    completion=update.completion, reserved_epoch=update.reserved_epoch or UNSET,
+                    job=job, task=no, worker=worker, attempt=id_, activity=message_of(update),
+                    files=files_of(update), batch=tuple(others.values()),
+                    completion=completion_of(update), reserved_epoch=epoch or UNSET,
                 )
             )  # fmt: skip
             return
-        await self._record_results(worker, key, update)
+        await self._record_results(attempt, update)
         # Older members find the memory only in messages without times.
-        activity = update.message if level >= TASK_TIMES else update.activity or ""
+        activity = message_of(update) if level >= TASK_TIMES else update.activity or ""
         await self._proposer.propose(
             CompleteTask(
-                job=key.job, task=key.no, worker=worker, attempt=update.attempt,
-                activity=activity, outputs=update.outputs, completion=update.completion,
+                job=job, task=no, worker=worker, attempt=id_, activity=activity,
+                outputs=update.outputs, completion=completion_of(update),
             )
         )  # fmt: skip
 
@@ -278,13 +217,39 @@ class TaskUpdates(ManagerPart):
         task = details[0]
         if not is_automatic_preview(task.name, task.commands):
             return False
-        return not await self._capable_workers.untried(key, worker)
+        return not await self._workers.untried(key, worker)
+
+
+def message_of(report: TaskUpdate | BatchResult) -> str:
+    """Return the activity of a completed task, with how its time was used."""
+    activity = report.activity or ""
+    return add_times(activity, report.times) if report.times else activity
+
+
+def completion_of(report: TaskUpdate | BatchResult) -> Completion:
+    memory = None if report.memory_bytes is UNSET else report.memory_bytes
+    return reported_completion(report.activity or "", report.times or None, memory, report.remarks)
+
+
+def files_of(report: TaskUpdate | BatchResult) -> tuple[OutputFile, ...]:
+    return tuple(OutputFile(one.path, one.sha, one.size) for one in report.files)
+
+
+def _task_result(result: BatchResult) -> TaskResult:
+    return TaskResult(
+        task=result.task,
+        attempt=AttemptId(parse_id(result.attempt) or b""),
+        epoch=result.epoch,
+        activity=message_of(result),
+        completion=completion_of(result),
+        files=files_of(result),
+    )
 
 
 def _is_late_log(update: TaskUpdate, task: Task, worker: WorkerId) -> bool:
     """Return whether an update has last lines of Flamenco's worker, which names no attempt."""
     has_ended = task.status not in (TaskStatus.QUEUED, TaskStatus.PAUSED, TaskStatus.ACTIVE)
-    is_only_log = bool(update.log) and update.status is None and update.attempt is None
+    is_only_log = bool(update.log) and not update.task_status and not update.attempt
     return is_only_log and has_ended and task.worker == worker
 
 
@@ -295,16 +260,11 @@ def _with_assignment_note(part: BatchLog, worker_name: str) -> str:
     return f"{assignment_note(worker_name, AttemptId(attempt))}\n{part.log}"
 
 
-# --- The manager's own lines in task logs: which worker got a task, and how its status changed.
-# The first line of each attempt names it, so that files/artifacts/task_logs finds its part.
-
-
+@dataclass(eq=False)
 class TaskLogNotes(ManagerPart):
-    """Writes these lines while `is_managing`."""
+    """Writes the manager's own lines into task logs: who got a task, and how its status changed."""
 
-    def __init__(self, context: ManagerContext) -> None:
-        super().__init__(context)
-        self._left_out: list[JobId] = []
+    _left_out: list[JobId] = field(default_factory=list)
 
     @contextmanager
     def leaving_out(self, job: JobId) -> Iterator[None]:
@@ -335,7 +295,7 @@ class TaskLogNotes(ManagerPart):
 
 
 def assignment_note(worker_name: str, attempt: AttemptId) -> str:
-    """Return the first line of an attempt."""
+    """Return the first line of an attempt, by which `TaskLogs` finds its part of the log."""
     return f"{_timestamp()} assigned to worker {worker_name} {attempt_marker(attempt)}"
 
 

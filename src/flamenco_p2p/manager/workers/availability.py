@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Collection
+from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from msgspec import structs
@@ -28,13 +28,107 @@ from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.jobs.retry_policy import NO_STREAK, LosingStreak, losing_streak
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types
 from flamenco_p2p.rules.workers.machine_use import is_own_job, submitter_name
-from flamenco_p2p.store.reads.history import FailureReads
+from flamenco_p2p.system.background import repeat
 
-log = logging.getLogger(__name__)
+PROBATION_CHECK_MS: Final = 5000
+NODE_CHECK_S: Final = 2.0
+FIRST_BACKOFF_S: Final = 15.0
+MAX_BACKOFF_S: Final = 600.0
+
+
+class CapableWorkers(ManagerPart):
+    """Knows which workers could run a task now, or once they have finished their present one."""
+
+    def __init__(self, context: ManagerContext) -> None:
+        super().__init__(context)
+        self.files = FileAvailability(context)
+        self.use = WorkerAvailability(context)
+        self.probation = Probation(context, self.use)
+
+    async def available(self, job: Job, task_type: str, commands: bytes = b"[]") -> set[WorkerId]:
+        """Return the workers that are there for tasks of a type of a job, or with these commands.
+
+        A machine that is off may stay off, so no task waits for it. Workers that fail everything
+        are left out, unless all do and nobody has done better.
+        """
+        blocked = await self._reads.blocked_workers(job.id)
+        there = {
+            worker.id
+            for worker in self._live_state.workers.values()
+            if (worker.id, task_type) not in blocked
+            and self._is_there(worker, job, task_type)
+            and not self._settings.missing_variables(commands, worker.platform)
+        }
+        good = {one for one in there if not self.probation.streak_of(one).is_long}
+        return good or {one for one in there if not self.is_at_fault(one, job, task_type)}
+
+    def takes(self, worker: Worker, job: Job) -> bool:
+        """Return whether a worker renders for a job's owner now, and can get its files."""
+        renders = self.use.renders(worker.id, job)
+        return renders and self.files.can_access_files(job, worker)
+
+    def is_at_fault(self, worker: WorkerId, job: Job, task_type: str) -> bool:
+        """Return whether a worker fails everything because of itself.
+
+        Others have shown it, or it has failed several jobs while the others were away.
+        """
+        streak = self.probation.streak_of(worker)
+        return streak.is_proven or (
+            streak.spans_jobs
+            and any(
+                not self._live_state.is_awake(other.id)
+                and task_type in allowed_task_types(job, other)
+                for other in self._live_state.workers.values()
+            )
+        )
+
+    async def untried(self, key: TaskKey, worker: WorkerId) -> set[WorkerId]:
+        """Return the other available workers that have not failed a task. Raises `Unknown`."""
+        task, job, failed_by = await find_task(self._reads, key)
+        return await self.available(job, task.type, task.commands) - {worker, *failed_by}
+
+    async def must_leave(self, worker: WorkerId, job: Job, task_type: str) -> bool:
+        """Return whether a worker that failed everything leaves tasks to others for now."""
+        return self.probation.is_pausing(worker) and worker not in await self.available(
+            job, task_type
+        )
+
+    def failed_jobs(self, worker: WorkerId) -> Collection[JobId]:
+        """Return the jobs that a worker tries last, as it fails everything."""
+        streak = self.probation.streak_of(worker)
+        return streak.jobs if streak.is_long else ()
+
+    async def may_repeat(
+        self, worker: WorkerId, task: Task, job: Job, failed_by: Collection[WorkerId]
+    ) -> bool:
+        """Return whether a worker may try a task again that it has failed.
+
+        Others come first: those that have not tried it yet, then those with fewer other failures.
+        If the former are busy, the worker has a second try meanwhile.
+        """
+        there = await self.available(job, task.type, task.commands)
+        if worker not in there or await self._reads.level() < FAIR_FAILURES:
+            return False
+        others = there - {worker}
+        own = self.probation.streak_of(worker).tasks - ({*failed_by} == {worker})
+        if any(self.probation.streak_of(other).tasks < own for other in others):
+            return False
+        untried = others - {*failed_by}
+        if any(not self._holds.leases_of(other) for other in untried):
+            return False
+        return not untried or len(await self._failure_reads.tries(task)) == 1
+
+    def _is_there(self, worker: Worker, job: Job, task_type: str) -> bool:
+        return (
+            self._live_state.is_awake(worker.id)
+            and worker.requested is None
+            and task_type in allowed_task_types(job, worker)
+            and self.takes(worker, job)
+        )
 
 
 class WorkerAvailability(ManagerPart):
-    """Runs on every node; only the manager gets reports."""
+    """Knows for whom each machine renders. Only the manager gets the workers' reports."""
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
@@ -63,29 +157,28 @@ class WorkerAvailability(ManagerPart):
 
     def set_reason(self, worker: WorkerId, reason: str) -> None:
         """Say something else about a worker than it did itself."""
-        before = self._live_state.availability.get(worker, Availability())
+        before = self._live_state.availability_of(worker)
         self._update(worker, structs.replace(before, reason=reason), clock.now_ms())
 
     def report(self, worker: WorkerId, present: Availability) -> None:
         """Record for whom a worker renders from now on."""
         now_ms = clock.now_ms()
         self._live_state.mark_seen(worker, now_ms)
-        before = self._live_state.availability.get(worker, Availability())
+        before = self._live_state.availability_of(worker)
         present = structs.replace(
             present, second_attempt=before.second_attempt, trouble=before.trouble
         )
         self._update(worker, present, now_ms)
 
-    def set_second_attempt(self, worker: WorkerId, task: TaskKey | None) -> None:
-        """Show which task a worker renders again."""
-        self._show(worker, second_attempt=task)
+    def show_extra(self, worker: WorkerId) -> None:
+        """Show a worker's extra work, which members have no hold for; or tell it of its end."""
+        extra = self._holds.extras.get(worker)
+        self.show(worker, second_attempt=None if extra is None else extra.task)
+        self._wake_ups.wake(worker)
 
-    def set_trouble(self, worker: WorkerId, trouble: str) -> None:
-        """Tell people about a worker's failures; "": there is nothing to tell."""
-        self._show(worker, trouble=trouble)
-
-    def _show(self, worker: WorkerId, **fields: object) -> None:
-        before = self._live_state.availability.get(worker, Availability())
+    def show(self, worker: WorkerId, **fields: object) -> None:
+        """Change those fields of a worker's availability that are only for people."""
+        before = self._live_state.availability_of(worker)
         if (present := structs.replace(before, **fields)) != before:
             self._live_state.availability[worker] = present
             self._bus.publish([AvailabilityChanged(worker=worker)])
@@ -98,43 +191,32 @@ class WorkerAvailability(ManagerPart):
 
     def is_own(self, worker: WorkerId, job: Job) -> bool:
         """Return whether a job belongs to the person at a worker's machine."""
-        present = self._live_state.availability.get(worker)
-        return is_own_job(
-            job.spec.submitter, "" if present is None else present.person, self._submitters
-        )
+        person = self._live_state.availability_of(worker).person
+        return is_own_job(job.spec.submitter, person, self._submitters)
 
     def would_be_own(self, worker: WorkerId, submitter: str) -> bool:
         """Return `is_own` for the next job of a submitter, who may be new to the farm."""
-        person = self._live_state.availability.get(worker, Availability()).person
+        person = self._live_state.availability_of(worker).person
         return is_own_job(submitter, person, self._submitters | {submitter_name(submitter)})
 
     def renders(self, worker: WorkerId, job: Job) -> bool:
         """Return whether a worker renders this job at the moment."""
-        present = self._live_state.availability.get(worker)
-        if present is None or present.takes is Takes.EVERYTHING:
-            return True
-        return present.takes is Takes.OWN and self.is_own(worker, job)
+        takes = self._live_state.availability_of(worker).takes
+        return takes is Takes.EVERYTHING or (takes is Takes.OWN and self.is_own(worker, job))
 
 
-# --- Knows which workers fail one task after another, and when they get the next one on trial.
-# The facts are in the farm's tables, so a new manager knows the same.
+@dataclass(eq=False)
+class Probation(ManagerPart):
+    """Knows which workers fail one task after another, and when they may try the next one.
 
-CHECK_INTERVAL_MS = 5000
-
-
-class Trials(ManagerPart):
-    """The losing streaks of all workers, read again every few seconds after people change things.
-
-    Until then a worker may have another try.
+    The facts are in the farm's tables, so a new manager knows the same. After people have changed
+    things, they are read again within seconds; until then a worker may have another try.
     """
 
-    def __init__(self, context: ManagerContext, availability: WorkerAvailability) -> None:
-        super().__init__(context)
-        self._failures = FailureReads(context.reads)
-        self._availability = availability
-        self._streaks: dict[WorkerId, LosingStreak] = {}
-        self._restarted: set[WorkerId] = set()
-        self._checked_ms = 0
+    _availability: WorkerAvailability
+    _streaks: dict[WorkerId, LosingStreak] = field(default_factory=dict)
+    _restarted: set[WorkerId] = field(default_factory=set)
+    _checked_ms: int = 0
 
     def reset(self) -> None:
         """Forget everything, as this node begins to manage the farm: it has missed some."""
@@ -158,7 +240,7 @@ class Trials(ManagerPart):
 
     async def check(self, now_ms: int) -> None:
         """Look at all workers again that are new here or had failures: others may share them."""
-        if abs(now_ms - self._checked_ms) < CHECK_INTERVAL_MS:
+        if abs(now_ms - self._checked_ms) < PROBATION_CHECK_MS:
             return
         self._checked_ms = now_ms
         for worker in list(self._live_state.workers):
@@ -170,9 +252,9 @@ class Trials(ManagerPart):
         known = self._live_state.workers.get(worker)
         if known is None or await self._reads.level() < FAIR_FAILURES:
             return
-        failures = await self._failures.in_a_row(worker, known.requested_ms)
+        failures = await self._failure_reads.in_a_row(worker, known.requested_ms)
         streak = self._streaks[worker] = losing_streak(failures)
-        self._availability.set_trouble(worker, streak.sentence)
+        self._availability.show(worker, trouble=streak.sentence)
 
     async def record_failure(self, worker: WorkerId) -> None:
         """Note that a worker has failed a task."""
@@ -184,7 +266,7 @@ class Trials(ManagerPart):
         self._restarted.discard(worker)
         if self._streaks.get(worker) != NO_STREAK:
             self._streaks[worker] = NO_STREAK
-            self._availability.set_trouble(worker, "")
+            self._availability.show(worker, trouble="")
 
     def streak_of(self, worker: WorkerId) -> LosingStreak:
         """Return what a worker has failed since its last success."""
@@ -196,116 +278,6 @@ class Trials(ManagerPart):
         return clock.now_ms() < next_ms and worker not in self._restarted
 
 
-# --- Knows which workers could run a task now, or as soon as they have finished their present one.
-
-
-class CapableWorkers(ManagerPart):
-    """Finds them by what they can do, and by whether they are there."""
-
-    def __init__(
-        self,
-        context: ManagerContext,
-        file_availability: FileAvailability,
-        worker_availability: WorkerAvailability,
-        trials: Trials,
-    ) -> None:
-        super().__init__(context)
-        self._failures = FailureReads(context.reads)
-        self._file_availability = file_availability
-        self._worker_availability = worker_availability
-        self._trials = trials
-
-    async def available(self, job: Job, task_type: str, commands: bytes = b"[]") -> set[WorkerId]:
-        """Return the workers that are there for tasks of a type of a job, or with these commands.
-
-        A machine that is off may stay off, so no task waits for it. Workers that fail everything
-        are left out, unless all do and nobody has done better.
-        """
-        blocked = await self._reads.blocked_workers(job.id)
-        there = {
-            worker.id
-            for worker in self._live_state.workers.values()
-            if (worker.id, task_type) not in blocked
-            and self._is_there(worker, job, task_type)
-            and not self._settings.missing_variables(commands, worker.platform)
-        }
-        good = {one for one in there if not self._trials.streak_of(one).is_long}
-        return good or {one for one in there if not self.is_at_fault(one, job, task_type)}
-
-    def takes(self, worker: Worker, job: Job) -> bool:
-        """Return whether a worker renders for a job's owner now, and can get its files."""
-        renders = self._worker_availability.renders(worker.id, job)
-        return renders and self._file_availability.can_access_files(job, worker)
-
-    def is_at_fault(self, worker: WorkerId, job: Job, task_type: str) -> bool:
-        """Return whether a worker fails everything because of itself.
-
-        Others have shown it, or it has failed several jobs while the others were away.
-        """
-        streak = self._trials.streak_of(worker)
-        return streak.is_proven or (
-            streak.spans_jobs
-            and any(
-                not self._live_state.is_awake(other.id)
-                and task_type in allowed_task_types(job, other)
-                for other in self._live_state.workers.values()
-            )
-        )
-
-    async def untried(self, key: TaskKey, worker: WorkerId) -> set[WorkerId]:
-        """Return the other available workers that have not failed a task. Raises `Unknown`."""
-        task, job, failed_by = await find_task(self._reads, key)
-        return await self.available(job, task.type, task.commands) - {worker, *failed_by}
-
-    async def must_leave(self, worker: WorkerId, job: Job, task_type: str) -> bool:
-        """Return whether a worker that failed everything leaves tasks to others for now."""
-        return self._trials.is_pausing(worker) and worker not in await self.available(
-            job, task_type
-        )
-
-    def failed_jobs(self, worker: WorkerId) -> Collection[JobId]:
-        """Return the jobs that a worker tries last, as it fails everything."""
-        streak = self._trials.streak_of(worker)
-        return streak.jobs if streak.is_long else ()
-
-    async def may_repeat(
-        self, worker: WorkerId, task: Task, job: Job, failed_by: Collection[WorkerId]
-    ) -> bool:
-        """Return whether a worker may try a task again that it has failed.
-
-        Others come first: those that have not tried it yet, then those with fewer other failures.
-        If the former are busy, the worker has a second try meanwhile.
-        """
-        there = await self.available(job, task.type, task.commands)
-        if worker not in there or await self._reads.level() < FAIR_FAILURES:
-            return False
-        others = there - {worker}
-        own = self._trials.streak_of(worker).tasks - ({*failed_by} == {worker})
-        if any(self._trials.streak_of(other).tasks < own for other in others):
-            return False
-        untried = others - {*failed_by}
-        if any(not self._live_state.leases_of(other) for other in untried):
-            return False
-        return not untried or len(await self._failures.tries(task)) == 1
-
-    def _is_there(self, worker: Worker, job: Job, task_type: str) -> bool:
-        return (
-            self._live_state.is_awake(worker.id)
-            and worker.requested is None
-            and task_type in allowed_task_types(job, worker)
-            and self.takes(worker, job)
-        )
-
-
-# --- Which workers can get the transferred files of a job: where these are, and which nodes are up.
-# Nodes report which files they have. A job without any report counts as available. A worker that
-# returned a task, for instance because its disk is full, gets other work for a while.
-
-CHECK_INTERVAL_S: Final = 2.0
-FIRST_BACKOFF_S: Final = 15.0
-MAX_BACKOFF_S: Final = 600.0
-
-
 class _Declined(NamedTuple):
     """A worker that returned a task of a job gets none of it until then. `why`: its message."""
 
@@ -315,7 +287,11 @@ class _Declined(NamedTuple):
 
 
 class FileAvailability(ManagerPart):
-    """Runs on every node, by `run`."""
+    """Knows which workers can get a job's copied files: where these are, and which nodes are up.
+
+    A job for which no node has reported files counts as available. A worker that returned a task,
+    for instance because its disk is full, gets other work for a while.
+    """
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
@@ -347,13 +323,12 @@ class FileAvailability(ManagerPart):
 
     async def run(self) -> None:
         """Check the nodes until cancelled; wake waiting workers when one has come up."""
-        while True:
-            try:
-                if self.check_nodes(clock.steady_s()):
-                    self._wake_ups.wake(WORK_AVAILABLE)
-            except Exception:  # the last known state stays in use
-                log.exception("checking which nodes are up failed")
-            await clock.aligned_sleep(CHECK_INTERVAL_S)
+
+        async def check() -> None:
+            if self.check_nodes(clock.steady_s()):
+                self._wake_ups.wake(WORK_AVAILABLE)
+
+        await repeat(check, NODE_CHECK_S, "checking which nodes are up")
 
     def check_nodes(self, now_s: float) -> bool:
         """Update which nodes are up; return whether a worker may get work it could not before."""

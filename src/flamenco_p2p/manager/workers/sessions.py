@@ -177,8 +177,7 @@ class WorkerSessions(ManagerPart):
                     await self._proposer.propose(
                         SetWorkerStatus(worker=worker, status=WorkerStatus.ASLEEP)
                     )
-                remaining_s = deadline - clock.steady_s()
-                if remaining_s <= 0 or not await waiter.wait(remaining_s):
+                if not await waiter.wait_until(deadline):
                     return None
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Collection, Iterable
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta, tzinfo
 from typing import Final
 
@@ -26,8 +27,11 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import WAKES_WHEN_NEEDED, SleepSchedule, StatusRequest, Takes, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.workers.availability import FileAvailability, WorkerAvailability
-from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable, job_sort_key
+from flamenco_p2p.manager.queue.fair_queue import FairQueue
+from flamenco_p2p.manager.workers.availability import (
+    CapableWorkers,
+)
+from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, job_sort_key
 from flamenco_p2p.rules.workers.sleep import (
     REST_S,
     ReadyWork,
@@ -49,6 +53,9 @@ STATUSES_BEFORE_SIGN_ON: Final = frozenset(
 A_WEEK_MS: Final = 7 * 24 * 3_600_000
 MAX_NIGHT: Final = timedelta(hours=22)
 SHUTDOWN_STATUSES: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.RESTART})
+
+ROUND_INTERVAL_S: Final = 5.0
+MAX_JOBS: Final = 20  # the others wait for these
 
 
 class SleepScheduler(ManagerPart):
@@ -206,40 +213,21 @@ def _to_ms(instant: datetime) -> int:
     return round(instant.timestamp() * 1000)
 
 
-# --- Wake sleeping machines when tasks wait that no machine takes.
-# The manager asks all members to call the machine, since only those on its network can reach it.
-
-ROUND_INTERVAL_S: Final = 5.0
-MAX_JOBS: Final = 20  # the others wait for these
-
-
+@dataclass(eq=False)
 class MachineWaker(ManagerPart):
-    """Calls sleeping machines while `is_managing`.
+    """Wakes sleeping machines for tasks that no machine takes.
 
-    `cards_of`: the network cards of a node. `call`: lets all members call the machines with these
-    cards.
+    All members send the call, since only those on a machine's network can reach it.
     """
 
-    def __init__(
-        self,
-        context: ManagerContext,
-        file_availability: FileAvailability,
-        sleep_scheduler: SleepScheduler,
-        availability: WorkerAvailability,
-        cards_of: Callable[[NodeId], tuple[NetworkCard, ...]],
-        call: Callable[[tuple[NetworkCard, ...]], None],
-        has_room: Callable[[Job], bool],
-    ) -> None:
-        super().__init__(context)
-        self._has_room = has_room
-        self._file_availability = file_availability
-        self._sleep_scheduler = sleep_scheduler
-        self._availability = availability
-        self._reasons: dict[WorkerId, str] = {}  # what sleeping machines said before
-        self._cards_of = cards_of
-        self._call = call
-        self._calls: dict[WorkerId, WakeCalls] = {}
-        self._were_asleep: set[WorkerId] = set()
+    _workers: CapableWorkers
+    _sleep_scheduler: SleepScheduler
+    _fair_queue: FairQueue
+    _cards_of: Callable[[NodeId], tuple[NetworkCard, ...]]
+    _call: Callable[[tuple[NetworkCard, ...]], None]
+    _reasons: dict[WorkerId, str] = field(default_factory=dict)  # from before their sleep
+    _calls: dict[WorkerId, WakeCalls] = field(default_factory=dict)
+    _were_asleep: set[WorkerId] = field(default_factory=set)
 
     async def run(self) -> None:
         """Look for waiting tasks every few seconds until cancelled."""
@@ -262,19 +250,18 @@ class MachineWaker(ManagerPart):
     async def check(self, now_s: float) -> None:
         """Call the machines that are needed, if it is time for it."""
         for worker_id, calls in list(self._calls.items()):
-            if self._live_state.leases_of(worker_id) or calls.are_over(now_s):
+            if self._holds.leases_of(worker_id) or calls.are_over(now_s):
                 del self._calls[worker_id]
         asleep = await self._sleeping(self._live_state.workers.values(), now_s)
         self._show_sleep(asleep)
         jobs = self._live_state.jobs.values() if asleep and not self._settings.now.is_paused else ()
-        growing = [job for job in jobs if _has_waiting_tasks(job) and self._may_grow(job)]
-        urgent = sorted(growing, key=job_sort_key)[:MAX_JOBS]
+        urgent = sorted(filter(self._fair_queue.may_grow, jobs), key=job_sort_key)[:MAX_JOBS]
         waiting = [await self._ready_work(job, asleep.values()) for job in urgent]
         rested = {
             worker_id
             for worker_id, worker in asleep.items()
             if worker.node is not None
-            and self._file_availability.all_down_for((worker.node,), REST_S, now_s)
+            and self._workers.files.all_down_for((worker.node,), REST_S, now_s)
         }
         needed = workers_to_wake(waiting, rested)
         for worker_id in [one for one, calls in self._calls.items() if not calls.sent]:
@@ -287,22 +274,16 @@ class MachineWaker(ManagerPart):
                 self._call(self._cards(asleep[worker_id]))
                 self._calls[worker_id] = structs.replace(calls, sent=calls.sent + 1, sent_s=now_s)
 
-    def _may_grow(self, job: Job) -> bool:
-        """Return whether a job may get another machine."""
-        return job.id not in self._live_state.waiting_jobs.held and self._has_room(job)
-
     def _show_sleep(self, asleep: Collection[WorkerId]) -> None:
         """Let everybody see which machines sleep, and for these no longer what they said before."""
         for worker_id in [one for one in self._reasons if one not in asleep]:
             before = self._reasons.pop(worker_id)
-            known = self._live_state.availability.get(worker_id)
-            if known and known.is_asleep:  # else it has said more since
-                self._availability.set_reason(worker_id, before)
+            if self._live_state.availability_of(worker_id).is_asleep:  # else it has said more since
+                self._workers.use.set_reason(worker_id, before)
         for worker_id in asleep:
             if worker_id not in self._reasons:
-                known = self._live_state.availability.get(worker_id)
-                self._reasons[worker_id] = "" if known is None else known.reason
-                self._availability.set_reason(worker_id, WAKES_WHEN_NEEDED)
+                self._reasons[worker_id] = self._live_state.availability_of(worker_id).reason
+                self._workers.use.set_reason(worker_id, WAKES_WHEN_NEEDED)
 
     async def _ready_work(self, job: Job, workers: Iterable[Worker]) -> ReadyWork:
         """Return how many tasks of a job wait, and which of these workers can do some."""
@@ -313,7 +294,7 @@ class MachineWaker(ManagerPart):
             frozenset(
                 worker.id
                 for worker in workers
-                if self._file_availability.can_access_files(job, worker)
+                if self._workers.files.can_access_files(job, worker)
                 and any(
                     (worker.id, one) not in blocked
                     for one in types.intersection(allowed_task_types(job, worker))
@@ -331,7 +312,7 @@ class MachineWaker(ManagerPart):
             if (
                 worker.node not in online
                 and self._cards(worker)
-                and self._may_render(worker.id)
+                and self._live_state.availability_of(worker.id).takes is not Takes.NOTHING
                 and not (calls is not None and calls.have_failed(now_s))
                 and may_be_woken(
                     worker,
@@ -342,14 +323,5 @@ class MachineWaker(ManagerPart):
                 found[worker.id] = worker
         return found
 
-    def _may_render(self, worker: WorkerId) -> bool:
-        """Return whether it would take tasks, as far as it has said."""
-        known = self._live_state.availability.get(worker)
-        return known is None or known.takes is not Takes.NOTHING
-
     def _cards(self, worker: Worker) -> tuple[NetworkCard, ...]:
         return () if worker.node is None else self._cards_of(worker.node)
-
-
-def _has_waiting_tasks(job: Job) -> bool:
-    return is_schedulable(job) and job.tally.ready > 0

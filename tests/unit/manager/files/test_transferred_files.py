@@ -20,15 +20,15 @@ from flamenco_p2p.farm.files import (
     ReplicaState,
     ReturnCause,
 )
-from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment, JobSpec
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.files.output_tracking import CHECK_INTERVAL_S
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.manager.workers.availability import FIRST_BACKOFF_S
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOME, OTHER, THIRD = (NodeId(name * 16) for name in (b"h", b"o", b"t"))
@@ -56,7 +56,7 @@ def up(
     farm.nodes[:] = [
         NodeView(id=node, name=names[node], online=node in nodes) for node in (*nodes, *down)
     ]
-    farm.manager.file_availability.check_nodes(clock.steady_s() + later_s)
+    farm.manager.workers.files.check_nodes(clock.steady_s() + later_s)
 
 
 async def job_with_files(farm: SmallFarm, *tasks: Task, **spec: Any) -> JobId:
@@ -68,10 +68,10 @@ async def renders(farm: SmallFarm, worker: WorkerId, *files: OutputFile) -> Task
     """Let a worker complete its next task with these result files."""
     given = await farm.manager.dispatch.next_task(worker)
     assert isinstance(given, Assignment)
-    made = TaskUpdate(attempt=given.attempt, files=files)
-    await farm.manager.task_updates.handle(worker, given.task, made)
-    done = TaskUpdate(attempt=given.attempt, status=TaskStatus.COMPLETED)
-    await farm.manager.task_updates.handle(worker, given.task, done)
+    made = TaskUpdate(attempt=format_id(given.attempt), files=files)
+    await farm.manager.dispatch.report(worker, given.task, made)
+    done = TaskUpdate(attempt=format_id(given.attempt), task_status=TaskStatus.COMPLETED)
+    await farm.manager.dispatch.report(worker, given.task, done)
     return given.task
 
 
@@ -196,7 +196,7 @@ async def test_no_worker_gets_a_job_whose_files_are_lost(farm: SmallFarm) -> Non
         assert await farm.gets(worker) is None
         _, (reason,) = await farm.manager.job_reports.why_job(job)
         assert (reason.code, "Submit the job again" in reason.sentence) == (Code.NO_FILES, True)
-        await farm.manager.file_availability.load()
+        await farm.manager.workers.files.load()
 
 
 async def test_lost_results_that_reappear_in_time_are_restored(farm: SmallFarm) -> None:
@@ -263,10 +263,12 @@ async def test_a_worker_without_the_shared_folder_is_asked_again_soon(
 ) -> None:
     """Each time: its drive can be mounted at any moment."""
     worker, job = await farm.worker(), await farm.job(Task())
-    back = TaskUpdate(status=TaskStatus.QUEUED, activity="No drive.", cause=ReturnCause.NOT_SHARED)
+    back = TaskUpdate(
+        task_status=TaskStatus.QUEUED, activity="No drive.", cause=ReturnCause.NOT_SHARED
+    )
     for _ in range(3):
         assert await farm.gets(worker) == TaskKey(job, 1)
-        await farm.manager.task_updates.handle(worker, TaskKey(job, 1), back)
+        await farm.manager.dispatch.report(worker, TaskKey(job, 1), back)
         assert await farm.gets(worker) is None
         _, (reason,) = await farm.manager.job_reports.why_job(job)
         assert "No drive" in reason.sentence
@@ -282,8 +284,8 @@ async def test_a_worker_that_returns_a_task_gets_other_work_and_the_reason_is_sh
     job, next_job = await job_with_files(farm), await job_with_files(farm)
     task = await farm.gets(full)
     assert task == TaskKey(job, 1)
-    back = TaskUpdate(status=TaskStatus.QUEUED, activity="This machine's disk is full.")
-    await farm.manager.task_updates.handle(full, task, back)
+    back = TaskUpdate(task_status=TaskStatus.QUEUED, activity="This machine's disk is full.")
+    await farm.manager.dispatch.report(full, task, back)
     assert await farm.gets(full) == TaskKey(next_job, 1)
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert {worker.name: worker.sentence for worker in reason.workers} == {
@@ -291,12 +293,12 @@ async def test_a_worker_that_returns_a_task_gets_other_work_and_the_reason_is_sh
         "other": "It is free.",
     }
     assert await farm.gets(other) == task
-    await farm.manager.task_updates.handle(other, task, back)
+    await farm.manager.dispatch.report(other, task, back)
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert reason.code is Code.ALL_DECLINED
     assert "disk is full" in reason.sentence
     later_s = clock.steady_s() + FIRST_BACKOFF_S
-    assert farm.manager.file_availability.check_nodes(later_s), "waiting workers are woken"
+    assert farm.manager.workers.files.check_nodes(later_s), "waiting workers are woken"
 
 
 async def test_a_machine_that_is_off_does_not_hide_why_the_others_returned_a_task(
@@ -306,8 +308,8 @@ async def test_a_machine_that_is_off_does_not_hide_why_the_others_returned_a_tas
     full, off = await farm.worker("full", node=OTHER), await farm.worker("spare", node=THIRD)
     await farm.manager.worker_sessions.sign_off(off, clock.fresh_request_id())
     job = await job_with_files(farm)
-    back = TaskUpdate(status=TaskStatus.QUEUED, activity="This machine's disk is full.")
-    await farm.manager.task_updates.handle(full, await farm.gets(full), back)
+    back = TaskUpdate(task_status=TaskStatus.QUEUED, activity="This machine's disk is full.")
+    await farm.manager.dispatch.report(full, await farm.gets(full), back)
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert "full returned its work: This machine's disk is full." in reason.sentence
     assert "spare (off)" in reason.remedy
@@ -321,8 +323,10 @@ async def test_a_worker_that_returned_a_task_tries_again_when_a_node_comes_up(
     await job_with_files(farm)
     task = await farm.gets(worker)
     assert task is not None
-    back = TaskUpdate(status=TaskStatus.QUEUED, activity="No node that is connected has a file.")
-    await farm.manager.task_updates.handle(worker, task, back)
+    back = TaskUpdate(
+        task_status=TaskStatus.QUEUED, activity="No node that is connected has a file."
+    )
+    await farm.manager.dispatch.report(worker, task, back)
     assert await farm.gets(worker) is None
     up(farm, HOME, OTHER, THIRD)
     assert await farm.gets(worker) == task

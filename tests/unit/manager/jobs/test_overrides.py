@@ -35,9 +35,9 @@ async def test_frames_that_are_being_rendered_start_anew(farm: SmallFarm) -> Non
     first = await given(farm, anna)
     assert first.overrides == {"samples": 8}
     await sets(farm, job, {"samples": 8})
-    assert (await farm.manager.permissions.may_run(anna, first.task)).may_keep_running
+    assert (await farm.manager.dispatch.may_run(anna, first.task)).may_keep_running
     await sets(farm, job, {"samples": 64})
-    assert not (await farm.manager.permissions.may_run(anna, first.task)).may_keep_running
+    assert not (await farm.manager.dispatch.may_run(anna, first.task)).may_keep_running
     again = await given(farm, anna)
     assert (again.task, again.overrides) == (first.task, {"samples": 64})
     assert again.attempt != first.attempt
@@ -48,7 +48,7 @@ async def test_a_frame_that_was_begun_early_with_earlier_overrides_does_not_coun
     farm: SmallFarm,
 ) -> None:
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
-    farm.manager.file_availability.check_nodes(clock.steady_s())
+    farm.manager.workers.files.check_nodes(clock.steady_s())
     job = await farm.job(Task(), Task(), checkout=CHECKOUT)
     anna = await farm.worker("anna", node=HOME)
     first = await given(farm, anna)

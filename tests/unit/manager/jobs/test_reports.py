@@ -12,8 +12,8 @@ from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.queue import forecast
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.rules.jobs.estimates import Pace
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 
@@ -80,7 +80,7 @@ async def test_the_frames_of_a_running_chunk_give_an_estimate(
         task = await farm.gets(anna)
         for frame in range(1, size + 1):
             now_ms[0] += 5000
-            await farm.manager.task_updates.handle(anna, task, TaskUpdate(steps_done=frame))
+            await farm.manager.dispatch.report(anna, task, TaskUpdate(steps_completed=frame))
             estimates.append((await farm.manager.job_reports.details(job)).eta.likely_s)
         await farm.completes(anna, task)
     assert estimates[:10] == [None, None, *range(50, 10, -5)]
@@ -110,6 +110,6 @@ async def test_a_completed_job_lists_the_remarks_of_its_tasks(farm: SmallFarm) -
         task = await farm.gets(anna)
         assert task is not None
         assert (await farm.manager.job_reports.details(job)).remarks == ()
-        report = TaskUpdate(status=TaskStatus.COMPLETED, activity=activity)
-        await farm.manager.task_updates.handle(anna, task, report)
+        report = TaskUpdate(task_status=TaskStatus.COMPLETED, activity=activity)
+        await farm.manager.dispatch.report(anna, task, report)
     assert (await farm.manager.job_reports.details(job)).remarks == ("There is no video.",)

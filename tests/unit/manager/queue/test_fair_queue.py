@@ -101,9 +101,9 @@ async def test_only_a_machine_outside_gets_the_longest_tasks_first(
     home, near = await outside_worker(farm), await farm.worker("near")
     short, untried, long = [await farm.job(*LARGE) for _ in range(3)]
     assert await renders(farm, near, lambda: wait(2)) == short
-    farm.manager.ready_tasks.hold_back([short, untried])
+    farm.manager.ready_tasks.held_back = frozenset([short, untried])
     assert await renders(farm, near, lambda: wait(300)) == long
-    farm.manager.ready_tasks.hold_back([])
+    farm.manager.ready_tasks.held_back = frozenset([])
     jobs_for = farm.manager.fair_queue.jobs_for
     assert [job.id for job in jobs_for(home)] == [long, untried, short]
     assert [job.id for job in jobs_for(near)] == [short, untried, long]

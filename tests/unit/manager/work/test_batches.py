@@ -8,13 +8,13 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict
-from flamenco_p2p.farm.files import OutputFile, TaskResult
-from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
+from flamenco_p2p.farm.files import OutputFile
+from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Assignment, Link
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.queue import fair_queue
 from flamenco_p2p.manager.work import holds
-from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.wire.jobs.tasks import BatchResult, TaskUpdate
 from tests.unit.manager.queue.test_conditions import change
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
@@ -26,7 +26,7 @@ FRAMES = 20
 @pytest.fixture
 async def workers(farm: SmallFarm) -> tuple[WorkerId, WorkerId]:
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
-    farm.manager.file_availability.check_nodes(clock.steady_s())
+    farm.manager.workers.files.check_nodes(clock.steady_s())
     await farm.job(*(Task(commands=commands(f"{n + 1}")) for n in range(FRAMES)), checkout=CHECKOUT)
     return await farm.worker("anna", node=HOME), await farm.worker("berta", node=HOME)
 
@@ -47,17 +47,20 @@ def made(frame: int) -> tuple[OutputFile, ...]:
 
 async def report(farm: SmallFarm, worker: WorkerId, batch: Assignment, others: int = 3) -> None:
     results = tuple(
-        TaskResult(
-            task=one.task, attempt=one.attempt, epoch=one.epoch, activity="", files=made(one.frame)
+        BatchResult(
+            task=one.task,
+            attempt=format_id(one.attempt),
+            epoch=one.epoch,
+            activity="",
+            files=made(one.frame),
         )
         for one in batch.batch[:others]
     )
-    epoch = await farm.manager.reservations.reserved_epoch(worker, batch.task, batch.attempt)
     update = TaskUpdate(
-        status=TaskStatus.COMPLETED, attempt=batch.attempt, files=made(2), batch=results,
-        reserved_epoch=epoch,
+        task_status=TaskStatus.COMPLETED, attempt=format_id(batch.attempt),
+        files=made(2), batch=results,
     )  # fmt: skip
-    await farm.manager.task_updates.handle(worker, batch.task, update)
+    await farm.manager.dispatch.report(worker, batch.task, update)
 
 
 async def results(farm: SmallFarm, batch: Assignment) -> dict[int, str]:
@@ -250,7 +253,8 @@ async def test_a_new_manager_takes_a_batch_that_was_only_reserved(farm: SmallFar
     anna, berta = workers
     first = await farm.gets(anna)
     batch = await farm.manager.dispatch.reserve_next(anna, first, 4)
-    farm.manager.reservations._next.pop(anna).expiry.cancel()  # another node never had it
+    table = farm.manager.live_state.holds
+    table.end(table.reserved_for(anna))  # another node never had it
     await farm.manager.stop_managing()
     await farm.manager.start_managing()
     with pytest.raises(Conflict, match="never given"):

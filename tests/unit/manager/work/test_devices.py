@@ -14,7 +14,7 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
-from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 GPU = DeviceNeed(gpu=True)
@@ -33,8 +33,8 @@ async def machine(farm: SmallFarm, name: str, devices: RenderDevices | None) -> 
 
 async def lacks(farm: SmallFarm, worker: WorkerId, task: TaskKey, needs: DeviceNeed) -> TaskStatus:
     """Let a worker report that it lacks a device; return the task's status."""
-    update = TaskUpdate(status=TaskStatus.FAILED, activity="Failed: no card", needs=needs)
-    await farm.manager.task_updates.handle(worker, task, update)
+    update = TaskUpdate(task_status=TaskStatus.FAILED, activity="Failed: no card", needs=needs)
+    await farm.manager.dispatch.report(worker, task, update)
     details = await farm.reads.task(task)
     assert details is not None
     return details[0].status
@@ -253,9 +253,11 @@ async def test_only_frames_that_needed_much_memory_keep_their_job_from_small_mac
     task = await farm.gets(tower)
     assert task is not None
     update = TaskUpdate(
-        status=TaskStatus.COMPLETED, activity="Completed with up to 40.00 GB of memory", times=times
+        task_status=TaskStatus.COMPLETED,
+        activity="Completed with up to 40.00 GB of memory",
+        times=times,
     )
-    await farm.manager.task_updates.handle(tower, task, update)
+    await farm.manager.dispatch.report(tower, task, update)
     assert await farm.gets(laptop) == (None if is_kept else TaskKey(job, 2))
 
 

@@ -12,8 +12,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 COUNT = 400
@@ -71,9 +71,9 @@ async def report(farm: SmallFarm, worker: WorkerId, task: TaskKey, why: str | bo
     if (await farm.shown(task.job)).status in ENDED_STATUSES:
         return
     message = why if isinstance(why, str) else "The program ended with an error."
-    failed = TaskUpdate(status=TaskStatus.FAILED, activity=f"Failed: {message}")
-    done = TaskUpdate(status=TaskStatus.COMPLETED)
-    await farm.manager.task_updates.handle(worker, task, failed if why else done)
+    failed = TaskUpdate(task_status=TaskStatus.FAILED, activity=f"Failed: {message}")
+    done = TaskUpdate(task_status=TaskStatus.COMPLETED)
+    await farm.manager.dispatch.report(worker, task, failed if why else done)
 
 
 async def test_one_bad_frame_is_one_bad_frame(farm: SmallFarm, time: Time) -> None:
@@ -138,7 +138,7 @@ async def test_a_machine_that_fails_everything_gets_single_tasks_on_trial(
         assert (await farm.shown(job)).status is JobStatus.COMPLETED
     assert 4 <= tried["bert"] <= 6  # three at once, then after 30 s, after a minute …
     time.pass_s(10)
-    await farm.manager.trials.check(clock.now_ms())
+    await farm.manager.workers.probation.check(clock.now_ms())
     trouble = farm.manager.live_state.availability[workers["bert"]].trouble
     assert (
         trouble == f"It failed {tried['bert']} times where others succeeded: A library is missing."

@@ -50,7 +50,7 @@ async def test_earlier_frames_are_read_once_and_checked(
     checks: FrameChecks, thumbnails: Thumbnails
 ) -> None:
     assert await asyncio.gather(checks.faults(JOB), checks.faults(JOB)) == [{5: "black"}] * 2
-    await checks.add(TaskKey(JOB, 5), 5, thumbnail(4), ANNA)
+    await checks.add([(TaskKey(JOB, 5), 5, thumbnail(4))], ANNA)
     assert await checks.faults(JOB) == {}
     assert thumbnails.read == [JOB]
 

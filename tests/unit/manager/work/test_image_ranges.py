@@ -6,10 +6,10 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.files import TaskResult
+from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work import holds, images
-from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.wire.jobs.tasks import BatchResult, TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
 from tests.unit.rules.frames.test_image_slices import SLICES, commands
@@ -18,7 +18,7 @@ from tests.unit.rules.frames.test_image_slices import SLICES, commands
 @pytest.fixture
 async def anna(farm: SmallFarm):
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
-    farm.manager.file_availability.check_nodes(clock.steady_s())
+    farm.manager.workers.files.check_nodes(clock.steady_s())
     slices = [Task(commands=commands(at)) for at in range(SLICES)]
     await farm.job(
         *slices, Task(after=range(1, SLICES + 1)), checkout=CHECKOUT, type="render-image"
@@ -30,11 +30,15 @@ async def render(farm: SmallFarm, worker) -> list[int]:
     """Let a worker complete a range, which makes no file; return its tasks."""
     task = await farm.manager.dispatch.next_task(worker)
     others = tuple(
-        TaskResult(task=one.task, attempt=one.attempt, epoch=one.epoch, activity="", files=())
+        BatchResult(
+            task=one.task, attempt=format_id(one.attempt), epoch=one.epoch, activity="", files=()
+        )
         for one in task.batch
     )
-    update = TaskUpdate(status=TaskStatus.COMPLETED, attempt=task.attempt, batch=others)
-    await farm.manager.task_updates.handle(worker, task.task, update)
+    update = TaskUpdate(
+        task_status=TaskStatus.COMPLETED, attempt=format_id(task.attempt), batch=others
+    )
+    await farm.manager.dispatch.report(worker, task.task, update)
     return [task.task.no, *(one.task for one in others)]
 
 
@@ -53,7 +57,7 @@ async def test_a_returned_range_goes_to_another_machine(farm: SmallFarm, anna, m
     await render(farm, anna)
     lost = await farm.manager.dispatch.next_task(anna)
     assert lost.batch
-    await farm.manager.task_updates.handle(anna, lost.task, TaskUpdate(status=TaskStatus.QUEUED))
+    await farm.manager.dispatch.report(anna, lost.task, TaskUpdate(task_status=TaskStatus.QUEUED))
     done = []
     while SLICES + 1 not in done:
         assert await farm.manager.dispatch.next_task(berta, LONG_S) is not None

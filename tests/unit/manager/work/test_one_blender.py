@@ -20,7 +20,7 @@ from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, InstalledBlender, Takes
 from flamenco_p2p.manager import live_state
-from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
 FILE = BlenderNeed(major=3, minor=4)
@@ -52,9 +52,9 @@ async def renders_with(farm: SmallFarm, worker: WorkerId) -> str | None:
 
 async def lacks(farm: SmallFarm, worker: WorkerId, need: DeviceNeed) -> None:
     """Let a worker report that its Blender lacks something that its task needs."""
-    (lease,) = farm.manager.live_state.leases_of(worker)
-    report = TaskUpdate(status=TaskStatus.FAILED, activity="Failed: it lacks", needs=need)
-    await farm.manager.task_updates.handle(worker, lease.task, report)
+    (lease,) = farm.manager.live_state.holds.leases_of(worker)
+    report = TaskUpdate(task_status=TaskStatus.FAILED, activity="Failed: it lacks", needs=need)
+    await farm.manager.dispatch.report(worker, lease.task, report)
 
 
 async def waits(farm: SmallFarm, job: JobId) -> tuple[Code, str]:
@@ -85,7 +85,7 @@ async def test_machines_that_never_render_do_not_count(farm: SmallFarm) -> None:
     for name in ("one", "two"):
         never = Availability(takes=Takes.NOTHING, reason="set to never render")
         artist = await machine(farm, name, "4.5")
-        farm.manager.worker_availability.report(artist, never)
+        farm.manager.workers.use.report(artist, never)
     assert await renders_with(farm, both) == "5.0"
 
 

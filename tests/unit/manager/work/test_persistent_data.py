@@ -5,17 +5,18 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from msgspec import UNSET
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.errors import Conflict
-from flamenco_p2p.farm.ids import JobId, WorkerId
+from flamenco_p2p.farm.ids import JobId, WorkerId, format_id
 from flamenco_p2p.farm.job_reports import Preparation, SpeedUp
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_second_attempts import CHECKOUT, HOME
 
@@ -25,7 +26,7 @@ HEAVY = Preparation(preparing_s=9, frame_s=10)
 @pytest.fixture
 async def anna(farm: SmallFarm) -> WorkerId:
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
-    farm.manager.file_availability.check_nodes(clock.steady_s())
+    farm.manager.workers.files.check_nodes(clock.steady_s())
     return await farm.worker("anna", node=HOME)
 
 
@@ -36,9 +37,8 @@ async def job_of(farm: SmallFarm, frames: int, **spec: Any) -> JobId:
 
 
 async def report(farm: SmallFarm, worker: WorkerId, given: Assignment, **fields: Any) -> None:
-    update = TaskUpdate(attempt=given.attempt, **fields)
-    if not farm.manager.comparisons.report(worker, given.task, update):
-        await farm.manager.task_updates.handle(worker, given.task, update)
+    update = TaskUpdate(attempt=format_id(given.attempt), **fields)
+    await farm.manager.dispatch.report(worker, given.task, update)
 
 
 async def next_comparison(
@@ -48,7 +48,9 @@ async def next_comparison(
     while isinstance(given := await farm.manager.dispatch.next_task(worker), Assignment):
         if given.compared_frames:
             return given
-        await report(farm, worker, given, status=TaskStatus.COMPLETED, preparation=preparation)
+        await report(
+            farm, worker, given, task_status=TaskStatus.COMPLETED, preparation=preparation or UNSET
+        )
     return None
 
 
@@ -67,7 +69,7 @@ async def test_a_job_is_compared_once_and_only_a_clear_gain_is_offered(
     given = await next_comparison(farm, anna)
     assert given is not None
     assert given.compared_frames == (1, 26)
-    await report(farm, anna, given, status=TaskStatus.QUEUED, gain=gain)
+    await report(farm, anna, given, task_status=TaskStatus.QUEUED, gain=gain)
     assert (await farm.shown(job)).tally.done == 6
     assert await next_comparison(farm, anna) is None
     found = await offer(farm, job)
@@ -100,9 +102,9 @@ async def test_a_short_job_is_compared_after_its_end_until_other_work_comes(
     given = await next_comparison(farm, anna)
     assert given is not None
     assert (await farm.shown(job)).status == "completed"
-    assert farm.manager.comparisons.is_wanted(anna, given.task)
+    assert (await farm.manager.dispatch.may_run(anna, given.task)).may_keep_running
     await farm.job(Task())
-    assert not farm.manager.comparisons.is_wanted(anna, given.task)
+    assert not (await farm.manager.dispatch.may_run(anna, given.task)).may_keep_running
     assert await next_comparison(farm, anna, None) is None
 
 
@@ -112,7 +114,7 @@ async def test_a_worker_that_asked_beside_its_last_frame_compares_when_that_has_
     await job_of(farm, 10)
     for _ in range(10):
         last = await farm.manager.dispatch.next_task(anna)
-        await report(farm, anna, last, status=TaskStatus.COMPLETED, preparation=HEAVY)
+        await report(farm, anna, last, task_status=TaskStatus.COMPLETED, preparation=HEAVY)
     given = await farm.manager.dispatch.next_task(anna, running=[last.task])
     assert given is not None
     assert given.compared_frames
@@ -127,7 +129,7 @@ async def test_the_end_of_a_forgotten_comparison_changes_nothing(
     farm.manager.comparisons.reset()
     before = await farm.shown(job)
     with pytest.raises(Conflict):
-        await report(farm, anna, given, status=TaskStatus.QUEUED, gain=3.0)
+        await report(farm, anna, given, task_status=TaskStatus.QUEUED, gain=3.0)
     assert await farm.shown(job) == before
 
 
@@ -137,7 +139,7 @@ async def test_members_and_jobs_of_the_same_scene_learn_the_gain(
     await job_of(farm, 50)
     given = await next_comparison(farm, anna)
     assert given is not None
-    await report(farm, anna, given, status=TaskStatus.QUEUED, gain=3.0)
+    await report(farm, anna, given, task_status=TaskStatus.QUEUED, gain=3.0)
     batch = decode_ephemeral_state(farm.manager.ephemeral_state.next_batch() or b"")
     assert batch is not None
     assert list(batch.gains.values()) == [3.0]

@@ -25,7 +25,7 @@ CHECKOUT = Checkout(
 @pytest.fixture(autouse=True)
 def _files_are_available(farm: SmallFarm) -> None:
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
-    farm.manager.file_availability.check_nodes(clock.steady_s())
+    farm.manager.workers.files.check_nodes(clock.steady_s())
 
 
 async def test_a_reserved_task_is_given_to_its_worker_only(farm: SmallFarm) -> None:
@@ -146,9 +146,9 @@ async def test_a_frame_of_a_reserved_task_counts_after_a_pause_unless_the_job_wa
         await farm.manager.job_control.set_overrides(job, {"samples": 1}, clock.fresh_request_id())
     async with asyncio.timeout(LONG_S):
         assert await dispatch.next_task(anna, 3600) is None, "so that the worker ends that task"
-    epoch = await farm.manager.reservations.reserved_epoch(anna, reserved.task, reserved.attempt)
+    epoch = await farm.manager.task_updates._reserved_epoch(anna, reserved.task, reserved.attempt)
     assert epoch == (0 if is_changed else reserved.epoch)
-    assert not await farm.manager.reservations.reserved_epoch(
+    assert not await farm.manager.task_updates._reserved_epoch(
         anna, TaskKey(job, 3), reserved.attempt
     )
 

@@ -17,9 +17,9 @@ from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.files.artifacts.previews import format_look
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.rules.frames.frame_faults import FALSE_ALARMS_WHILE_IDLE, HEIGHT, WIDTH, FrameLook
 from flamenco_p2p.store.reads.history import TaskHistory
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from flamenco_p2p.worker.tasks.task_files import encode_image
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -66,21 +66,23 @@ class Machine:
         self.rendered.append(frame)
         files = (OutputFile(f"{frame:04}.png", "cd" * 32, 9),)
         updates = (
-            TaskUpdate(attempt=given.attempt, files=files),
-            TaskUpdate(attempt=given.attempt, status=TaskStatus.COMPLETED, activity="Completed"),
+            TaskUpdate(attempt=format_id(given.attempt), files=files),
+            TaskUpdate(
+                attempt=format_id(given.attempt),
+                task_status=TaskStatus.COMPLETED,
+                activity="Completed",
+            ),
         )
         manager = self.farm.manager
         for update in updates:
-            if not await manager.second_attempts.report(self.worker, given.task, update):
-                await manager.task_updates.handle(self.worker, given.task, update)
+            await manager.dispatch.report(self.worker, given.task, update)
 
     async def shows(self, given: Assignment) -> None:
         manager, frame = self.farm.manager, given.task.no
         made = self.spoils(frame) if self.spoils else GOOD
         look = made if isinstance(made, FrameLook) else FrameLook(made, (1920, 1080))
         picture = encode_image(Image.new("RGB", (64, 36)), 72, format_look(look))
-        if not await manager.second_attempts.keep_picture(self.worker, given.task, frame, picture):
-            await manager.frame_checks.add(given.task, frame, picture, self.worker)
+        await manager.second_attempts.add_thumbnails(self.worker, [(given.task, frame, picture)])
 
     async def renders(self) -> bool:
         """Render a frame, if there is one."""
@@ -93,7 +95,7 @@ class Machine:
 @pytest.fixture
 async def machines(farm: SmallFarm) -> Sequence[WorkerId]:
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
-    farm.manager.file_availability.check_nodes(clock.steady_s())
+    farm.manager.workers.files.check_nodes(clock.steady_s())
     return [await farm.worker(name, node=HOME) for name in ("anna", "berta")]
 
 
@@ -200,11 +202,11 @@ async def test_an_idle_machine_renders_what_takes_too_long_elsewhere(
     again = await quick.begins()
     assert again is not None
     assert again.task == stuck.task
-    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
+    assert (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running
     assert await shown_work(farm, quick) == format_task_id(again.task)
     await quick.ends(again)
     assert not await shown_work(farm, quick)
-    assert not (await farm.manager.permissions.may_run(slow.worker, stuck.task)).may_keep_running
+    assert not (await farm.manager.dispatch.may_run(slow.worker, stuck.task)).may_keep_running
     assert set(await owners(farm, job, 6)) == {quick.worker}
     attempts = await TaskHistory(farm.reads).attempts(stuck.task)
     assert [(one.outcome, one.message) for one in attempts] == [
@@ -225,7 +227,7 @@ async def test_the_second_attempt_ends_when_the_first_one_is_faster(
     again = await quick.begins()
     assert again is not None
     await slow.ends(stuck)
-    assert not (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
+    assert not (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running
     assert await quick.begins() is None
 
 
@@ -244,9 +246,9 @@ async def test_a_second_attempt_that_hangs_too_ends_after_two_minutes(
     _, (reason,) = await farm.manager.job_reports.why_job(job)
     assert {one.code for one in reason.workers} == {WorkerCode.RUNNING}
     await second_attempts.check(now_ms + 100_000)
-    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
+    assert (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running
     await second_attempts.check(now_ms + 130_000)
-    assert not (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
+    assert not (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running
 
 
 async def test_pictures_of_several_attempts_may_arrive_together(
@@ -274,11 +276,11 @@ async def test_a_canceled_job_ends_its_second_attempts(
     again = await good.begins()
     assert again is not None
     assert again.task.no == 3
-    assert (await farm.manager.permissions.may_run(good.worker, again.task)).may_keep_running
+    assert (await farm.manager.dispatch.may_run(good.worker, again.task)).may_keep_running
     await farm.manager.job_control.set_job_status(
         job, JobStatus.CANCELED, "", clock.fresh_request_id()
     )
-    assert not (await farm.manager.permissions.may_run(good.worker, again.task)).may_keep_running
+    assert not (await farm.manager.dispatch.may_run(good.worker, again.task)).may_keep_running
 
 
 async def test_a_second_attempt_that_samples_goes_on(
@@ -293,8 +295,8 @@ async def test_a_second_attempt_that_samples_goes_on(
     await second_attempts.check(clock.now_ms() + 5000)
     again = await quick.begins()
     assert again is not None
-    second_attempts._running[quick.worker].last_progress_ms -= 130_000
+    farm.manager.live_state.holds.extras[quick.worker].last_progress_ms -= 130_000
     update = TaskUpdate(frame=FrameProgress(0.5, None))
-    assert await second_attempts.report(quick.worker, again.task, update)
+    await farm.manager.dispatch.report(quick.worker, again.task, update)
     await second_attempts.check(clock.now_ms())
-    assert (await farm.manager.permissions.may_run(quick.worker, again.task)).may_keep_running
+    assert (await farm.manager.dispatch.may_run(quick.worker, again.task)).may_keep_running

@@ -11,11 +11,11 @@ from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.events import TaskChanged
 from flamenco_p2p.farm.files import ReturnCause
-from flamenco_p2p.farm.ids import TaskKey
+from flamenco_p2p.farm.ids import TaskKey, format_id
 from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.manager.work.updates import TaskUpdate
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 
@@ -32,7 +32,7 @@ async def test_no_progress_is_published_for_a_task_that_ends_during_the_report(
         await farm.replica.propose(jd.RequeueTasks(job=job, tasks=(1,), epoch=2, activity=""))
 
     farm.logs.append = append_and_be_canceled  # type: ignore[method-assign]
-    await farm.manager.task_updates.handle(anna, task, TaskUpdate(log="hello", steps_done=5))
+    await farm.manager.dispatch.report(anna, task, TaskUpdate(log="hello", steps_completed=5))
     changes = [event.status for event in farm.events if isinstance(event, TaskChanged)]
     assert changes[-1] is TaskStatus.QUEUED
     shown = await farm.shown(job)
@@ -42,23 +42,23 @@ async def test_no_progress_is_published_for_a_task_that_ends_during_the_report(
 async def test_returning_an_earlier_attempt_does_not_end_the_present_one(farm: SmallFarm) -> None:
     job = await farm.job(Task())
     anna, task = await farm.worker(), TaskKey(job, 1)
-    hand_back = TaskUpdate(status=TaskStatus.QUEUED)
+    hand_back = TaskUpdate(task_status=TaskStatus.QUEUED)
     for _ in range(2):
         assert await farm.gets(anna) == task
-        first = farm.manager.live_state.leases_of(anna)[0].attempt
-        hand_back = TaskUpdate(status=TaskStatus.QUEUED, attempt=first)
-        await farm.manager.task_updates.handle(anna, task, hand_back)
+        first = farm.manager.live_state.holds.leases_of(anna)[0].attempt
+        hand_back = TaskUpdate(task_status=TaskStatus.QUEUED, attempt=format_id(first))
+        await farm.manager.dispatch.report(anna, task, hand_back)
     assert await farm.gets(anna) == task
     with pytest.raises(Conflict):
-        await farm.manager.task_updates.handle(anna, task, hand_back)
-    assert farm.manager.live_state.leases_of(anna)
+        await farm.manager.dispatch.report(anna, task, hand_back)
+    assert farm.manager.live_state.holds.leases_of(anna)
 
 
 async def test_a_refused_failure_leaves_no_verdict_in_the_log(farm: SmallFarm) -> None:
     job = await farm.job(Task(), Task())
     anna, task = await farm.worker(), TaskKey(job, 1)
     assert await farm.gets(anna) == task
-    stale = farm.manager.live_state.leases_of(anna)[0].attempt
+    stale = farm.manager.live_state.holds.leases_of(anna)[0].attempt
     await farm.replica.propose(jd.RequeueTasks(job=job, tasks=(1,), epoch=2, activity=""))
     assert await farm.gets(anna) == task
     with pytest.raises(Conflict):
@@ -78,10 +78,12 @@ async def test_a_job_does_not_wait_for_a_preview_that_no_machine_has_disk_space_
     task = await farm.gets(anna)
     assert task is not None
     activity = "This machine has no room."
-    await farm.manager.task_updates.handle(
+    await farm.manager.dispatch.report(
         anna,
         task,
-        TaskUpdate(status=TaskStatus.QUEUED, activity=activity, cause=ReturnCause.NO_DISK_SPACE),
+        TaskUpdate(
+            task_status=TaskStatus.QUEUED, activity=activity, cause=ReturnCause.NO_DISK_SPACE
+        ),
     )
     assert (await farm.shown(job)).status == ("completed" if alone else "active")
     remarks = (await farm.manager.job_reports.details(job)).remarks
@@ -111,10 +113,10 @@ async def test_messages_contain_times_once_all_members_can_read_them(
         task = await farm.gets(anna)
         assert task is not None
         report = TaskUpdate(
-            status=TaskStatus.COMPLETED,
+            task_status=TaskStatus.COMPLETED,
             activity="Completed with up to 1.20 GB of memory",
             times=TaskTimes(rendering=2.5),
         )
-        await farm.manager.task_updates.handle(anna, task, report)
+        await farm.manager.dispatch.report(anna, task, report)
         (attempt,) = await farm.manager.job_reports.attempts(task)
         assert attempt.message == message

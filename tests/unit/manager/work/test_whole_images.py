@@ -7,10 +7,10 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import OutputFile
-from flamenco_p2p.farm.ids import WorkerId
+from flamenco_p2p.farm.ids import WorkerId, format_id
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work import images
-from flamenco_p2p.manager.work.updates import TaskUpdate
+from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
 from tests.unit.rules.frames.test_image_slices import commands
@@ -21,7 +21,7 @@ async def workers(farm: SmallFarm, monkeypatch: pytest.MonkeyPatch) -> list[Work
     """A slow worker and a fast one, which have shown this in a job."""
     monkeypatch.setattr(images, "PATIENCE_S", 3600)
     farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
-    farm.manager.file_availability.check_nodes(clock.steady_s())
+    farm.manager.workers.files.check_nodes(clock.steady_s())
     both = [await farm.worker(name, node=HOME) for name in ("slow", "fast")]
     await farm.job(*[Task()] * 6)
     for worker, seconds in [*zip(both, (100, 10), strict=True)] * 3:
@@ -63,7 +63,9 @@ async def test_the_machine_that_has_rendered_ranges_finishes_the_image_itself(
     )
     first = await farm.manager.dispatch.next_task(slow)
     files = (OutputFile(".ranges/rows.exr", "ab" * 32, 1),) * has_ranges
-    update = TaskUpdate(status=TaskStatus.COMPLETED, attempt=first.attempt, files=files)
-    await farm.manager.task_updates.handle(slow, first.task, update)
+    update = TaskUpdate(
+        task_status=TaskStatus.COMPLETED, attempt=format_id(first.attempt), files=files
+    )
+    await farm.manager.dispatch.report(slow, first.task, update)
     assert (await farm.gets(slow) is not None) == has_ranges
     assert (await farm.gets(fast) is None) == has_ranges

@@ -19,7 +19,7 @@ def in_use(*held: TaskKey) -> Availability:
 
 
 def reports(farm: SmallFarm, worker: WorkerId, availability: Availability) -> None:
-    farm.manager.worker_availability.report(worker, availability)
+    farm.manager.workers.use.report(worker, availability)
 
 
 async def test_a_machine_in_use_gets_only_its_own_persons_tasks(farm: SmallFarm) -> None:
@@ -72,15 +72,15 @@ async def test_a_held_task_neither_times_out_nor_counts_its_wait_as_run_time(
     task = await farm.gets(worker)
     assert task is not None
     await farm.set(worker_timeout="0s", task_timeout="10m", task_run_limit="30m")
-    lease = farm.manager.live_state.leases[task]
+    lease = farm.manager.live_state.holds.leases[task]
     reports(farm, worker, in_use(task))
     now_ms = clock.now_ms()
     await farm.manager.housekeeping.run_once(now_ms + 60 * MINUTE_MS)
-    assert farm.manager.live_state.leases[task] is lease
-    lease.held_since_ms = now_ms - 60 * MINUTE_MS
+    assert farm.manager.live_state.holds.leases[task] is lease
+    lease.suspended_ms = now_ms - 60 * MINUTE_MS
     started_ms = lease.started_ms
     reports(farm, worker, Availability(person=ANNA))
-    assert lease.held_since_ms is None
+    assert lease.suspended_ms is None
     assert lease.started_ms >= started_ms + 60 * MINUTE_MS
 
 
@@ -92,10 +92,10 @@ async def test_another_worker_takes_a_held_task_once_it_waits_for_longer_than_it
     task = await farm.gets(worker)
     assert task is not None
     await farm.set(worker_timeout="0s")
-    lease = farm.manager.live_state.leases[task]
+    lease = farm.manager.live_state.holds.leases[task]
     reports(farm, worker, in_use(task))
     now_ms = clock.now_ms()
-    lease.started_ms, lease.held_since_ms = now_ms - 5 * MINUTE_MS, now_ms
+    lease.started_ms, lease.suspended_ms = now_ms - 5 * MINUTE_MS, now_ms
     await farm.manager.housekeeping.run_once(now_ms + 4 * MINUTE_MS)
     assert await farm.gets(other) is None
     await farm.manager.housekeeping.run_once(now_ms + 6 * MINUTE_MS)
@@ -113,7 +113,7 @@ async def test_a_held_task_stays_if_no_other_worker_is_free(farm: SmallFarm) -> 
     await farm.set(worker_timeout="0s", task_timeout="0s")
     reports(farm, worker, in_use(task))
     await farm.manager.housekeeping.run_once(clock.now_ms() + 60 * MINUTE_MS)
-    assert farm.manager.live_state.lease_of(worker, task) is not None
+    assert farm.manager.live_state.holds.lease_of(worker, task) is not None
 
 
 async def test_a_held_task_makes_way_for_a_job_of_the_machines_own_person(farm: SmallFarm) -> None:
@@ -124,7 +124,7 @@ async def test_a_held_task_makes_way_for_a_job_of_the_machines_own_person(farm: 
     await farm.job(Task(type="impossible"), submitter=ANNA)
     reports(farm, worker, in_use(task))
     await farm.manager.housekeeping.run_once(clock.now_ms())
-    assert (await farm.manager.permissions.may_run(worker, task)).may_keep_running
+    assert (await farm.manager.dispatch.may_run(worker, task)).may_keep_running
     own = await farm.job(Task(), submitter=ANNA)
     await farm.manager.housekeeping.run_once(clock.now_ms())
     assert await farm.gets(worker) == TaskKey(own, 1)

@@ -49,10 +49,10 @@ async def test_a_silent_machine_gets_no_work_and_its_old_reason_is_not_shown(
     said(farm, box, Contact.SILENT)
     assert await farm.gets(box) is None
     assert (await farm.manager.forecast.forecast()).estimate.why == "No machine is awake."
-    farm.manager.file_availability.record_decline(await farm.shown(job), box, "Its disk is full.")
+    farm.manager.workers.files.record_decline(await farm.shown(job), box, "Its disk is full.")
     _, [reason] = await farm.manager.job_reports.why_job(job)
     assert [one.sentence for one in reason.workers] == ["It is not responding."]
-    farm.manager.file_availability.forget_declines(job)
+    farm.manager.workers.files.forget_declines(job)
     assert said(farm, box, Contact.RESPONDS) == "ready"
     assert await farm.gets(box) is not None
 

@@ -118,7 +118,7 @@ async def test_a_schedule_requests_no_status_that_the_worker_has(
 async def test_a_lazy_schedule_lets_a_running_task_finish(farm: SmallFarm, anna: WorkerId) -> None:
     job = await farm.job(Task())
     assert await farm.gets(anna) == TaskKey(job, 1)
-    may_run = farm.manager.permissions.may_run
+    may_run = farm.manager.dispatch.may_run
     await schedule(farm, anna, -HOUR, HOUR, is_lazy=True)
     assert requested_status(farm, anna) is W.ASLEEP
     assert (await may_run(anna, TaskKey(job, 1))).may_keep_running

@@ -100,7 +100,7 @@ async def test_a_worker_that_slept_before_its_machine_did_is_not_woken(sleepy: S
 async def test_a_machine_that_is_back_says_again_what_it_said_before(sleepy: SleepyFarm) -> None:
     anna = await sleepy.worker(ANNA, "anna")
     in_use = Availability(takes=Takes.OWN, reason="in use", person="anna@desktop")
-    sleepy.farm.manager.worker_availability.report(anna, in_use)
+    sleepy.farm.manager.workers.use.report(anna, in_use)
     sleepy.set_online()
     await sleepy.called_within(5)
     assert sleepy.said_about(anna) == "asleep, wakes when needed"
