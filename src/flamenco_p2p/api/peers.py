@@ -31,7 +31,8 @@ from flamenco_p2p.farm.ids import NodeId, parse_id, parse_task_id
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.files.artifacts.store import ArtifactStore
 from flamenco_p2p.system.background import run_cancellable
-from flamenco_p2p.transfers.uploads import PIECE_BYTES, OpenFile
+from flamenco_p2p.system.disk import PIECE_BYTES
+from flamenco_p2p.transfers.uploads import OpenFile
 from flamenco_p2p.wire.cluster import peer_protocol
 from flamenco_p2p.wire.files.artifacts import (
     PartChunk,
@@ -154,7 +155,7 @@ async def list_available_blobs(request: web.Request, farm: Farm) -> web.Response
 
 async def serve_small_blobs(request: web.Request, farm: Farm) -> web.StreamResponse:
     uploads, blobs = farm.transfers.uploads, await _read_blobs(request)
-    async with uploads.reading_batch(blobs) as chunks:
+    async with uploads.reading_bundle(blobs) as chunks:
         response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/octet-stream"})
         # Other nodes wait for their turn.
         await streaming.send_chunks(request, response, chunks, WRITE_TIMEOUT_S)

@@ -18,6 +18,17 @@ from flamenco_p2p.rules.files.blend_header import (
     compression_of,
 )
 
+_HEAD_BYTES: Final = 4096
+_POINTER_BYTES: Final = 1024  # pointers are smaller
+_POINTERS: Final = {
+    b"version https://git-lfs.github.com/spec/": "Git LFS has not fetched it; `git lfs pull` does",
+    b"/annex/objects/": "git-annex has not fetched it; `git annex get` does",
+}
+# macOS and Windows mark files whose content is only in the cloud.
+_DATALESS: Final = 0x40000000
+_OFFLINE: Final = 0x1000 | 0x40000 | 0x400000
+_PLACEHOLDERS: Final = (".{}.icloud", "{}.nextcloud", "{}.owncloud", "{}.dvc")
+
 
 def read_blender_version(path: Path) -> tuple[int, int] | None:
     """Return the Blender that saved a file, as (major, minor); None if it is not a .blend.
@@ -89,24 +100,12 @@ def require_utf8_path(path: Path) -> None:
         ) from None
 
 
-# --- Recognize files that exist without their content: empty ones, and those that stand for others.
-# Git LFS, git-annex and programs for cloud storage leave a small or hollow file in place of one
-# that they have not fetched yet. Blender reads it and shows nothing, or pink.
-
-_HEAD_BYTES: Final = 4096
-_POINTER_BYTES: Final = 1024  # pointers are smaller
-_POINTERS: Final = {
-    b"version https://git-lfs.github.com/spec/": "Git LFS has not fetched it; `git lfs pull` does",
-    b"/annex/objects/": "git-annex has not fetched it; `git annex get` does",
-}
-# macOS and Windows mark files whose content is only in the cloud.
-_DATALESS: Final = 0x40000000
-_OFFLINE: Final = 0x1000 | 0x40000 | 0x400000
-_PLACEHOLDERS: Final = (".{}.icloud", "{}.nextcloud", "{}.owncloud", "{}.dvc")
-
-
 def missing_content(path: str, status: os.stat_result) -> str:
-    """Return why a file has no content, as the end of a sentence; "" if it has. Blocks."""
+    """Return why a file has no content, as the end of a sentence; "" if it has. Blocks.
+
+    Git LFS, git-annex and cloud storage leave a small or sparse file in place of one that they have
+    not fetched yet. Blender reads it and shows nothing, or pink.
+    """
     if not status.st_size:
         return "it is empty"
     flags = getattr(status, "st_flags", 0), getattr(status, "st_file_attributes", 0)

@@ -1,4 +1,4 @@
-"""A folder that exists only for a while."""
+"""Operations on whole folders that differ between systems: create, delete, show and protect."""
 
 from __future__ import annotations
 
@@ -21,6 +21,13 @@ from flamenco_p2p.system.node_search import ADDRESS_FILE
 
 log = logging.getLogger(__name__)
 
+OWN_STORAGE: Final = "shared-storage"
+
+_PUBLIC_FILES: Final = (ADDRESS_FILE,)
+_LASTING_FOLDERS: Final = ("hooks", "job-files", "logs", "work", "worker")
+_PRIVATE_FOLDERS: Final = (*_LASTING_FOLDERS, "attic", "incoming", "snapshots", "submitting")
+"""Other folders hold programs or the shared storage, or people have made them, as for frames."""
+
 
 @asynccontextmanager
 async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
@@ -36,9 +43,6 @@ async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
         yield Path((await asyncio.shield(creating)).name)
     finally:  # also if the caller was cancelled before the folder existed
         await asyncio.to_thread((await creating).cleanup)
-
-
-# --- Opens folders in the system's file manager.
 
 
 def delete_folder(path: str) -> None:
@@ -62,7 +66,7 @@ def delete_folder(path: str) -> None:
 
 
 def open_folder(folder: Path) -> None:
-    """Open a folder, or the next existing one above it. Blocks."""
+    """Show a folder, or the next existing one above it, in the file manager. Blocks."""
     existing = next((one for one in (folder, *folder.parents) if one.is_dir()), None)
     if existing is None:
         raise Refused(
@@ -80,20 +84,12 @@ def open_folder(folder: Path) -> None:
         ) from error
 
 
-# --- Keep other users of this machine from reading the data folder. Everything here blocks.
-# They must still reach a shared storage in it. On Windows they can pass through a closed folder;
-# elsewhere it stays open, and its entries are closed. A umask would also close delivered frames.
-
-OWN_STORAGE: Final = "shared-storage"
-
-_PUBLIC_FILES: Final = (ADDRESS_FILE,)
-_LASTING_FOLDERS: Final = ("hooks", "job-files", "logs", "work", "worker")
-_PRIVATE_FOLDERS: Final = (*_LASTING_FOLDERS, "attic", "incoming", "snapshots", "submitting")
-"""Other folders hold programs or the shared storage, or people have made them, as for frames."""
-
-
 def make_private(folder: Path) -> None:
-    """Close a data folder, also one of an older version; warn if its disk refuses that."""
+    """Keep other users from reading a data folder; warn if its disk refuses that. Blocks.
+
+    They must still reach a shared storage in it. On Windows they can pass through a closed folder;
+    elsewhere it stays open, and its entries are closed. A umask would also close delivered frames.
+    """
     for name in _LASTING_FOLDERS:
         with _warning(folder / name):
             (folder / name).mkdir(mode=0o700, exist_ok=True)

@@ -1,7 +1,6 @@
-"""Check whether an image file is complete.
+"""Image files: check that they are complete, edit their metadata, and compare their pixels.
 
-The check notices interrupted writes; it does not judge the picture. It reads the whole file, and
-decodes most formats, so call it in a thread.
+The check notices interrupted writes; it does not judge the picture. Everything here blocks.
 """
 
 from __future__ import annotations
@@ -13,7 +12,7 @@ import os
 import shutil
 import struct
 import zlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from enum import Enum
 from functools import partial
 from importlib.util import find_spec
@@ -44,16 +43,23 @@ _SIZES: Final = {
 _HDR_SIZE: Final = lazy_pattern(rb"\n\n-Y ([0-9]+) \+X ([0-9]+)\n")
 _HDR_CODED: Final = range(8, 32768)  # widths with run-length encoding
 _PNG_MAGIC: Final = b"\x89PNG\r\n\x1a\n"
-_READ_BYTES: Final = 1024 * 1024
 _EXR_MAGIC: Final = b"\x76\x2f\x31\x01"
 # Rows per chunk, indexed by compression method.
 _EXR_ROWS: Final = (1, 1, 1, 16, 32, 16, 32, 32, 32, 256)
 _EXR_TILED, _EXR_DEEP, _EXR_MULTIPART = 0x200, 0x800, 0x1000
 
+_LABEL: Final = b"File "
+_JPEG_COMMENT: Final = b"\xff\xfe"
+_MOST_BYTES: Final = 1 << 26  # of one attribute; a damaged file may claim any size
+
+_Change = Callable[[bytes, bytes], list[tuple[bytes, bytes]]]
+"""Returns the keys and texts that take the place of one."""
+
+_PNG_METADATA: Final = (b"tEXt", b"zTXt", b"iTXt", b"tIME", b"eXIf")
+_JPEG_METADATA: Final = (*range(0xE0, 0xF0), 0xFE)
+
 
 class ImageState(Enum):
-    """The result of a check."""
-
     ABSENT = "absent"
     WHOLE = "whole"
     BROKEN = "broken"  # empty, cut off, or damaged
@@ -121,7 +127,7 @@ def _check_png(file: BinaryIO) -> ImageState:
     while len(head := file.read(8)) == 8:
         left, kind = struct.unpack(">I4s", head)
         checksum = zlib.crc32(kind)
-        while left and (data := file.read(min(left, _READ_BYTES))):
+        while left and (data := file.read(min(left, disk.PIECE_BYTES))):
             checksum, left = zlib.crc32(data, checksum), left - len(data)
         if left or file.read(4) != checksum.to_bytes(4, "big"):
             return ImageState.BROKEN
@@ -164,6 +170,8 @@ def _check_exr(file: BinaryIO, size: int) -> ImageState:
         flags = _number(file)
         chunks = 0
         while (header := _exr_header(file)) or not chunks:
+            if file.tell() >= size:  # cut off within the headers
+                return ImageState.BROKEN
             count = _exr_chunks(header, tiled=bool(flags & _EXR_TILED))
             if count is None:
                 return ImageState.UNKNOWN
@@ -177,29 +185,29 @@ def _check_exr(file: BinaryIO, size: int) -> ImageState:
             return ImageState.WHOLE
         file.seek(max(table) + 4)  # after the row number of the last chunk
         return ImageState.WHOLE if file.tell() + 4 + _number(file) <= size else ImageState.BROKEN
-    except (struct.error, KeyError, IndexError, EOFError):
+    except (struct.error, KeyError, IndexError):
         return ImageState.BROKEN
 
 
-def _exr_header(file: BinaryIO) -> dict[str, bytes]:
+def _exr_header(file: BinaryIO) -> dict[bytes, bytes]:
     """Return the attributes of one part; empty after the last part."""
     attributes = {}
-    while name := _text(file):
-        _text(file)  # its type
-        attributes[name] = file.read(_number(file))
+    while name := _exr_name(file):
+        _exr_name(file)  # its type
+        attributes[name] = file.read(int.from_bytes(file.read(4), "little"))
     return attributes
 
 
-def _exr_chunks(header: dict[str, bytes], *, tiled: bool) -> int | None:
+def _exr_chunks(header: dict[bytes, bytes], *, tiled: bool) -> int | None:
     """Return how many chunks a part has; None where that is too complicated to compute."""
-    if "chunkCount" in header:
-        return int.from_bytes(header["chunkCount"], "little")
+    if b"chunkCount" in header:
+        return int.from_bytes(header[b"chunkCount"], "little")
     if tiled:
         return None
-    compression = header["compression"][0]
+    compression = header[b"compression"][0]
     if compression >= len(_EXR_ROWS):
         return None
-    _, top, _, bottom = struct.unpack("<4i", header["dataWindow"])
+    _, top, _, bottom = struct.unpack("<4i", header[b"dataWindow"])
     return -(-int(bottom - top + 1) // _EXR_ROWS[compression])
 
 
@@ -208,33 +216,12 @@ def _number(file: BinaryIO) -> int:
     return number
 
 
-def _text(file: BinaryIO) -> str:
-    """Read text up to a zero byte."""
-    text = bytearray()
-    while (char := file.read(1)) != b"\0":
-        if not char:
-            raise EOFError
-        text += char
-    return text.decode("latin-1")
-
-
-# --- Edit the metadata of saved frames, and compute digests without it.
-# Blender always writes the path of the file that it has open. The pixels are copied as they are.
-
-_LABEL: Final = b"File "
-_JPEG_COMMENT: Final = b"\xff\xfe"
-_MOST_BYTES: Final = 1 << 26  # of one attribute; a damaged file may claim any size
-
-_Change = Callable[[bytes, bytes], list[tuple[bytes, bytes]]]
-"""Returns the keys and texts that take the place of one."""
-
-
 def name_artists_file(
     saved: Iterable[str], *, outputs: str, opened: str, shown: str, flushes: bool
 ) -> None:
-    """Change those saved files that are in the folder `outputs`, as far as possible. Blocks.
+    """Name the artist's .blend in the metadata of the saved files in `outputs`, if possible.
 
-    `opened`: the .blend on this machine. `shown`: the command's `shownFile`.
+    Blender writes `opened`, the path on this machine. `shown`: the command's `shownFile`.
     """
     change = partial(_changed, Path(opened), shown.encode(errors="replace").removeprefix(_LABEL))
     folder = disk.real_path(outputs)
@@ -302,7 +289,7 @@ def _edited_png_header(file: BinaryIO, change: _Change) -> bytes:
 
 def _edited_jpeg_header(file: BinaryIO, change: _Change) -> bytes:
     header = _read(file, 2)
-    while (head := _read(file, 4))[1] in JPEG_METADATA:
+    while (head := _read(file, 4))[1] in _JPEG_METADATA:
         segment = _read(file, int.from_bytes(head[2:]) - 2)
         if head[:2] != _JPEG_COMMENT or not segment.startswith(b"Blender:"):
             header += head + segment
@@ -317,11 +304,11 @@ def _edited_jpeg_header(file: BinaryIO, change: _Change) -> bytes:
 def _edited_exr_header(file: BinaryIO, change: _Change) -> bytes:
     """Return the headers, and the positions of the pixels' blocks, which move with their size."""
     header = _read(file, 8)
-    has_parts = int.from_bytes(header[4:], "little") & EXR_MULTIPART
+    has_parts = int.from_bytes(header[4:], "little") & _EXR_MULTIPART
     while True:
         start = len(header)
-        while name := read_exr_name(file):
-            kind, value = read_exr_name(file), _read(file, int.from_bytes(file.read(4), "little"))
+        while name := _exr_name(file):
+            kind, value = _exr_name(file), _read(file, int.from_bytes(file.read(4), "little"))
             for key, text in change(name, value):
                 header += b"%s\0%s\0%s%s" % (key, kind, struct.pack("<i", len(text)), text)
         header += b"\0"
@@ -336,73 +323,67 @@ def _edited_exr_header(file: BinaryIO, change: _Change) -> bytes:
     return header + struct.pack(f"<{len(positions)}Q", *(one + shift for one in positions))
 
 
-# --- Digests of saved frames without their metadata, which holds the date and the render time.
-# Equal digests mean equal pixels. Files of other formats than PNG, JPEG and OpenEXR count as a
-# whole.
-
-_BLOCK: Final = 1 << 20
-_PNG_METADATA: Final = (b"tEXt", b"zTXt", b"iTXt", b"tIME", b"eXIf")
-JPEG_METADATA: Final = (*range(0xE0, 0xF0), 0xFE)
-EXR_MULTIPART: Final = 0x1000
-
-_Add = Callable[[bytes], None]
-
-
 def pixel_digests(folder: str) -> dict[Path, bytes]:
     """Return the digests of all files below a folder. Blocks. Raises `OSError`."""
     return {path: pixel_digest(path) for path in Path(folder).rglob("*") if path.is_file()}
 
 
 def pixel_digest(path: Path) -> bytes:
-    """Return the digest of a picture. Blocks. Raises `OSError`."""
-    digest = hashlib.sha256()
+    """Return a digest without the metadata, which has the date and the render time.
+
+    Formats other than PNG, JPEG and OpenEXR count as a whole. Raises `OSError`.
+    """
     with path.open("rb") as file:
         start = file.read(8)
         if start.startswith(b"\x89PNG"):
-            _add_png_chunks(file, digest.update)
-        elif start.startswith(b"v/1\x01"):
+            return _png_digest(file, _PNG_METADATA)[0]
+        if start.startswith(b"v/1\x01"):
             _skip_exr_headers(file, int.from_bytes(start[4:], "little"))
         elif start.startswith(b"\xff\xd8"):
             _skip_jpeg_metadata(file)
         else:
             file.seek(0)
-        while block := file.read(_BLOCK):
-            digest.update(block)
-    return digest.digest()
+        return hashlib.file_digest(file, "sha256").digest()
 
 
-def _add_png_chunks(file: BinaryIO, add: _Add) -> None:
-    while head := file.read(8):
-        chunk = file.read(int.from_bytes(head[:4], "big") + 4)
-        if head[4:] not in _PNG_METADATA:
-            add(head + chunk)
+def are_equal_pictures(one: Path, other: Path) -> bool:
+    """Return whether two files are complete PNGs that differ only in what Blender stamps."""
+    with one.open("rb") as first, other.open("rb") as second:
+        if not first.read(8) == second.read(8) == _PNG_MAGIC:
+            return False
+        digest, is_complete = _png_digest(first, [b"tEXt"])
+        return is_complete and _png_digest(second, [b"tEXt"]) == (digest, True)
+
+
+def _png_digest(file: BinaryIO, ignored: Container[bytes]) -> tuple[bytes, bool]:
+    """Return the digest of the remaining chunks, and whether the file is complete."""
+    digest, kind, left = hashlib.sha256(), b"", 0
+    while len(head := file.read(8)) == 8:
+        kind, left = head[4:], int.from_bytes(head[:4]) + 4  # with its checksum
+        if kind in ignored:
+            file.seek(left, os.SEEK_CUR)
+            continue
+        digest.update(head)
+        while left and (piece := file.read(min(left, disk.PIECE_BYTES))):
+            digest.update(piece)
+            left -= len(piece)
+    return digest.digest(), kind == b"IEND" and not left
 
 
 def _skip_jpeg_metadata(file: BinaryIO) -> None:
     file.seek(2)
-    while len(head := file.read(4)) == 4 and head[1] in JPEG_METADATA:
+    while len(head := file.read(4)) == 4 and head[1] in _JPEG_METADATA:
         file.seek(max(0, int.from_bytes(head[2:], "big") - 2), os.SEEK_CUR)
 
 
 def _skip_exr_headers(file: BinaryIO, flags: int) -> None:
     """Go to the pixels: behind the headers, and behind the positions of their blocks."""
-    while _skip_exr_header(file) and flags & EXR_MULTIPART:
+    while _exr_header(file) and flags & _EXR_MULTIPART:
         pass
     first = os.fstat(file.fileno()).st_size
     while file.tell() < first and (position := file.read(8)):
         first = min(first, int.from_bytes(position, "little"))
 
 
-def _skip_exr_header(file: BinaryIO) -> bool:
-    """Return whether the header has attributes; an empty one ends a list of headers."""
-    has_attributes = False
-    while read_exr_name(file):
-        read_exr_name(file)  # its type
-        file.seek(int.from_bytes(file.read(4), "little"), os.SEEK_CUR)
-        has_attributes = True
-    return has_attributes
-
-
-def read_exr_name(file: BinaryIO) -> bytes:
-    """Read a name in the header of an OpenEXR file."""
+def _exr_name(file: BinaryIO) -> bytes:
     return b"".join(iter(lambda: file.read(1).strip(b"\0"), b""))

@@ -14,7 +14,6 @@ import errno
 import hashlib
 import os
 import stat
-import struct
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from enum import Enum, auto
@@ -25,8 +24,9 @@ from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.files.blobs.staging import clear_integrity_mark, sha256_of
+from flamenco_p2p.files.blobs.staging import blob_of, clear_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import Unreadable, copy_and_hash
+from flamenco_p2p.files.images import are_equal_pictures
 from flamenco_p2p.files.output_mark import has_output_mark
 from flamenco_p2p.rules.files.file_names import (
     delivered_path,
@@ -295,7 +295,6 @@ def find_delivered(folder: Path, path: str, blob: Blob, platform: str) -> Path |
 
 
 def _make_subfolder(folder: Path, path: str) -> Path:
-    """Create and return a subfolder. Raises `Undeliverable` if a link leads out of the folder."""
     folder.mkdir(parents=True, exist_ok=True)
     root = real_path(folder)
     subfolder = folder
@@ -397,68 +396,25 @@ def folder_of_frames(results: Iterable[str], output: str, expected: str, platfor
     return os.path.commonpath([*folders])
 
 
-# --- Recognise pictures that differ only in their descriptions.
-# Blender writes the date and the render time into each picture, so a frame that is rendered again
-# has other bytes.
-
-_SIGNATURE: Final = b"\x89PNG\r\n\x1a\n"
-_DESCRIPTION: Final = b"tEXt"
-_PIECE_BYTES: Final = 1024 * 1024
-
-
-def are_equal_pictures(one: Path, other: Path) -> bool:
-    """Return whether two files are PNG pictures that are equal except for their descriptions."""
-    digest = _picture_digest(one)
-    return digest is not None and digest == _picture_digest(other)
-
-
-def _picture_digest(path: Path) -> bytes | None:
-    """Return a digest of a PNG without its descriptions; None for other and incomplete files."""
-    with path.open("rb") as file:
-        if file.read(len(_SIGNATURE)) != _SIGNATURE:
-            return None
-        digest, kind = hashlib.sha256(), b""
-        while len(head := file.read(8)) == 8:
-            size, kind = struct.unpack(">I4s", head)
-            size += 4  # its checksum
-            if kind == _DESCRIPTION:
-                file.seek(size, 1)
-                continue
-            digest.update(head)
-            while size:
-                if not (piece := file.read(min(size, _PIECE_BYTES))):
-                    return None
-                digest.update(piece)
-                size -= len(piece)
-        return digest.digest() if kind == b"IEND" else None
-
-
-# --- Delete the frames of a scene's own video from the output folder, once the video is there.
-# Blender leaves only the video. Until then the frames are delivered like others, so that a failure
-# loses none of them. Everything here blocks.
-
-
 def has_video_frames(path: Path) -> bool:
     """Return whether frames wait for this file; without *File Extensions*, nothing else tells."""
     return os.path.isdir(path.with_name(path.stem + VIDEO_FRAMES))
 
 
 def delete_video_frames(folder: Path, beside: Path, records: DeliveryRecords) -> None:
-    """Delete the unchanged frames that a job has delivered for its video in the folder `beside`."""
+    """Delete the unchanged frames of a scene's own video in `beside`, as Blender leaves none.
+
+    Until the video is there they are delivered like others, so that a failure loses none.
+    """
     with suppress(OSError):  # then they stay
         for frames in beside.glob(f"*{VIDEO_FRAMES}"):
             for path in frames.iterdir():
                 own = records.delivered(folder, path.relative_to(folder).as_posix())
-                if own and Blob(sha256_of(str(path)), path.stat().st_size) in own:
+                if own and blob_of(path) in own:
                     with suppress(OSError):  # a viewer shows this one
                         delete_file(path)
             with suppress(OSError):  # it has other files
                 frames.rmdir()
-
-
-# --- Find the files that a new job would replace in an artist's output folder, and let it do so.
-# Results never replace files of other jobs or of the artist. A job that renders to the same names
-# as Blender has to, so it is allowed here, before the job is submitted. Everything here blocks.
 
 
 class FolderRecords(Protocol):
@@ -497,7 +453,7 @@ def existing_output(
     unrecorded = [name for name in names if not _is_one_of(folder / name, delivered.get(name, ()))]
     others = [name for name in unrecorded if not has_output_mark(str(folder / name))]
     if not writes_there and (wanted.replace or not others):
-        files = {name: _blob_of(folder / name) for name in unrecorded}
+        files = {name: blob_of(folder / name) for name in unrecorded}
         records.release(folder, files, of_jobs=not (by_node and wanted.overwrites))
     return ExistingOutput(existing=names, others=others)
 
@@ -505,11 +461,7 @@ def existing_output(
 def _is_one_of(path: Path, blobs: Iterable[Blob]) -> bool:
     size = path.lstat().st_size
     same_size = {blob for blob in blobs if blob.size == size}
-    return bool(same_size) and path.is_file() and _blob_of(path) in same_size
-
-
-def _blob_of(path: Path) -> Blob:
-    return Blob(sha256_of(str(path)), path.stat().st_size)
+    return bool(same_size) and path.is_file() and blob_of(path) in same_size
 
 
 def move_aside(path: str, *, unfinished: bool) -> Path:

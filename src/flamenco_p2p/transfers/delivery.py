@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from pathlib import Path
 from threading import Lock
 from typing import Final, NamedTuple
@@ -18,8 +18,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import AttemptsMerged, ResultsUndelivered
 from flamenco_p2p.farm.files import Blob, Checkout, FileLocation, OutputFile, ReplicaState
-from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id
-from flamenco_p2p.files.blobs.store import FileChanged
+from flamenco_p2p.farm.ids import JobId, TaskKey, format_id
 from flamenco_p2p.files.output_folder import (
     DeliveredFile,
     delete_video_frames,
@@ -34,7 +33,6 @@ from flamenco_p2p.files.output_folder import (
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES, is_image, is_video
 from flamenco_p2p.rules.frames.image_slices import is_range_file
-from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.store.reads.files import PAGE, JobResult, JobWithFiles, UndeliveredResults
 from flamenco_p2p.system.background import repeat
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
@@ -50,15 +48,7 @@ IDLE_TIMEOUT_S: Final = 5.0
 FIRST_PAUSE_S: Final = 5.0
 MAX_PAUSE_S: Final = 300.0
 
-
-class OutputFolderUnknown(Refused):
-    """The output folder of a job is not known on this machine."""
-
-    def __init__(self) -> None:
-        super().__init__(
-            "This machine does not know the job's output folder.",
-            remedy="Fetch the results with `flamenco-p2p fetch JOB FOLDER`.",
-        )
+RECOVER_EVERY_S: Final = 30.0  # the farm's data may arrive long after the start
 
 
 def _how_to_get(job: JobId) -> str:
@@ -81,23 +71,10 @@ class _Backoff(NamedTuple):
 
 
 class Delivery(TransferPart):
-    """Delivers the results of all jobs whose output folder is on this machine.
+    """Delivers the results of all jobs whose output folder is on this machine."""
 
-    Call `run` to start. `up` returns the nodes that can be reached now, including this one.
-    `platform` determines which file names are valid.
-    """
-
-    def __init__(
-        self,
-        context: TransferContext,
-        output_folders: OutputFolders,
-        platform: str,
-        up: Callable[[], Set[NodeId]],
-    ) -> None:
+    def __init__(self, context: TransferContext) -> None:
         super().__init__(context)
-        self._up = up
-        self._output_folders = output_folders
-        self._platform = platform
         self._slots = asyncio.Semaphore(AT_ONCE)
         self._wake_up = asyncio.Event()
         self._finished: set[TaskKey] = set()  # since the last round
@@ -141,13 +118,12 @@ class Delivery(TransferPart):
         )
 
     async def forget_lost_folder(self, job: JobId) -> None:
-        """Stop telling people where a job's results are not, since they have all of them."""
+        """Clear a job's notices, since the artist has fetched all of its results."""
         self._renamed.pop(job, None)
         await asyncio.to_thread(self._output_folders.forget_lost_folder, job)
         self._lost_folders = {one: at for one, at in self._lost_folders.items() if one != job}
 
     def on_event(self, event: ResultsUndelivered | AttemptsMerged) -> None:
-        """Wake up when results for this machine are ready."""
         if isinstance(event, AttemptsMerged):
             self.check_soon()
         elif event.checkout.submitting_node == self._node:
@@ -161,7 +137,6 @@ class Delivery(TransferPart):
         self._wake_up.set()
 
     async def run(self) -> None:
-        """Deliver until cancelled."""
         while True:
             try:
                 await self._deliver_finished()
@@ -176,7 +151,6 @@ class Delivery(TransferPart):
         return min([self._check_all_at_s, *(one.until_s for one in self._backoffs.values())])
 
     async def _deliver_finished(self) -> None:
-        """Deliver the results of the tasks that have just finished."""
         tasks, self._finished = sorted(self._finished), set()
         is_usual = len(tasks) <= PAGE and {task.job for task in tasks} <= self._claimed_jobs
         if tasks and is_usual:
@@ -229,11 +203,7 @@ class Delivery(TransferPart):
             backoff = self._backoffs.get(results.task)
             if (results.task, results.epoch) in self._delivered:
                 continue
-            if (
-                backoff is not None
-                and clock.steady_s() < backoff.until_s
-                and results.task not in probes
-            ):
+            if backoff and clock.steady_s() < backoff.until_s and results.task not in probes:
                 continue
             if self._up().isdisjoint(results.holders) and not await self._is_downloaded(results):
                 continue  # their node may be off for long; do not hold up the others
@@ -246,14 +216,14 @@ class Delivery(TransferPart):
         return groups
 
     def _probes(self) -> set[TaskKey]:
-        """Return a task of each job with which to see, despite its pause, if the disk is mended."""
+        """Return one task of each job to try despite its backoff, to see if the disk works."""
         due_s = clock.steady_s() - FIRST_PAUSE_S
         failed = [(one.failed_s, task) for task, one in self._backoffs.items() if one.problem]
         oldest = {task.job: task for at_s, task in sorted(failed, reverse=True) if at_s <= due_s}
         return set(oldest.values())
 
-    def _end_pauses(self, job: JobId) -> None:
-        """Try all results of a job again, as what kept one from its folder is gone."""
+    def _end_backoffs(self, job: JobId) -> None:
+        """Retry all results of a job, as one of them was delivered after a failure."""
         self._backoffs = {
             task: one for task, one in self._backoffs.items() if task.job != job or not one.problem
         }
@@ -276,7 +246,7 @@ class Delivery(TransferPart):
         for results in group:
             task, epoch = results.task, results.epoch
             if (backoff := self._backoffs.pop(task, None)) is not None and backoff.problem:
-                self._end_pauses(task.job)
+                self._end_backoffs(task.job)
             self._delivered.add((task, epoch))
             self._report(FileLocation(task.job, task.no, epoch, ReplicaState.DELIVERED))
 
@@ -312,33 +282,37 @@ class Delivery(TransferPart):
         job = tasks[0].job
         folder, disk = await asyncio.to_thread(self.folder_for, job, checkout)
         async for page in self._files.pages_to_deliver(tasks):
-            missing, unrecorded = await asyncio.to_thread(self._look_at, job, folder, page)
+            missing, unrecorded = await asyncio.to_thread(
+                self._missing_and_unrecorded, job, folder, page
+            )
             if missing:
                 size = sum(blob.size for blob in missing)
                 await self._disk_cache.make_room(size, may_exceed_share=True)
                 needed = missing & {file.blob for file in page if not is_range_file(file.path)}
                 await self._downloader.fetch(needed, idle_timeout_s=IDLE_TIMEOUT_S)
-                # Of ranges, this is only a second copy; `result_recovery` tries again.
+                # Of ranges, this is only a second copy; `ResultRecovery` tries again.
                 await self._downloader.fetch_available(
                     missing - needed, idle_timeout_s=IDLE_TIMEOUT_S
                 )
             earlier = {path: await self._files.results_at(job, path) for path in unrecorded}
             await asyncio.to_thread(self._deliver_files, job, folder, disk, page, earlier)
 
-    def _look_at(
+    def _missing_and_unrecorded(
         self, job: JobId, folder: Path, files: Sequence[OutputFile]
     ) -> tuple[set[Blob], list[str]]:
-        """Return the blobs that are not here, and the paths that `_is_unrecorded`."""
         missing = {file.blob for file in files if not self._blobs.touch_intact(file.blob)}
         return missing, [file.path for file in files if self._is_unrecorded(job, folder, file.path)]
 
     def folder_for(self, job: JobId, checkout: Checkout) -> tuple[Path, Path | None]:
         """Return a job's output folder, and the mount point of its disk, if known. Blocks.
 
-        Raises `OutputFolderUnknown`, `DiskNotMounted`.
+        Raises `Refused` for an unknown folder, `DiskNotMounted`.
         """
         if (folder := self._output_folders.claim_folder(checkout.folder_id, job)) is None:
-            raise OutputFolderUnknown
+            raise Refused(
+                "This machine does not know the job's output folder.",
+                remedy="Fetch the results with `flamenco-p2p fetch JOB FOLDER`.",
+            )
         disk = self._output_folders.mount_point(checkout.folder_id)
         require_mounted(folder, disk)
         return folder, disk
@@ -411,33 +385,20 @@ class Delivery(TransferPart):
         return known.created_ms < later.created_ms and not (is_unrelated and is_video(file.path))
 
 
-# --- Get delivered results back that this machine lacks.
-# This node keeps a copy of the delivered results of active jobs, for their later tasks. It lacks
-# them after its data folder was restored from a backup, and when a job continues that had ended:
-# then the space may have been needed. If the output folder is from a backup, too, it lacks results
-# as well. They come from the output folder or from other nodes, or else they are rendered again.
-
-RECOVER_EVERY_S: Final = 30.0  # the farm's data may arrive long after the start
-
-
 class ResultRecovery(TransferPart):
-    """Call `run` to start. `platform` determines which file names are valid."""
+    """Restores this node's copies of delivered results, which later tasks of a job need.
 
-    def __init__(
-        self,
-        context: TransferContext,
-        output_folders: OutputFolders,
-        delivery: Delivery,
-        platform: str,
-    ) -> None:
+    They are missing after the data folder was restored from a backup, or when an ended job
+    continues after its space was reused. The output folder may be from a backup, too. Results come
+    from that folder or from other nodes, or else they are rendered again.
+    """
+
+    def __init__(self, context: TransferContext, delivery: Delivery) -> None:
         super().__init__(context)
-        self._output_folders = output_folders
         self._delivery = delivery
-        self._platform = platform
         self._complete: set[JobId] = set()  # ended jobs that lack nothing
 
     async def run(self) -> None:
-        """Look for missing results until cancelled."""
         await repeat(self.recover, RECOVER_EVERY_S, "looking for missing results")
 
     async def recover(self) -> None:
@@ -452,7 +413,7 @@ class ResultRecovery(TransferPart):
             try:
                 if job.job not in self._complete and await self._recover(job) and job.ended:
                     self._complete.add(job.job)
-            except (FarmError, OSError, FileChanged) as error:
+            except (FarmError, OSError) as error:
                 log.info("cannot get delivered results back yet: %s", error)
 
     async def _recover(self, job: JobWithFiles) -> bool:

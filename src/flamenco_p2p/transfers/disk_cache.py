@@ -54,6 +54,10 @@ CLEANUP_RETRY_S: Final = 60.0  # a failed cleanup would soon fail again
 URGENT_RETRY_S: Final = 1.0  # a thousand results may fail alike
 LEFTOVER_AGE_S: Final = 3600.0  # attempts and transfers may continue after a restart
 
+PAUSE_S: Final = 1.0
+SYNC_WITHIN_S: Final = 5.0
+GATHER_S: Final = 0.1  # between two reports, as each one is a decision
+
 
 class DiskShareFull(StorageUnfit):
     """Files do not fit on this node. `spare_bytes`: how much would fit after a cleanup.
@@ -135,13 +139,12 @@ class DiskCache:
         self._next_retention_check_s = float("-inf")
         self.problem = ""
 
-    # --- free space
-
     async def share(self) -> DiskQuota:
         """Return how much of the disk is used and free. Raises `StorageError`."""
         if clock.steady_s() - self._counted_s > COUNT_S:
             kept_bytes = self._blobs.staging.committed_bytes
-            self._before_bytes = await self._blobs.in_thread(self._count) - kept_bytes
+            sizes = (blob.size for blob in iterate_blobs(self._blobs))
+            self._before_bytes = await self._blobs.in_thread(lambda: sum(sizes)) - kept_bytes
             self._counted_s = clock.steady_s()
         total_bytes, free_bytes = await self._blobs.in_thread(self._disk)
         return disk_quota(
@@ -154,9 +157,6 @@ class DiskCache:
         self._blobs.root.mkdir(parents=True, exist_ok=True)  # it may have been deleted
         disk = shutil.disk_usage(self._blobs.root)
         return disk.total, disk.free
-
-    def _count(self) -> int:
-        return sum(blob.size for blob in iterate_blobs(self._blobs))
 
     async def retained_jobs(self) -> Collection[JobRetention]:
         """Return what is kept for each job. The answer is cached if finding it takes long."""
@@ -219,10 +219,7 @@ class DiskCache:
         await self._free_space(now.available_bytes + size + DISK_FULL_BYTES - now.free_bytes)
 
     async def require_free_disk(self, *, tidied: bool = True) -> None:
-        """Raise `DiskFull` if tasks may fail here because the disk is full.
-
-        With `tidied`, clean up first.
-        """
+        """Raise `DiskFull` if tasks may fail for lack of space. `tidied`: clean up first."""
         share = await self.share()
         if tidied and share.is_disk_full:
             await self._free_space(0)
@@ -230,10 +227,7 @@ class DiskCache:
         if share.is_disk_full:
             raise DiskFull(share.free_bytes)
 
-    # --- cleaning up
-
     async def run(self) -> None:
-        """Clean up regularly until cancelled."""
         await repeat(self._clean_up, CHECK_EVERY_S, "cleaning up the disk")
 
     async def _clean_up(self) -> None:
@@ -301,7 +295,7 @@ class DiskCache:
     async def _delete_partials(self) -> bool:
         """Delete interrupted downloads; return whether that has made room."""
         spare_bytes = await self.spare_bytes()
-        if not self._downloader.multi_source.incoming:
+        if not self._downloader.partials:
             await asyncio.to_thread(delete_old_partials, self._blobs.root, clock.now_ms() / 1000)
         return await self.spare_bytes() > spare_bytes
 
@@ -375,19 +369,10 @@ class DiskCache:
         return is_released
 
 
-# --- Report to the farm which files this node has.
-# Reports are repeated until a manager has received them. They are lost when this program ends; then
-# `replication` and `delivery` find the same facts again.
-
-PAUSE_S: Final = 1.0
-SYNC_WITHIN_S: Final = 5.0
-GATHER_S: Final = 0.1  # between two reports, as each one is a decision
-
-
 class LocationReporter:
-    """Sends reports to the manager. Call `run` to start.
+    """Reports which files this node has, through its own API at `url`, until a manager answers.
 
-    `url` returns the address of this node's own API, which forwards to the manager.
+    Reports are lost when this program ends; `replication` and `delivery` then find the same facts.
     """
 
     def __init__(self, node: NodeId, url: Callable[[], str]) -> None:
@@ -412,8 +397,8 @@ class LocationReporter:
             nullcontext(self._farm) if self._farm else FarmClient(self._url()) as farm,
         ):
             for start in range(0, len(locations) or 1, MAX_AT_ONCE):
-                batch = [render_held(each) for each in locations[start : start + MAX_AT_ONCE]]
-                await farm.tell_holdings(Holdings(node=format_id(self._node), held=batch))
+                page = [render_held(each) for each in locations[start : start + MAX_AT_ONCE]]
+                await farm.tell_holdings(Holdings(node=format_id(self._node), held=page))
 
     async def sync(self) -> bool:
         """Send queued reports; return whether this node's tables then have all decisions so far."""
@@ -426,7 +411,6 @@ class LocationReporter:
         return False
 
     async def run(self) -> None:
-        """Send queued reports until cancelled."""
         await self._wake_up.wait()  # by then, the node has its address
         try:
             async with FarmClient(self._url()) as self._farm:
@@ -439,13 +423,13 @@ class LocationReporter:
 
     async def send_pending(self) -> None:
         """Send all queued reports, and return when the farm has saved them."""
-        while batch := list(islice(self._pending.items(), MAX_AT_ONCE)):
+        while page := list(islice(self._pending.items(), MAX_AT_ONCE)):
             try:
-                await self.report_now([location for _, location in batch])
+                await self.report_now([location for _, location in page])
             except FarmError as error:
                 log.debug("cannot report this node's files yet: %s", error)
                 await asyncio.sleep(PAUSE_S)
                 continue
-            for key, location in batch:
+            for key, location in page:
                 if self._pending.get(key) is location:  # not replaced by a newer report
                     del self._pending[key]

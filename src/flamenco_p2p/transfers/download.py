@@ -11,8 +11,15 @@ import asyncio
 import hashlib
 import logging
 from collections import defaultdict, deque
-from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable, Sequence
-from contextlib import AbstractAsyncContextManager, aclosing, suppress
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterable,
+    Callable,
+    Iterable,
+    Iterator,
+    Sequence,
+)
+from contextlib import aclosing, suppress
 from itertools import islice
 from random import random
 from typing import Final, NamedTuple
@@ -40,9 +47,26 @@ from flamenco_p2p.wire.files.peers import (
 log = logging.getLogger(__name__)
 
 AT_ONCE: Final = 6
-MIN_BATCH_FILES: Final = 8
+MIN_BUNDLED_FILES: Final = 8
 IDLE_TIMEOUT_S: Final = 60.0
 BUSY: Final = 503
+
+BUNDLES_AT_ONCE: Final = 4
+FILES_PER_WRITE: Final = 32
+
+Content = tuple[Blob, bytes]
+
+PARTS_AT_ONCE: Final = 4
+WINDOW: Final = 64  # parts; at most a gigabyte, much of it still in the system's cache
+RETRY_S: Final = 0.25
+
+
+class DownloadContext(NamedTuple):
+    """What a download reports to, how long it waits without progress, and which blobs come next."""
+
+    on_progress: Callable[[int], None]
+    idle_timeout_s: float
+    next: deque[Blob]
 
 
 class Downloader:
@@ -56,16 +80,13 @@ class Downloader:
         members: Callable[[], Sequence[Peer]],
     ) -> None:
         self._node = node
-        self._blobs = blobs
+        self.blobs = blobs
         self._peers = peers
-        self._slots = asyncio.Semaphore(AT_ONCE)
+        self.slots = asyncio.Semaphore(AT_ONCE)
         self.incoming = IncomingTraffic()
         self._in_progress: dict[Blob, asyncio.Event] = {}
         self.locations = FileLocations(peers, members)
-        self._batches = BatchDownloader(blobs, peers, self.locations, self._slots)
-        self.multi_source = MultiSourceDownloads(
-            blobs, self.locations, self._read_part, self._slots
-        )
+        self.partials: dict[Blob, PartialBlob] = {}
 
     async def fetch(
         self,
@@ -83,14 +104,16 @@ class Downloader:
         size = sum(blob.size for blob in missing)
         with self.incoming.expect(size, on_progress) as count, single_error():
             small = [blob for blob in missing if blob.size <= SMALL_BYTES]
-            if len(small) >= MIN_BATCH_FILES:
-                await self._batches.fetch(small, count)
+            if len(small) >= MIN_BUNDLED_FILES:
+                bundles = _bundles(small)
+                async with asyncio.TaskGroup() as group:
+                    for _ in range(BUNDLES_AT_ONCE):
+                        group.create_task(self._fetch_bundles(bundles, count))
                 missing = await asyncio.to_thread(self._missing, missing)
-            queue = deque(missing)
-            context = DownloadContext(count, idle_timeout_s, queue)
+            context = DownloadContext(count, idle_timeout_s, deque(missing))
             async with asyncio.TaskGroup() as group:
                 for _ in range(min(AT_ONCE, len(missing))):
-                    group.create_task(self._process_queue(queue, context))
+                    group.create_task(self._process_queue(context))
 
     async def fetch_available(
         self,
@@ -131,17 +154,58 @@ class Downloader:
                 self.locations.forget(blob)
         return nodes
 
+    def available_parts(self, blob: Blob) -> AvailableParts:
+        """Return which parts of an incomplete blob can be sent to other nodes."""
+        partial = self.partials.get(blob)
+        return False if partial is None else pack_parts(partial.present_parts())
+
     def _missing(self, wanted: Iterable[Blob]) -> list[Blob]:
-        return sorted(self._blobs.missing(wanted), key=self._download_order)
+        return sorted(self.blobs.missing(wanted), key=self._download_order)
 
     def _download_order(self, blob: Blob) -> bytes:
         """Return the sort key of a blob; it differs on each node."""
         return hashlib.blake2b(blob.sha.encode(), key=self._node, digest_size=8).digest()
 
-    async def _process_queue(self, queue: deque[Blob], context: DownloadContext) -> None:
-        while queue:
-            blob = queue.popleft()
-            while not await asyncio.to_thread(self._blobs.has, blob):
+    async def _fetch_bundles(self, bundles: Iterator[list[Blob]], count: ProgressCallback) -> None:
+        """Download many small blobs in each request. Those that fail are fetched singly later."""
+        for bundle in bundles:
+            await self.locations.query(bundle)
+            by_source: dict[Peer, list[Blob]] = defaultdict(list)
+            for blob in bundle:
+                if (source := self.locations.choose_source(blob)) is not None:
+                    by_source[source].append(blob)
+            for source, blobs in by_source.items():
+                try:
+                    with self.locations.count_request(source):
+                        await self._read_bundle(source, blobs, count)
+                except* (FarmSaid, FarmUnreachable, StrangeAnswer) as errors:
+                    log.debug("%s failed to send a bundle: %r", source.name, errors.exceptions)
+
+    async def _read_bundle(self, source: Peer, blobs: list[Blob], count: ProgressCallback) -> None:
+        async def write(contents: Sequence[Content]) -> None:
+            for blob in await self.blobs.put_bundle(contents):
+                self.locations.report_wrong_data(source, blob)
+            for blob, _ in contents:
+                self.locations.forget(blob)
+                count(blob.size)
+
+        arrived: list[Content] = []
+        async with (
+            self.slots,
+            aclosing(self._peers.some(source.url, blobs)) as pieces,
+            asyncio.TaskGroup() as writing,
+        ):
+            async for content in _split(pieces, blobs):
+                arrived.append(content)
+                if len(arrived) == FILES_PER_WRITE:
+                    writing.create_task(write(arrived))
+                    arrived = []
+            writing.create_task(write(arrived))
+
+    async def _process_queue(self, context: DownloadContext) -> None:
+        while context.next:
+            blob = context.next.popleft()
+            while not await asyncio.to_thread(self.blobs.has, blob):
                 if (finished := self._in_progress.get(blob)) is None:
                     await self._download(blob, context)
                     break
@@ -150,13 +214,32 @@ class Downloader:
     async def _download(self, blob: Blob, context: DownloadContext) -> None:
         finished = self._in_progress[blob] = asyncio.Event()
         try:
-            await self.multi_source.download(blob, context)
+            partial = self.partials[blob] = await self._begin(blob)
+            try:
+                download = _BlobDownload(self, partial, context)
+                while not await download.fetch_missing_parts():
+                    pass
+                await self.blobs.in_thread(partial.commit_as, self.blobs.path(blob))
+            finally:
+                del self.partials[blob]
+                await self.blobs.in_thread(partial.close)
         finally:
             del self._in_progress[blob]
             finished.set()
             self.locations.forget(blob)
 
-    async def _read_part(self, source: Peer, blob: Blob, start: int, stop: int, take: Take) -> None:
+    async def _begin(self, blob: Blob) -> PartialBlob:
+        """Create the partial file. If cancelled meanwhile, release its reserved space."""
+        begin = as_storage_errors(self.blobs.root)(PartialBlob)
+        creation = asyncio.get_running_loop().run_in_executor(None, begin, self.blobs.staging, blob)
+        try:
+            return await asyncio.shield(creation)
+        except asyncio.CancelledError:
+            with suppress(FarmError):
+                await self.blobs.in_thread((await creation).close)
+            raise
+
+    async def read_part(self, source: Peer, blob: Blob, start: int, stop: int, take: Take) -> None:
         """Read a range of a blob from a node, or a part of it. Raises only what `take` raises."""
         with self.locations.count_request(source):
             try:
@@ -171,92 +254,18 @@ class Downloader:
                 self.locations.report_failure(source)
 
 
-# --- Download many small blobs in one request.
-# A node sends them one after the other, and a few threads write them in batches. Blobs that fail
-# are left to `download`, which fetches each by itself, waits and tries other nodes.
-
-BUNDLES_AT_ONCE: Final = 4
-WRITE_BATCH_FILES: Final = 32
-
-Content = tuple[Blob, bytes]
-
-
-class BatchDownloader:
-    """Downloads small blobs. Each request takes one of `slots`."""
-
-    def __init__(
-        self, blobs: BlobStore, peers: PeerBlobs, locations: FileLocations,
-        slots: AbstractAsyncContextManager[None],
-    ) -> None:  # fmt: skip
-        self._blobs = blobs
-        self._peers = peers
-        self._locations = locations
-        self._slots = slots
-
-    async def fetch(self, wanted: Sequence[Blob], on_progress: Callable[[int], None]) -> None:
-        """Download the blobs that are easy to get.
-
-        Raises `StorageFull`, `StorageError` in a group.
-        """
-        batches = deque(_batches(wanted))
-
-        async def work() -> None:
-            while batches:
-                await self._download_batch(batches.popleft(), on_progress)
-
-        async with asyncio.TaskGroup() as group:
-            for _ in range(min(BUNDLES_AT_ONCE, len(batches))):
-                group.create_task(work())
-
-    async def _download_batch(self, batch: list[Blob], on_progress: Callable[[int], None]) -> None:
-        await self._locations.query(batch)
-        by_source: dict[Peer, list[Blob]] = defaultdict(list)
-        for blob in batch:
-            if (source := self._locations.choose_source(blob)) is not None:
-                by_source[source].append(blob)
-        for source, blobs in by_source.items():
-            try:
-                with self._locations.count_request(source):
-                    async with self._slots, aclosing(self._peers.some(source.url, blobs)) as pieces:
-                        await self._write_batches(source, _split(pieces, blobs), on_progress)
-            except* (FarmSaid, FarmUnreachable, StrangeAnswer) as errors:
-                log.debug("%s failed to send a batch: %r", source.name, errors.exceptions)
-
-    async def _write_batches(
-        self, source: Peer, contents: AsyncIterable[Content], on_progress: Callable[[int], None]
-    ) -> None:
-        """Write blobs in batches while more arrive."""
-        batch: list[Content] = []
-        async with asyncio.TaskGroup() as writing:
-            async for content in contents:
-                batch.append(content)
-                if len(batch) == WRITE_BATCH_FILES:
-                    writing.create_task(self._write(source, batch, on_progress))
-                    batch = []
-            writing.create_task(self._write(source, batch, on_progress))
-
-    async def _write(
-        self, source: Peer, contents: Sequence[Content], on_progress: Callable[[int], None]
-    ) -> None:
-        for blob in await self._blobs.put_batch(contents):
-            self._locations.report_wrong_data(source, blob)
-        for blob, _ in contents:
-            self._locations.forget(blob)
-            on_progress(blob.size)
-
-
-def _batches(blobs: Iterable[Blob]) -> Iterable[list[Blob]]:
-    """Yield the blobs in batches, each small enough for one request."""
-    batch: list[Blob] = []
+def _bundles(blobs: Iterable[Blob]) -> Iterator[list[Blob]]:
+    """Yield the blobs in bundles, each small enough for one request."""
+    bundle: list[Blob] = []
     size = 0
     for blob in blobs:
-        if batch and (len(batch) == MAX_ASKED or size + blob.size > MAX_BUNDLED_BYTES):
-            yield batch
-            batch, size = [], 0
-        batch.append(blob)
+        if bundle and (len(bundle) == MAX_ASKED or size + blob.size > MAX_BUNDLED_BYTES):
+            yield bundle
+            bundle, size = [], 0
+        bundle.append(blob)
         size += blob.size
-    if batch:
-        yield batch
+    if bundle:
+        yield bundle
 
 
 async def _split(pieces: AsyncIterable[bytes], blobs: Sequence[Blob]) -> AsyncGenerator[Content]:
@@ -273,79 +282,19 @@ async def _split(pieces: AsyncIterable[bytes], blobs: Sequence[Blob]) -> AsyncGe
         del buffer[:start]
 
 
-# --- Download blobs in parts, from several nodes at once.
-# A node passes parts on while it still downloads the rest, so that many nodes that need the same
-# blob do not all wait for the first source. Rare parts are fetched first, within a moving window,
-# so that the digest can be computed meanwhile.
-# Only the whole blob has a digest. If it is wrong, everything is fetched once more from one node
-# that has the whole blob; the comparison shows which node sent wrong bytes.
-
-PARTS_AT_ONCE: Final = 4
-WINDOW: Final = 64  # parts; at most a gigabyte, much of it still in the system's cache
-RETRY_S: Final = 0.25
-
-ReadPart = Callable[[Peer, Blob, int, int, Take], Awaitable[None]]
-Slots = AbstractAsyncContextManager[None]
-
-
-class DownloadContext(NamedTuple):
-    """What a download reports to, how long it waits without progress, and which blobs come next."""
-
-    on_progress: Callable[[int], None]
-    idle_timeout_s: float
-    next: Sequence[Blob]
-
-
-class MultiSourceDownloads:
-    """The blobs that this node downloads now. Each part in progress takes one of `slots`."""
-
-    def __init__(
-        self, blobs: BlobStore, locations: FileLocations, read: ReadPart, slots: Slots
-    ) -> None:
-        self.blobs = blobs
-        self.locations = locations
-        self.read = read
-        self.slots = slots
-        self.incoming: dict[Blob, PartialBlob] = {}
-
-    def available_parts(self, blob: Blob) -> AvailableParts:
-        """Return which parts of an incomplete blob can be sent to other nodes."""
-        partial = self.incoming.get(blob)
-        return False if partial is None else pack_parts(partial.present_parts())
-
-    async def download(self, blob: Blob, context: DownloadContext) -> None:
-        """Download a blob. Raises `NoSource`, `StorageFull`, `StorageError`."""
-        partial = await self._begin(blob)
-        self.incoming[blob] = partial
-        try:
-            download = _BlobDownload(self, partial, context)
-            while not await download.fetch_missing_parts():
-                pass
-            await self.blobs.in_thread(partial.commit_as, self.blobs.path(blob))
-        finally:
-            del self.incoming[blob]
-            await self.blobs.in_thread(partial.close)
-
-    async def _begin(self, blob: Blob) -> PartialBlob:
-        """Create the partial file. If cancelled meanwhile, release its reserved space."""
-        begin = as_storage_errors(self.blobs.root)(PartialBlob)
-        creation = asyncio.get_running_loop().run_in_executor(None, begin, self.blobs.staging, blob)
-        try:
-            return await asyncio.shield(creation)
-        except asyncio.CancelledError:
-            with suppress(FarmError):
-                await self.blobs.in_thread((await creation).close)
-            raise
-
-
 class _BlobDownload:
-    """The download of one blob."""
+    """Downloads a blob in parts, from several nodes, which pass on parts before they have all.
+
+    Rare parts come first, within a moving window, so that the digest can be computed meanwhile.
+    Only the whole blob has one. If it is wrong, everything is fetched again from one node that has
+    the whole blob; the comparison shows which node sent wrong bytes.
+    """
 
     def __init__(
-        self, downloads: MultiSourceDownloads, partial: PartialBlob, context: DownloadContext
+        self, downloader: Downloader, partial: PartialBlob, context: DownloadContext
     ) -> None:
-        self._downloads = downloads
-        self._locations = downloads.locations
+        self._downloader = downloader
+        self._locations = downloader.locations
         self._partial = partial
         self._blob = partial.blob
         self._context = context
@@ -365,7 +314,7 @@ class _BlobDownload:
             group.create_task(self._advance_hash())
             for _ in range(min(PARTS_AT_ONCE, len(self._tie_breakers))):
                 group.create_task(self._work())
-        if await self._downloads.blobs.in_thread(self._partial.matches_digest):
+        if await self._downloader.blobs.in_thread(self._partial.matches_digest):
             for source in set(self._wrong_senders.values()):
                 self._locations.report_wrong_data(source, self._blob, passed_on=True)
             return True
@@ -382,14 +331,12 @@ class _BlobDownload:
             self._suspects = dict(self._senders)
             self._trusted_sender = self._locations.choose_source(self._blob)
         self._senders, self._wrong_senders = {}, {}
-        await self._downloads.blobs.in_thread(self._partial.reset)
+        await self._downloader.blobs.in_thread(self._partial.reset)
 
     async def _advance_hash(self) -> None:
-        while not await self._downloads.blobs.in_thread(self._partial.advance_hash):
+        while not await self._downloader.blobs.in_thread(self._partial.advance_hash):
             await self._arrived.wait()
             self._arrived.clear()
-
-    # --- parts
 
     async def _work(self) -> None:
         failed = False
@@ -450,7 +397,7 @@ class _BlobDownload:
 
         def take(piece: memoryview) -> None:
             nonlocal at
-            with as_storage_errors(self._downloads.blobs.root):
+            with as_storage_errors(self._downloader.blobs.root):
                 self._compare(part, at, piece)
                 self._partial.write(at, piece)
                 at += len(piece)
@@ -458,8 +405,8 @@ class _BlobDownload:
                     self._partial.mark_present(part)
             loop.call_soon_threadsafe(self._on_progress, len(piece))
 
-        async with self._downloads.slots:
-            await self._downloads.read(source, self._blob, at, stop, take)
+        async with self._downloader.slots:
+            await self._downloader.read_part(source, self._blob, at, stop, take)
         return at == stop
 
     def _compare(self, part: int, at: int, piece: memoryview) -> None:

@@ -1,7 +1,4 @@
-"""Ask other nodes which blobs they have, and choose a source for each download.
-
-The node that sends least is chosen first.
-"""
+"""Ask other nodes which blobs they have, choose the least busy source, and count the traffic."""
 
 from __future__ import annotations
 
@@ -32,6 +29,8 @@ BUSY_BACKOFF_S: Final = 0.3
 FAILURE_BACKOFF_S: Final = 3.0
 WRONG_DATA_BACKOFF_S: Final = 600.0
 
+RATE_WINDOW_S: Final = 10.0
+
 
 class Peer(NamedTuple):
     """A connected member of the farm other than this node. `url`: its API."""
@@ -42,8 +41,6 @@ class Peer(NamedTuple):
 
 
 class NoSource(TemporarilyUnavailable):
-    """No connected node has a file that is needed."""
-
     def __init__(self, blob: Blob, more: int) -> None:
         more_files = f" and {more} more" if more else ""
         super().__init__(
@@ -66,14 +63,12 @@ class FileLocations:
         self._peers = peers
         self._members = members
         self._known: dict[Blob, _Answers] = {}
-        self._busy: dict[NodeId, int] = {}
+        self._busy: Counter[NodeId] = Counter()
         self._requests: Counter[NodeId] = Counter()  # current requests to each node
         self._suspended_until_s: dict[NodeId, float] = {}  # when to ask a node again
         self._busy_peers: set[NodeId] = set()  # suspended only because they are busy
         self._query_lock = asyncio.Lock()
         self._wrong_data: set[tuple[NodeId, Blob]] = set()
-
-    # --- asking
 
     async def query(self, blobs: Sequence[Blob]) -> bool:
         """Ask all members which of these blobs they have; return whether all have answered."""
@@ -122,17 +117,11 @@ class FileLocations:
         } - self._busy_peers
 
     def forget(self, blob: Blob) -> None:
-        """Forget what is known about a blob that has arrived."""
         self._known.pop(blob, None)
         self._wrong_data = {(node, wrong) for node, wrong in self._wrong_data if wrong != blob}
 
-    # --- choosing
-
     def available_from(self, blob: Blob) -> list[tuple[Peer, AvailableParts]]:
-        """Return which parts of a blob each connected member has.
-
-        Members that sent wrong data for it are left out.
-        """
+        """Return which parts of a blob each member has, except those that sent wrong data."""
         available = self._known[blob].available_from if blob in self._known else {}
         return [
             (member, available[member.id])
@@ -165,24 +154,20 @@ class FileLocations:
         )
 
     def least_busy(self, members: Iterable[Peer]) -> Peer | None:
-        """Return the member that has least to send."""
         return min(members, key=self._load, default=None)
 
     def _load(self, member: Peer) -> tuple[int, float]:
-        return max(self._busy.get(member.id, 0), self._requests[member.id]), random()  # noqa: S311
+        return max(self._busy[member.id], self._requests[member.id]), random()  # noqa: S311
 
     @contextmanager
     def count_request(self, member: Peer) -> Iterator[None]:
-        """Count a request to a member while it runs."""
         self._requests[member.id] += 1
-        self._busy[member.id] = self._busy.get(member.id, 0) + 1
+        self._busy[member.id] += 1
         try:
             yield
         finally:
             self._requests[member.id] -= 1
             self._busy[member.id] = max(0, self._busy[member.id] - 1)
-
-    # --- failures
 
     def is_suspended(self, member: Peer) -> bool:
         """Return whether a member is not asked for a while after a failure."""
@@ -216,12 +201,6 @@ class FileLocations:
         )  # fmt: skip
 
 
-# --- Count the bytes that this node receives and sends.
-# To be used on the event loop.
-
-WINDOW_S: Final = 10.0
-
-
 class TransferRate:
     """Bytes per second, over the last few seconds. `now_s`: of the steady clock."""
 
@@ -229,21 +208,19 @@ class TransferRate:
         self._samples: deque[tuple[float, int]] = deque()
 
     def add(self, size: int, now_s: float) -> None:
-        """Count bytes."""
         self._forget(now_s)
-        if self._samples and now_s - self._samples[-1][0] < WINDOW_S / 10:
+        if self._samples and now_s - self._samples[-1][0] < RATE_WINDOW_S / 10:
             at_s, before = self._samples.pop()
             self._samples.append((at_s, before + size))
         else:
             self._samples.append((now_s, size))
 
     def per_s(self, now_s: float) -> int:
-        """Return the average rate in bytes per second."""
         self._forget(now_s)
-        return round(sum(size for _, size in self._samples) / WINDOW_S)
+        return round(sum(size for _, size in self._samples) / RATE_WINDOW_S)
 
     def _forget(self, now_s: float) -> None:
-        while self._samples and self._samples[0][0] < now_s - WINDOW_S:
+        while self._samples and self._samples[0][0] < now_s - RATE_WINDOW_S:
             self._samples.popleft()
 
 

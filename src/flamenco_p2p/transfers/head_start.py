@@ -56,8 +56,6 @@ class HeadStart:
         self._members = members
         self._announcements = asyncio.Queue[tuple[Peer, ExpectedScene]]()
 
-    # --- on the submitting node
-
     def announce(self, would_begin: WouldBegin, version: tuple[int, int], need: DeviceNeed) -> None:
         """Let idle machines start Blender for a scene. `run` sends this, so nobody waits."""
         blender = BlenderNeed(major=version[0], minor=version[1])
@@ -121,8 +119,6 @@ class HeadStart:
                 async for _ in heartbeats:
                     if not would_begin(member.id, job):
                         return
-
-    # --- on the other nodes
 
     async def accept(
         self, blobs: Sequence[Blob], job_bytes: int, heartbeat: Callable[[], Awaitable[None]]

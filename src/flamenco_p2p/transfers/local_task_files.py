@@ -7,7 +7,7 @@ and its results are checked and stored before they are reported.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -27,10 +27,9 @@ from flamenco_p2p.farm.files import (
 )
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.files.blobs.staging import StorageError, StorageFull
-from flamenco_p2p.files.blobs.store import BlobStore, FileChanged
+from flamenco_p2p.files.blobs.store import FileChanged
 from flamenco_p2p.files.blobs.workspaces import (
     InputMissing,
-    Workspaces,
     awaited_files,
     check_manifest,
     manifest_files,
@@ -42,7 +41,6 @@ from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import is_image, is_video
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.units import size_text
-from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.system.background import background
 from flamenco_p2p.transfers.context import TransferContext, TransferPart
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
@@ -65,57 +63,37 @@ class IncompleteOutput(Refused):
     """A task has left an empty or broken file."""
 
 
-class _Progress:
-    """Reports the progress of a download now and then."""
+class TaskInputs(NamedTuple):
+    """The files of a task. `is_shared`: the job's other tasks have the same ones."""
 
-    def __init__(self, total_bytes: int, report_progress: ReportProgress) -> None:
-        self._total = total_bytes
-        self._report_progress = report_progress
-        self._received = 0
-
-    def add(self, size: int) -> None:
-        """Count received bytes."""
-        self._received += size
-
-    async def report(self) -> None:
-        """Report until cancelled, as a silent worker counts as stalled."""
-        pause_s = FIRST_REPORT_S
-        while True:
-            await asyncio.sleep(pause_s)
-            pause_s = min(2 * pause_s, REPORT_EVERY_S)
-            if self._received:
-                total = max(self._total, self._received)
-                progress = f"{size_text(self._received)} of {size_text(total)}"
-                await self._report_progress(f"Downloading the job's files: {progress}")
+    manifest: Blob
+    is_shared: bool
 
 
 class LocalTaskFiles(TransferPart):
     """Implements `TaskFileProvider`."""
 
-    def __init__(
-        self, context: TransferContext, workspaces: Workspaces, shared_storage: SharedStorage
-    ) -> None:
+    def __init__(self, context: TransferContext, shared_storage: SharedStorage) -> None:
         super().__init__(context)
         self.require_shared = shared_storage.require_shared
-        self._workspaces = workspaces
         self._earlier_results: dict[str, dict[str, Blob]] = {}  # by attempt: results of other tasks
         self._holds: dict[str, ExitStack] = {}  # by attempt: keep its inputs and results
         self._chunks: dict[str, str] = {}  # by attempt: a name for all that its frames depend on
 
-    async def open(self, request: TaskFilesRequest, report_progress: ReportProgress) -> TaskFolders:
+    async def open(self, request: TaskFilesRequest, on_progress: ReportProgress) -> TaskFolders:
         """Download the files of a task and lay them out."""
         await self._disk_cache.require_free_disk()
         deadline = None
         for _ in range(OPEN_TRIES - 1):
             try:
                 with suppress(InputMissing):  # a file was damaged, or deleted just then
-                    return await self._open_and_hold(request, report_progress)
+                    return await self._open_and_hold(request, on_progress)
             except DiskShareFull as error:
                 if not error.may_pass:
                     raise
                 deadline = deadline or asyncio.get_running_loop().time() + ROOM_WITHIN_S
                 await self._wait_for_room(deadline)
-        return await self._open_and_hold(request, report_progress)
+        return await self._open_and_hold(request, on_progress)
 
     async def _wait_for_room(self, deadline: float) -> None:
         try:
@@ -128,11 +106,11 @@ class LocalTaskFiles(TransferPart):
             ) from None
 
     async def _open_and_hold(
-        self, request: TaskFilesRequest, report_progress: ReportProgress
+        self, request: TaskFilesRequest, on_progress: ReportProgress
     ) -> TaskFolders:
         with ExitStack() as stack:
             hold = stack.enter_context(self._disk_cache.keep_incoming())
-            folders = await self._open(request, report_progress)
+            folders = await self._open(request, on_progress)
             hold.is_growing = False
             self._holds.setdefault(request.attempt, ExitStack()).push(stack.pop_all())
         return folders
@@ -145,28 +123,22 @@ class LocalTaskFiles(TransferPart):
         return await self._blobs.in_thread(action)
 
     async def programs_begin(self) -> tuple[str, ...]:
-        """See `TaskFileProvider`."""
         return await self._blobs.in_thread(lambda: self._workspaces.command_prefix)
 
     async def require_free_disk(self) -> None:
-        """See `TaskFileProvider`."""
         # A cleanup now would hide whether the disk was full for the task.
         await self._disk_cache.require_free_disk(tidied=False)
 
-    async def _open(
-        self, request: TaskFilesRequest, report_progress: ReportProgress
-    ) -> TaskFolders:
-        await self._fetch_inputs(request.manifest, report_progress)
-        inputs = await add_awaited_results(
-            request, self._files, self._blobs, lambda blobs: self._fetch(blobs, report_progress)
-        )
-        earlier_results = await self._fetch_earlier_results(request.task, report_progress)
+    async def _open(self, request: TaskFilesRequest, on_progress: ReportProgress) -> TaskFolders:
+        await self._fetch_inputs(request.manifest, on_progress)
+        inputs = await self._add_awaited_results(request, on_progress)
+        earlier_results = await self._fetch_earlier_results(request.task, on_progress)
         self._earlier_results[request.attempt] = earlier_results
         if request.chunk:
             facts = ascii((request.chunk, inputs.manifest, earlier_results))
             name = self._chunks[request.attempt] = str(uuid5(NAMESPACE_OID, facts))
             await self._blobs.in_thread(self._workspaces.move_outputs, name, request.attempt)
-        blobs = self._disk_cache.retention.manifest_blobs(inputs.manifest)
+        blobs = self._retention.manifest_blobs(inputs.manifest)
         folders = await self._write(
             lambda: self._lay_out(request.attempt, inputs, earlier_results),
             lambda: (blob.size for blob in (*blobs, *earlier_results.values())),
@@ -186,23 +158,22 @@ class LocalTaskFiles(TransferPart):
             programs_begin=self._workspaces.command_prefix,
         )
 
-    async def _fetch_inputs(self, manifest: Blob, report_progress: ReportProgress) -> None:
+    async def _fetch_inputs(self, manifest: Blob, on_progress: ReportProgress) -> None:
         if await self._blobs.in_thread(self._has_inputs, manifest):  # as for all but the first task
             return
         await self._downloader.fetch([manifest])
         path = self._blobs.path(manifest)
         await self._blobs.in_thread(check_manifest, path)
-        await self._fetch((file.blob for file in manifest_files(path)), report_progress)
+        await self._fetch((file.blob for file in manifest_files(path)), on_progress)
 
     def _has_inputs(self, manifest: Blob) -> bool:
         if not self._blobs.touch_intact(manifest):
             return False
         path = self._blobs.path(manifest)
-        check_manifest(path)
         return not self._blobs.missing(file.blob for file in manifest_files(path))
 
     async def _fetch(
-        self, blobs: Iterable[Blob], report_progress: ReportProgress, *, are_ranges: bool = False
+        self, blobs: Iterable[Blob], on_progress: ReportProgress, *, are_ranges: bool = False
     ) -> None:
         """Download blobs if there is space. Lost ranges are left out: the task renders them.
 
@@ -211,22 +182,72 @@ class LocalTaskFiles(TransferPart):
         missing = await self._blobs.in_thread(self._blobs.missing, blobs)
         if not missing:
             return
-        size = sum(blob.size for blob in missing)
-        progress = _Progress(size, report_progress)
+        total, received = sum(blob.size for blob in missing), 0
+
+        def count(size: int) -> None:
+            nonlocal received
+            received += size
+
+        async def report() -> None:  # a silent worker counts as stalled
+            pause_s = FIRST_REPORT_S
+            while True:
+                await asyncio.sleep(pause_s)
+                pause_s = min(2 * pause_s, REPORT_EVERY_S)
+                if received:
+                    progress = f"{size_text(received)} of {size_text(max(total, received))}"
+                    await on_progress(f"Downloading the job's files: {progress}")
+
         with single_error():
-            async with (
-                self._disk_cache.room_for(missing, is_urgent=True),
-                background(progress.report()),
-            ):
+            async with self._disk_cache.room_for(missing, is_urgent=True), background(report()):
                 if are_ranges:
                     await self._downloader.fetch_available(
-                        missing, progress.add, idle_timeout_s=RANGE_TIMEOUT_S
+                        missing, count, idle_timeout_s=RANGE_TIMEOUT_S
                     )
                 else:
-                    await self._downloader.fetch(missing, progress.add)
+                    await self._downloader.fetch(missing, count)
+
+    async def _add_awaited_results(
+        self, request: TaskFilesRequest, on_progress: ReportProgress
+    ) -> TaskInputs:
+        """Add the results of the job's dependencies to its files, as an ordinary manifest."""
+        files, blobs = self._files, self._blobs
+        listed = await blobs.in_thread(awaited_files, blobs, request.manifest)
+        if not listed:
+            return TaskInputs(request.manifest, is_shared=True)
+        dependencies = await files.links(request.task.job)
+        added: dict[str, Blob] = {}
+        required: list[tuple[AwaitedFiles, bool]] = []
+        is_shared = True
+        for job in sorted({one.job for one in listed}):  # the newest last
+            own, dependency = [one for one in listed if one.job == job], dependencies.get(job)
+            by_frame, only_newer = dependency is not None and dependency.by_frame, own[0].only_newer
+            results = await files.of_jobs_before.read(
+                request.task, job, by_frame=by_frame, only_newer=only_newer
+            )
+            if dependency is not None and not results.is_done:  # requeued, or not known here yet
+                raise TemporarilyUnavailable(f"The job “{own[0].job_name}” is not completed yet.")
+            if only_newer and not results.files:
+                continue
+            added |= place_results(own, results.files)
+            is_shared &= results.is_done and not results.is_part
+            if dependency is not None:  # else somebody has let it continue anyway
+                required += [(one, results.is_part) for one in own]
+
+        if not (added or required):
+            return TaskInputs(request.manifest, is_shared=True)
+
+        def combine() -> Blob:
+            places = {one.path: one.blob for one in manifest_files(blobs.path(request.manifest))}
+            places |= added
+            for one, is_part in required:
+                require_files(one, places, by_frame=is_part)
+            return put_manifest(blobs, (ManifestFile(path, *blob) for path, blob in places.items()))
+
+        await self._fetch(added.values(), on_progress)
+        return TaskInputs(await blobs.in_thread(combine), is_shared)
 
     async def _fetch_earlier_results(
-        self, task: TaskKey, report_progress: ReportProgress
+        self, task: TaskKey, on_progress: ReportProgress
     ) -> dict[str, Blob]:
         results: dict[str, Blob] = {}
         async for page in self._files.dependency_outputs(task):
@@ -235,8 +256,8 @@ class LocalTaskFiles(TransferPart):
             return results
         ranges = {blob for path, blob in results.items() if is_range_file(path)}
         needed = [blob for path, blob in results.items() if not is_range_file(path)]
-        await self._fetch(needed, report_progress)
-        await self._fetch(ranges, report_progress, are_ranges=True)
+        await self._fetch(needed, on_progress)
+        await self._fetch(ranges, on_progress, are_ranges=True)
         lost = set(await self._blobs.in_thread(self._blobs.missing, ranges))
         return {path: blob for path, blob in results.items() if blob not in lost}
 
@@ -302,61 +323,3 @@ def _check(path: str, source: str) -> None:
             f"The task's result “{path}” is empty or incomplete.",
             remedy="Check the task's log and the free disk space.",
         )
-
-
-# --- Adds the results of the jobs that a job waits for to its checkout on this machine.
-# The outcome is an ordinary manifest, so its folder is laid out, shared and checked as any other.
-
-
-class TaskInputs(NamedTuple):
-    """The files of a task. `is_shared`: the job's other tasks have the same ones."""
-
-    manifest: Blob
-    is_shared: bool
-
-
-async def add_awaited_results(
-    request: TaskFilesRequest,
-    files: FileReads,
-    blobs: BlobStore,
-    fetch: Callable[[Iterable[Blob]], Awaitable[None]],
-) -> TaskInputs:
-    """Fetch what a task needs besides its job's own files, which are here. Raises `FarmError`."""
-    listed = await blobs.in_thread(awaited_files, blobs, request.manifest)
-    if not listed:
-        return TaskInputs(request.manifest, is_shared=True)
-    links = await files.links(request.task.job)
-    added: dict[str, Blob] = {}
-    required: list[tuple[AwaitedFiles, bool]] = []
-    is_shared = True
-    for job in sorted({one.job for one in listed}):  # the newest last
-        own, link = [one for one in listed if one.job == job], links.get(job)
-        by_frame, only_newer = link is not None and link.by_frame, own[0].only_newer
-        results = await files.of_jobs_before.read(
-            request.task, job, by_frame=by_frame, only_newer=only_newer
-        )
-        if link is not None and not results.is_done:  # requeued, or this node has yet to learn it
-            raise TemporarilyUnavailable(f"The job “{own[0].job_name}” is not completed yet.")
-        if only_newer and not results.files:
-            continue
-        added |= place_results(own, results.files)
-        is_shared &= results.is_done and not results.is_part
-        if link is not None:  # else somebody has let it continue anyway
-            required += [(one, results.is_part) for one in own]
-
-    if not (added or required):
-        return TaskInputs(request.manifest, is_shared=True)
-
-    def combine() -> Blob:
-        places = {one.path: one.blob for one in manifest_files(blobs.path(request.manifest))}
-        places |= added
-        for one, is_part in required:
-            require_files(one, places, by_frame=is_part)
-        return put_manifest(blobs, (ManifestFile(path, *blob) for path, blob in places.items()))
-
-    await fetch(added.values())
-    return TaskInputs(await blobs.in_thread(combine), is_shared)
-
-
-# --- Check before and after each task that this machine's shared folders are those of the others.
-# What was proven is remembered by the mark in the folder, for times when this machine is alone.

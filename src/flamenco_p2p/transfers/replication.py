@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence, Set
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from functools import partial
 from itertools import filterfalse, islice
 from typing import Final
@@ -51,7 +51,6 @@ class _ReplicaQueue:
     def is_my_turn(
         self, location: FileLocation, holders: Collection[NodeId], artist_node: NodeId | None
     ) -> bool:
-        """Return whether this node is to make a replica now."""
         key = b"%b %d %d" % (location.job, location.task, location.epoch)
         if (rank := self._rank(key, holders, artist_node)) is None:
             return False
@@ -66,35 +65,33 @@ class _ReplicaQueue:
 
 
 class Replicator(TransferPart):
-    """Makes replicas on this node. Call `run` to start.
+    """Makes replicas on this node.
 
-    `up` returns the nodes that can be reached now, including this one; `upcoming` the jobs of which
-    this node's worker gets tasks next; `temporary` the nodes that keep no replicas; `outside`
-    those outside the network.
+    `upcoming` returns the jobs of which this node's worker gets tasks next; `temporary` the nodes
+    that keep no replicas; `outside` those outside the network.
     """
 
     def __init__(
         self,
         context: TransferContext,
-        up: Callable[[], Set[NodeId]],
         upcoming: Callable[[], Iterable[Job]],
-        temporary: Callable[[], Collection[NodeId]] = tuple,
-        outside: Callable[[], Collection[NodeId]] = tuple,
+        temporary: Callable[[], Collection[NodeId]],
+        outside: Callable[[], Collection[NodeId]],
     ) -> None:
         super().__init__(context)
         self._upcoming = upcoming
-        self._up = up
         self._verified: set[FileLocation] = set()  # checked recently
         self._last_reset_s = clock.steady_s()
 
         def rank(key: bytes, holders: Collection[NodeId], artist: NodeId | None) -> int | None:
-            return replica_rank(key, self._node, up(), holders, artist, temporary(), outside())
+            return replica_rank(
+                key, self._node, self._up(), holders, artist, temporary(), outside()
+            )
 
         self._inputs, self._results = _ReplicaQueue(rank), _ReplicaQueue(rank)
         self._new_inputs, self._new_results = asyncio.Event(), asyncio.Event()
 
     def on_event(self, event: ResultsUndelivered | FileLocationChanged) -> None:
-        """Wake up when results or locations change."""
         match event:
             case ResultsUndelivered():
                 self._new_results.set()
@@ -102,7 +99,6 @@ class Replicator(TransferPart):
                 self._new_inputs.set()
 
     async def run(self) -> None:
-        """Make replicas until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(_run_periodically(self.replicate_inputs, self._new_inputs))
             group.create_task(_run_periodically(self.replicate_results, self._new_results))
@@ -140,11 +136,10 @@ class Replicator(TransferPart):
             self._report(structs.replace(held, how=ReplicaState.GONE) if is_reported else held)
 
     async def _has_inputs(self, checkout: Checkout) -> bool:
-        blobs = self._disk_cache.retention.manifest_blobs(checkout.manifest)
+        blobs = self._retention.manifest_blobs(checkout.manifest)
         return await asyncio.to_thread(all, map(self._blobs.has, blobs))
 
     async def _has_results(self, task: TaskKey) -> bool:
-        """Return whether all results of a task are on this machine."""
         async for page in self._files.output_pages(task):
             if not await asyncio.to_thread(all, (self._blobs.has(file.blob) for file in page)):
                 return False
@@ -163,7 +158,7 @@ class Replicator(TransferPart):
         manifest = checkout.manifest
         with self._disk_cache.keep_incoming():
             if await self._copy([manifest]) and await self._copy(
-                await asyncio.to_thread(list, self._disk_cache.retention.manifest_blobs(manifest))
+                await asyncio.to_thread(list, self._retention.manifest_blobs(manifest))
             ):
                 self._report(FileLocation(job, JOB_INPUTS, 0, ReplicaState.HELD))
 

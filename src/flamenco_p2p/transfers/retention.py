@@ -54,7 +54,6 @@ class RetainedBlobs(Struct):
         )
 
     def for_job(self, job: JobId) -> JobRetention:
-        """Return what is kept for a job."""
         return self.of_jobs.setdefault(job, JobRetention(job))
 
     def pin(self, blobs: Iterable[Blob]) -> int:
@@ -161,25 +160,22 @@ class RetentionFinder:
     async def find(self, replicas: int = REPLICAS) -> RetainedBlobs:
         """Return the blobs to keep now. Inputs that `replicas` other nodes have are releasable."""
         async with self._finding:  # another call may end an upload whose job this one has missed
-            return await self._find(replicas)
-
-    async def _find(self, replicas: int) -> RetainedBlobs:
-        retained = RetainedBlobs()
-        self._forget_old_offers()
-        for job in await self._files.jobs_with_files():
-            await self._end_upload(job)
-            if not job.ended:
-                await self._add_inputs(job, retained, replicas)
-            if job.has_work:
-                await self._add_delivered(job, retained)
-        await asyncio.to_thread(retained.pin, list(self._offered_ms))
-        async for page in self._files.undelivered_pages():
-            for results in page:
-                if self._node in results.holders:
-                    retention = retained.for_job(results.task.job)
-                    async for files in self._files.output_pages(results.task):
-                        retention.results_bytes += retained.pin(file.blob for file in files)
-        return retained
+            retained = RetainedBlobs()
+            self._forget_old_offers()
+            for job in await self._files.jobs_with_files():
+                await self._end_upload(job)
+                if not job.ended:
+                    await self._add_inputs(job, retained, replicas)
+                if job.has_work:
+                    await self._add_delivered(job, retained)
+            await asyncio.to_thread(retained.pin, list(self._offered_ms))
+            async for page in self._files.undelivered_pages():
+                for results in page:
+                    if self._node in results.holders:
+                        retention = retained.for_job(results.task.job)
+                        async for files in self._files.output_pages(results.task):
+                            retention.results_bytes += retained.pin(file.blob for file in files)
+            return retained
 
     async def find_of_all_jobs(self) -> RetainedBlobs:
         """Return the input files and results of all jobs, also of ended ones and in the bin."""

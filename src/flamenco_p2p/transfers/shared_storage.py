@@ -1,7 +1,8 @@
-"""Check whether a folder can be the farm's shared storage, and mark it for other machines.
+"""Check that a shared folder is usable, and that it is the one that the other machines see.
 
-The check writes a test file and deletes it. There is one check at a time for each folder, as a disk
-that hangs blocks its thread.
+Machines recognize it by their marks, `.flamenco-p2p/<node id>`, before and after each task. A
+proven mark is remembered for times when this machine is alone. Plain functions block, for as long
+as a network drive hangs.
 """
 
 from __future__ import annotations
@@ -39,10 +40,10 @@ ANSWER_LIMIT_S: Final = 3.0
 COMPARE_EVERY_S: Final = 60.0
 PROVEN_FILE: Final = "shared-folders.json"
 
+MARKS: Final = ".flamenco-p2p"
+
 
 class NotShared(StorageUnfit):
-    """A folder that all machines should see is another one on this machine."""
-
     cause = ReturnCause.NOT_SHARED
 
     def __init__(self, folder: str) -> None:
@@ -119,10 +120,11 @@ class SharedStorage:
         """Compare a folder with what the others see; return whether it may be used."""
         folders = self._folders().values()
         own = await asyncio.to_thread(view_folder, folder, folders, self._node)
-        views = await self._views_of_others(name)
+        answers = await asyncio.gather(*(self._view_of(peer, name) for peer in self._peers()))
+        views = [view for view in answers if view is not None]
         if own is None:
             return not views  # else programs would create it on this machine's own disk
-        proven = await asyncio.to_thread(self._read_proven)
+        proven = await asyncio.to_thread(read_json, self._memory, dict[str, str]) or {}
         mark = own.marks.get(self._node, "")
         if not views:
             return proven.get(folder, mark) == mark
@@ -136,33 +138,20 @@ class SharedStorage:
                     await asyncio.to_thread(write_atomically, self._memory, content, private=True)
         return True
 
-    async def _views_of_others(self, name: str) -> list[FolderView]:
-        views: list[FolderView] = []
-
-        async def ask(peer: Peer) -> None:
-            with suppress(FarmError, TimeoutError):  # then it says nothing against this folder
-                async with asyncio.timeout(ANSWER_LIMIT_S):
-                    view = await ask_for_view(self._session, peer.url, name)
-                if view is not None:
-                    views.append(view)
-
-        async with asyncio.TaskGroup() as group:
-            for peer in self._peers():
-                group.create_task(ask(peer))
-        return views
-
-    def _read_proven(self) -> dict[str, str]:
-        return read_json(self._memory, dict[str, str]) or {}
+    async def _view_of(self, peer: Peer, name: str) -> FolderView | None:
+        with suppress(FarmError, TimeoutError):  # silence does not count against this folder
+            async with asyncio.timeout(ANSWER_LIMIT_S):
+                return await ask_for_view(self._session, peer.url, name)
+        return None
 
 
 class StorageChecks:
-    """The running checks, by folder. Callers that ask for the same folder share one check."""
+    """Runs one check at a time for each folder, as a disk that hangs blocks its thread."""
 
     def __init__(self) -> None:
         self._under_way: dict[str, asyncio.Future[str]] = {}
 
     async def why_unusable(self, path: str) -> str:
-        """Return why jobs cannot be stored in a folder, as a sentence; "" if they can."""
         if (check := self._under_way.get(path)) is None:
             check = asyncio.get_running_loop().run_in_executor(None, why_unusable, path)
             self._under_way[path] = check
@@ -197,13 +186,6 @@ def why_unusable(path: str) -> str:
     return ""
 
 
-# --- The marks by which machines recognize a shared folder: `.flamenco-p2p/<node id>`.
-# Everything here blocks, as long as a network drive hangs.
-
-MARKS: Final = ".flamenco-p2p"
-_MARK_BYTES: Final = 16
-
-
 def own_mark(folder: str, node: NodeId) -> str:
     """Return the mark that this node has left in a folder; "" if there is none."""
     try:
@@ -223,7 +205,10 @@ def view_folder(
         disk = Path(folder).stat().st_dev
         is_empty = not any(_has_files(one, disk) for one in {folder, *shared_folders})
         if not own_mark(folder, node):
-            _leave_mark(folder, node)
+            with suppress(OSError):  # the folder may be read-only here
+                write_atomically(
+                    Path(folder, MARKS, format_id(node)), secrets.token_hex(16).encode()
+                )
         marks = {one: own_mark(folder, one) for one in _marked_by(folder) | {asking or node}}
     except OSError:
         return None
@@ -237,12 +222,6 @@ def _has_files(folder: str, disk: int) -> bool:
         return path.stat().st_dev == disk and any(one.name != MARKS for one in path.iterdir())
     except OSError:
         return False
-
-
-def _leave_mark(folder: str, node: NodeId) -> None:
-    mark = secrets.token_hex(_MARK_BYTES).encode()
-    with suppress(OSError):  # the folder may be read-only here
-        write_atomically(Path(folder, MARKS, format_id(node)), mark)
 
 
 def _marked_by(folder: str) -> set[NodeId]:

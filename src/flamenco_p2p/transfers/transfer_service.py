@@ -38,6 +38,10 @@ from flamenco_p2p.transfers.uploads import Uploads
 
 log = logging.getLogger(__name__)
 
+FIRST_AFTER_S: Final = 600.0  # by then the farm's data has arrived, and the clock is set
+DAY_S: Final = 86_400.0
+KEEP_UNUSED_S: Final = 31 * DAY_S
+
 
 class TransferSettings(Struct, frozen=True, kw_only=True):
     """What the transfers need to know about this machine.
@@ -79,10 +83,10 @@ class TransferService:
         def up() -> set[NodeId]:
             return {node, *(member.id for member in members())}
 
-        self._transfer_threads = ThreadPoolExecutor(download.AT_ONCE + uploads.AT_ONCE, "lines")
+        self._transfer_threads = ThreadPoolExecutor(download.AT_ONCE + uploads.AT_ONCE, "transfer")
         self.peers = PeerBlobs(node, self._transfer_threads)
         self.downloader = Downloader(node, blobs, self.peers, members)
-        self.uploads = Uploads(blobs, self.downloader.multi_source, self._transfer_threads)
+        self.uploads = Uploads(blobs, self.downloader, self._transfer_threads)
         self.location_reporter = LocationReporter(node, settings.url)
         workspaces = Workspaces(settings.folder, blobs, settings.platform)
         retention = RetentionFinder(node, files, blobs, lambda: up() - temporary())
@@ -91,21 +95,20 @@ class TransferService:
             percent=settings.percent, jobs=settings.jobs,
         )  # fmt: skip
         self.head_start = HeadStart(blobs, self.downloader, self.disk_cache, self.peers, members)
-        report = self.location_reporter.report
-        context = TransferContext(node, files, self.downloader, blobs, self.disk_cache, report)
+        context = TransferContext(
+            node, settings.platform, up, files, blobs, workspaces, output_folders,
+            self.downloader, self.disk_cache, self.location_reporter.report,
+        )  # fmt: skip
         self.shared_storage = SharedStorage(
             node, settings.shared_folders, members, self.peers, settings.folder.parent
         )
-        self.task_files = LocalTaskFiles(context, workspaces, self.shared_storage)
-        self.delivery = Delivery(context, output_folders, settings.platform, up)
-        self.result_recovery = ResultRecovery(
-            context, output_folders, self.delivery, settings.platform
-        )
-        self.replicator = Replicator(context, up, upcoming, temporary, outside)
-        self.deleted_jobs = DeletedJobs(context, workspaces, output_folders, settings.jobs)
+        self.task_files = LocalTaskFiles(context, self.shared_storage)
+        self.delivery = Delivery(context)
+        self.result_recovery = ResultRecovery(context, self.delivery)
+        self.replicator = Replicator(context, upcoming, temporary, outside)
+        self.deleted_jobs = DeletedJobs(context, settings.jobs)
 
     def listen(self, bus: EventBus) -> None:
-        """Subscribe to the farm's events."""
         bus.subscribe(self.delivery.on_event)
         bus.subscribe(self.replicator.on_event)
 
@@ -120,7 +123,6 @@ class TransferService:
 
     @property
     def problem(self) -> str:
-        """What people should know about the files on this machine, in sentences; or ""."""
         return self.problem_of(None)
 
     def problem_of(self, job: JobId | None) -> str:
@@ -138,32 +140,17 @@ class TransferService:
         await asyncio.to_thread(self._transfer_threads.shutdown)
 
 
-# --- Delete what this machine still has of jobs that no longer exist.
-# Their files stay for a month, as new versions of a scene use most of them again.
-
-FIRST_AFTER_S: Final = 600.0  # by then the farm's data has arrived, and the clock is set
-DAY_S: Final = 86_400.0
-KEEP_UNUSED_S: Final = 31 * DAY_S
-
-
 class DeletedJobs(TransferPart):
-    """Call `run` to start. `checkouts`: Shaman's folder, which uses blobs, too."""
+    """Deletes what is left of deleted jobs. `checkouts`: Shaman's folder, which uses blobs, too.
 
-    def __init__(
-        self,
-        context: TransferContext,
-        workspaces: Workspaces,
-        output_folders: OutputFolders,
-        checkouts: Path,
-    ) -> None:
+    Their files stay for a month, as new versions of a scene use most of them again.
+    """
+
+    def __init__(self, context: TransferContext, checkouts: Path) -> None:
         super().__init__(context)
-        self._workspaces = workspaces
-        self._retention = context.disk_cache.retention
-        self._output_folders = output_folders
         self._checkouts = checkouts
 
     async def run(self) -> None:
-        """Clean up once a day until cancelled."""
         await asyncio.sleep(FIRST_AFTER_S)
         await repeat(lambda: self.clean_up(clock.now_ms() / 1000), DAY_S, "deleting files of jobs")
 

@@ -18,32 +18,21 @@ from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.staging import PartialBlob
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.transfers.download import MultiSourceDownloads
+from flamenco_p2p.system.disk import PIECE_BYTES
+from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.file_locations import TransferRate
 from flamenco_p2p.wire.files.peers import SMALL_BYTES, BlobAvailability, has_part, part_bytes
 
 AT_ONCE: Final = 4
 WAIT_S: Final = 0.3
-PIECE_BYTES: Final = 1024 * 1024
 
 OpenFile = Callable[[], BinaryIO]
 
 
-class UploadsBusy(TemporarilyUnavailable):
-    """This node is sending to other nodes already."""
-
-    def __init__(self) -> None:
-        super().__init__(
-            "This node is busy sending files to other nodes.", remedy="Try again in a moment."
-        )
-
-
 class Uploads:
-    """Serves blobs. `downloads`: the incomplete ones; `threads`: one for each request."""
+    """Serves blobs, each request in one of `threads`. Raises `TemporarilyUnavailable` if busy."""
 
-    def __init__(
-        self, blobs: BlobStore, downloads: MultiSourceDownloads, threads: Executor
-    ) -> None:
+    def __init__(self, blobs: BlobStore, downloads: Downloader, threads: Executor) -> None:
         self.threads = threads
         self._blobs = blobs
         self._downloads = downloads
@@ -62,7 +51,7 @@ class Uploads:
 
     @asynccontextmanager
     async def reading(self, blob: Blob, start: int, stop: int) -> AsyncIterator[OpenFile]:
-        """Yield a function that opens a file with these bytes. Raises `Unknown`, `UploadsBusy`."""
+        """Yield a function that opens a file with these bytes. Raises `Unknown`."""
         async with self._slot():
             yield await self._find(blob, start, stop)
             self.rate.add(stop - start, clock.steady_s())
@@ -75,7 +64,10 @@ class Uploads:
                 async with asyncio.timeout(WAIT_S):
                     await self._slots.acquire()
             except TimeoutError:
-                raise UploadsBusy from None
+                raise TemporarilyUnavailable(
+                    "This node is busy sending files to other nodes.",
+                    remedy="Try again in a moment.",
+                ) from None
             try:
                 yield
             finally:
@@ -84,12 +76,12 @@ class Uploads:
             self._busy -= 1
 
     @asynccontextmanager
-    async def reading_batch(self, blobs: Sequence[Blob]) -> AsyncIterator[AsyncIterator[bytes]]:
-        """Yield the joined bytes of small blobs. Raises `UploadsBusy` after a moment."""
+    async def reading_bundle(self, blobs: Sequence[Blob]) -> AsyncIterator[AsyncIterator[bytes]]:
+        """Yield the joined bytes of small blobs."""
         async with self._slot():
-            yield self._read_batch(deque(blobs))
+            yield self._read_bundle(deque(blobs))
 
-    async def _read_batch(self, blobs: deque[Blob]) -> AsyncIterator[bytes]:
+    async def _read_bundle(self, blobs: deque[Blob]) -> AsyncIterator[bytes]:
         def read_piece() -> bytes:
             piece = bytearray()
             while blobs and len(piece) < PIECE_BYTES:
@@ -107,7 +99,7 @@ class Uploads:
     async def _find(self, blob: Blob, start: int, stop: int) -> OpenFile:
         if await asyncio.to_thread(self._blobs.touch_intact, blob):
             return partial(self._blobs.open, blob)
-        partial_blob = self._downloads.incoming.get(blob)
+        partial_blob = self._downloads.partials.get(blob)
         available = self._downloads.available_parts(blob)
         part_size = part_bytes(blob.size)
         parts = range(start // part_size, -(-stop // part_size))

@@ -1,7 +1,7 @@
-"""Decide how many frames of a job a machine renders at the same time.
+"""What this machine has room for: the memory of a task's programs, and frames at the same time.
 
 One Blender often leaves processor cores idle, and several graphics cards render a frame each faster
-than one frame together. Whether that is so for a job is tried, because disks and memory limit, too.
+than one frame together. This is measured for each job, because disks and memory limit, too.
 """
 
 from __future__ import annotations
@@ -26,6 +26,21 @@ _GAIN: Final = 0.9
 
 _LEAST_ROOM: Final = 0.2
 """A second frame is tried if the idle cores are at least this part of those that a frame uses."""
+
+_FIRST_PAUSE_S: Final = 0.1  # a small frame takes less than a second
+_MAX_PAUSE_S: Final = 1.0
+_LAUNCHER_BYTES: Final = 32_000_000
+_LARGE_SHARE: Final = 0.6
+
+_ROOMY_SHARE: Final = 0.25
+_SCARCE_SHARE: Final = 0.1
+_GROWTH_BYTES: Final = 1_000_000_000  # later frames may need more without a leak
+
+IS_SUPPORTED: Final = sys.platform == "linux"
+
+# A shell sets its own score and then becomes the program. So all programs that it starts inherit
+# the score, and this process never has it.
+_SET_SCORE_AND_EXEC: Final = 'echo "$0" > /proc/self/oom_score_adj; exec "$@"'
 
 
 class FrameCost(NamedTuple):
@@ -112,14 +127,6 @@ class FramesAtOnce:
         return 1 + max(round(more), int(more >= _LEAST_ROOM))
 
 
-# --- Measure the memory of a task's programs, and decide what an open Blender may keep.
-
-_FIRST_PAUSE_S: Final = 0.1  # a small frame takes less than a second
-_MAX_PAUSE_S: Final = 1.0
-_LAUNCHER_BYTES: Final = 32_000_000
-_LARGE_SHARE: Final = 0.6
-
-
 class MemoryMonitor:
     """Measures the peak memory of the processes in `running`, by their ids."""
 
@@ -128,7 +135,6 @@ class MemoryMonitor:
         self.running = running
 
     def add(self, used_bytes: int) -> None:
-        """Add a measurement."""
         self.peak_bytes = max(self.peak_bytes, used_bytes)
 
     async def run(self, *, is_open: bool = False) -> None:
@@ -194,30 +200,17 @@ class FrameMemory:
         self._first_bytes = 0
 
     def add(self, used_bytes: int, free_share: float) -> None:
-        """Add a measurement from after a frame."""
         self._first_bytes = self._first_bytes or used_bytes
         self.is_too_large = (
             free_share < _SCARCE_SHARE or used_bytes > 2 * self._first_bytes + _GROWTH_BYTES
         )
 
 
-_ROOMY_SHARE: Final = 0.25
-_SCARCE_SHARE: Final = 0.1
-_GROWTH_BYTES: Final = 1_000_000_000  # later frames may need more without a leak
-
-# --- Make Linux end a task's programs, not the node, when this machine's memory runs out.
-# If Linux ended the node instead, the node would get the same task again after its restart, and end
-# in the same way.
-
-IS_SUPPORTED: Final = sys.platform == "linux"
-
-# A shell sets its own score and then becomes the program. So all programs that it starts inherit
-# the score, and this process never has it.
-_SET_SCORE_AND_EXEC: Final = 'echo "$0" > /proc/self/oom_score_adj; exec "$@"'
-
-
 def with_oom_score(argv: Sequence[str], score: int | None) -> Sequence[str]:
-    """Return the command that starts `argv` with this score (0 to 1000); None: `argv` itself."""
+    """Return the command that starts `argv` with this score (0 to 1000); None: `argv` itself.
+
+    If Linux killed the node instead, it would get the same task after its restart, and die again.
+    """
     if score is None or not IS_SUPPORTED:
         return argv
     return ("/bin/sh", "-c", _SET_SCORE_AND_EXEC, str(score), *argv)

@@ -14,7 +14,7 @@ from typing import Final
 
 H264: Final = "libx264"
 _H264_NAMES: Final = ("h264", H264)
-_CODEC_OPTIONS: Final = ("-c:v", "-codec:v", "-vcodec", "-c", "-codec")
+_CODEC_OPTIONS: Final = ("-c:v", "-codec:v", "-vcodec")
 _X264_OPTIONS: Final = ("-crf", "-preset", "-tune", "-x264-params", "-x264opts", "-profile:v")
 _FALLBACK_ENCODERS: Final = (
     ("libopenh264", ("-b:v", "12M")),
@@ -56,7 +56,7 @@ def exact_frame_rate(fps: float) -> Fraction:
 def requested_encoder(args: Sequence[str]) -> str:
     """Return the requested video encoder; "": none, or the same one for video and sound."""
     for option, value in pairwise(args):
-        if option in _CODEC_OPTIONS[:3]:
+        if option in _CODEC_OPTIONS:
             return H264 if value in _H264_NAMES else value
     return ""
 
@@ -71,7 +71,7 @@ def replace_missing_encoder(args: Sequence[str], encoders: Collection[str]) -> l
     name, encoder_args = next(
         (one for one in _FALLBACK_ENCODERS if one[0] in encoders), _FALLBACK_ENCODERS[-1]
     )
-    other_args = remove_options(args, (*_CODEC_OPTIONS[:3], *_X264_OPTIONS))
+    other_args = remove_options(args, (*_CODEC_OPTIONS, *_X264_OPTIONS))
     return ["-c:v", name, *encoder_args, *other_args]
 
 

@@ -59,6 +59,10 @@ _KILL_WAIT_S: Final = 5.0  # only a process stuck in the kernel takes longer
 _POLL_S: Final = 0.02
 _START_TIME_TOLERANCE_S: Final = 2.0  # setting the clock shifts the start times of all processes
 
+_suspended: Final[set[int]] = set()
+
+_SCRATCH_PREFIX: Final = "flamenco-p2p-of-"  # followed by the id of the owning process
+
 
 class CannotStart(Exception):
     """The program could not be started. The text is a sentence for the artist."""
@@ -86,7 +90,13 @@ async def run(
     """
     async with scratch_variables() as variables:
         env = {**(os.environ if env is None else env), **variables}
-        child = await _start(argv, cwd, env, has_stdin=on_stdin is not None)
+        stdin = subprocess.DEVNULL if on_stdin is None else subprocess.PIPE
+        try:
+            _, child = await asyncio.get_running_loop().subprocess_exec(
+                _Child, *argv, stdin=stdin, stderr=subprocess.STDOUT, cwd=cwd, env=env, **_OWN_GROUP
+            )
+        except (OSError, ValueError) as error:
+            raise CannotStart(await asyncio.to_thread(_start_error_text, argv[0], error)) from error
         if not keeps_priority:
             lower_priority(child.pid)
         on_start(child.pid)
@@ -104,6 +114,16 @@ async def run(
                 on_end(child.pid)
     status = child.transport.get_returncode()
     return -1 if status is None else status
+
+
+async def collect_output(argv: Sequence[str], lines: list[str], **options: Any) -> int:
+    """Do what `run` does, and add the lines that are not blank to a list, which outlasts errors."""
+
+    async def on_line(line: str) -> None:
+        if line.strip():
+            lines.append(line)
+
+    return await run(argv, on_line=on_line, **options)
 
 
 def process_identity(pid: int) -> tuple[int, float] | None:
@@ -129,9 +149,6 @@ async def kill_orphans(children: Iterable[tuple[int, float]]) -> list[int]:
     return ended
 
 
-_suspended: Final[set[int]] = set()
-
-
 def suspend(pid: int) -> None:
     """Stop a program of `run` and all that it started, until `resume`. It keeps its memory."""
     if pid not in _suspended:  # Windows would need as many calls of `resume`
@@ -140,7 +157,6 @@ def suspend(pid: int) -> None:
 
 
 def resume(pid: int) -> None:
-    """Let a suspended program continue."""
     _suspended.discard(pid)
     _resume_group(pid)
 
@@ -244,26 +260,6 @@ class LineSplitter:
         return [self._decoder.decode(line[at : at + _MAX_LINE_BYTES]) for at in starts]
 
 
-async def _start(
-    argv: Sequence[str], cwd: Path | None, env: Mapping[str, str] | None, *, has_stdin: bool
-) -> _Child:
-    """Start the program. Raises `CannotStart`."""
-    try:
-        _, child = await asyncio.get_running_loop().subprocess_exec(
-            _Child,
-            *argv,
-            stdin=subprocess.PIPE if has_stdin else subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            cwd=cwd,
-            env=env,
-            **_own_group(),
-        )
-    except (OSError, ValueError) as error:
-        raise CannotStart(await asyncio.to_thread(_start_error_text, argv[0], error)) from error
-    return child
-
-
 def _start_error_text(name: str, error: OSError | ValueError) -> str:
     if isinstance(error, FileNotFoundError):
         if "/" in name or "\\" in name:
@@ -320,14 +316,13 @@ if sys.platform == "win32":
     _POWER_THROTTLING: Final = 4
     _NOT_THROTTLED: Final = (ctypes.c_uint32 * 3)(1, 1, 0)  # version; about the speed; off
 
-    def _own_group() -> dict[str, Any]:
-        return {
-            "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP
-            | subprocess.BELOW_NORMAL_PRIORITY_CLASS
-        }
+    _OWN_GROUP: Final[dict[str, Any]] = {
+        "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP
+        | subprocess.BELOW_NORMAL_PRIORITY_CLASS
+    }
 
     def lower_priority(pid: int) -> None:
-        """Keep the fast cores for the program; `_own_group` has set its priority at the start.
+        """Keep the fast cores for the program; `_OWN_GROUP` has set its priority at the start.
 
         Windows may confine low priorities to efficiency cores, also on an idle machine.
         """
@@ -373,9 +368,7 @@ if sys.platform == "win32":
         _for_each(psutil.wait_procs(tree, timeout=GRACE_S)[1], psutil.Process.kill)
 
 else:
-
-    def _own_group() -> dict[str, Any]:
-        return {"start_new_session": True}
+    _OWN_GROUP: Final[dict[str, Any]] = {"start_new_session": True}
 
     def lower_priority(pid: int, increment: int = NICE_INCREMENT) -> None:
         """Lower the priority of the process group; programs that it starts inherit this."""
@@ -425,28 +418,21 @@ else:
             return False
         return True
 
-# --- A folder of its own for what a program puts aside while it runs.
-# Programs that are killed, such as an open Blender, never delete their temporary files. Over months
-# these would fill the disk.
-
-_PREFIX: Final = "flamenco-p2p-of-"  # followed by the id of the process that deletes the folder
-_VARIABLES: Final = ("TMPDIR", "TEMP", "TMP")
-_CLOCK_TOLERANCE_S: Final = 2.0
-
 
 @asynccontextmanager
 async def scratch_variables() -> AsyncIterator[Mapping[str, str]]:
     """Yield environment variables that name a new folder; delete it at the end.
 
-    There are none if no folder can be created: most programs run without one.
+    Killed programs, such as an open Blender, never delete their temporary files. There are no
+    variables if no folder can be created: most programs run without one.
     """
     try:
-        folder = await asyncio.to_thread(_create)
+        folder = await asyncio.to_thread(_create_scratch_folder)
     except OSError:
         yield {}
         return
     try:
-        yield dict.fromkeys(_VARIABLES, folder)
+        yield dict.fromkeys(("TMPDIR", "TEMP", "TMP"), folder)
     finally:
         await asyncio.to_thread(shutil.rmtree, folder, ignore_errors=True)
 
@@ -458,7 +444,7 @@ def folder_of_this_process() -> Iterator[Path]:
     Processes that are just ending may still write there. What they leave is deleted next time.
     """
     delete_abandoned()
-    prefix = f"{_PREFIX}{os.getpid()}-"
+    prefix = f"{_SCRATCH_PREFIX}{os.getpid()}-"
     with tempfile.TemporaryDirectory(prefix=prefix, ignore_cleanup_errors=True) as folder:
         yield Path(folder)
 
@@ -468,22 +454,22 @@ def keep_file(file: Path) -> Path:
 
     Raises `OSError`. Blocks.
     """
-    name = f"{_PREFIX}{os.getpid()}-{secrets.token_hex(8)}-{file.name}"
+    name = f"{_SCRATCH_PREFIX}{os.getpid()}-{secrets.token_hex(8)}-{file.name}"
     return Path(shutil.move(file, Path(tempfile.gettempdir(), name)))
 
 
 def delete_abandoned() -> None:
     """Delete the files and folders of processes that were killed. Blocks."""
-    for path in Path(tempfile.gettempdir()).glob(f"{_PREFIX}*"):
-        owner = path.name.removeprefix(_PREFIX).partition("-")[0]
+    for path in Path(tempfile.gettempdir()).glob(f"{_SCRATCH_PREFIX}*"):
+        owner = path.name.removeprefix(_SCRATCH_PREFIX).partition("-")[0]
         if owner.isdecimal() and _is_abandoned(path, int(owner)):
             shutil.rmtree(path, ignore_errors=True)
             with suppress(OSError):  # a folder is gone
                 path.unlink()
 
 
-def _create() -> str:
-    folder = tempfile.mkdtemp(prefix=f"{_PREFIX}{os.getpid()}-")
+def _create_scratch_folder() -> str:
+    folder = tempfile.mkdtemp(prefix=f"{_SCRATCH_PREFIX}{os.getpid()}-")
     Path(folder).chmod(0o1777)  # as /tmp, because tasks may run with another user's rights
     return folder
 
@@ -491,38 +477,30 @@ def _create() -> str:
 def _is_abandoned(path: Path, owner: int) -> bool:
     """Return whether the owner has ended. Its id may belong to a newer process meanwhile."""
     try:
-        return psutil.Process(owner).create_time() > path.stat().st_ctime + _CLOCK_TOLERANCE_S
+        return psutil.Process(owner).create_time() > path.stat().st_ctime + _START_TIME_TOLERANCE_S
     except psutil.NoSuchProcess:
         return True
     except (psutil.Error, OSError):
         return False
 
 
-# --- Remember running programs on disk, so that a restart can end what a crash left.
-
-_NAME: Final = "running.json"
-
-
 class ProcessRegistry:
-    """The running programs. `add` and `remove` return at once; `save_changes` writes the file."""
+    """Lists running programs on disk, so that a restart can end what a crash left."""
 
     def __init__(self, folder: Path) -> None:
-        self._path = folder / _NAME
+        self._path = folder / "running.json"
         self._alive: set[int] = set()
         self._changed = asyncio.Event()
 
     def add(self, pid: int) -> None:
-        """Add a running program."""
         self._alive.add(pid)
         self._changed.set()
 
     def remove(self, pid: int) -> None:
-        """Remove a program that has ended."""
         self._alive.discard(pid)
         self._changed.set()
 
     def pids(self) -> tuple[int, ...]:
-        """Return the ids of the running programs."""
         return tuple(self._alive)
 
     async def save_changes(self) -> None:

@@ -7,12 +7,13 @@ import hashlib
 import importlib.util
 import os
 import platform
+import re
 import shutil
 import sys
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, Literal
+from typing import Final, Literal, get_args
 
 from msgspec import Struct, field, structs
 
@@ -26,9 +27,8 @@ from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.ffmpeg_arguments import H264
 
-BlenderKind = Literal["configured", "installed", "copied", "embedded"]
+BlenderKind = Literal["configured", "installed", "copied", "embedded"]  # in order of preference
 FfmpegKind = Literal["installed", "copied", "embedded"]
-_KIND_PREFERENCE: Final[tuple[BlenderKind, ...]] = ("configured", "installed", "copied", "embedded")
 
 SCRIPTS: Final = Path(__file__).parent / "blender" / "scripts"
 EMBEDDED_SCRIPT: Final = SCRIPTS / "embedded_blender.py"
@@ -53,6 +53,30 @@ _LIBRARIES_FEDORA: Final = (
     "sudo dnf install -y libX11 libXrender libXfixes libXi libxkbcommon libSM libICE "
     "libglvnd-glx libglvnd-egl"
 )
+
+Version = tuple[int, int, int]
+
+MAX_WRAPPER_BYTES: Final = 1_000_000
+"""A smaller file starts another program (as with snap) or uses libraries for most of its work:
+these may change without it."""
+
+_SYSTEM_PROGRAMS: Final = "/usr/bin"
+_SYSTEM_LIBRARIES: Final = "/etc/ld.so.cache"
+"""Linux writes this list anew whenever packages add, replace or remove libraries."""
+
+STORE_PROBLEM: Final = (
+    "Blender from the Microsoft Store cannot render for the farm, as Windows does not let other "
+    "programs start it. Install the same version from blender.org; you can keep both."
+)
+_STEAM_KEY: Final = r"Software\Valve\Steam"
+_STEAM_FOLDERS: Final = (
+    "Library/Application Support/Steam",
+    ".steam/steam",
+    ".local/share/Steam",
+    ".var/app/com.valvesoftware.Steam/.local/share/Steam",
+    "snap/steam/common/.local/share/Steam",
+)
+_STEAM_LIBRARY: Final = lazy_pattern(r'"path"\s+"(.+)"')
 
 
 class BlenderProgram(Struct, frozen=True):
@@ -119,7 +143,6 @@ class Programs(Struct, frozen=True):
     without_optix: set[tuple[str, DeviceNeed]] = field(default_factory=set)
 
     def without(self, commands: Collection[tuple[str, ...]]) -> Programs:
-        """Return these programs without the Blenders that have one of these commands."""
         others = (one for one in self.blenders if one.argv not in commands)
         return structs.replace(self, blenders=tuple(others))
 
@@ -138,7 +161,7 @@ class Programs(Struct, frozen=True):
         def preference(one: BlenderProgram) -> tuple[object, ...]:
             distance = () if series is None else one.version[:2]
             newest = [-number for number in one.version]
-            rank = _KIND_PREFERENCE.index(one.kind)
+            rank = get_args(BlenderKind).index(one.kind)
             return bool(one.lacking_for(device)), one.lacks_card(device), distance, rank, newest
 
         series = None if required is None else required.version
@@ -231,10 +254,7 @@ async def find_blenders(
 async def find_programs(
     extra_blenders: Sequence[str] = (), more: MorePrograms = NO_MORE_PROGRAMS
 ) -> Programs:
-    """Return this machine's programs. Takes some seconds.
-
-    `extra_blenders`: paths from the settings.
-    """
+    """Return this machine's programs, in some seconds. `extra_blenders`: from the settings."""
     async with asyncio.TaskGroup() as tasks:
         named = (*extra_blenders, *more.own_blenders)
         blenders = tasks.create_task(find_blenders(named, more.copied_blenders))
@@ -254,7 +274,7 @@ async def why_not_working(kind: Literal["blender", "ffmpeg"], path: str) -> str:
 
 
 def script_call_arguments(script: Path, function: str, *values: str) -> tuple[str, str]:
-    """Return Blender's arguments for the call. Unlike `runpy`, they keep the compiled code."""
+    """Return Blender's arguments to call one of `SCRIPTS`. Unlike `runpy`, they keep bytecode."""
     arguments = ", ".join(map(repr, values))
     return (
         "--python-expr",
@@ -264,7 +284,6 @@ def script_call_arguments(script: Path, function: str, *values: str) -> tuple[st
 
 
 def format_version(version: tuple[int, ...]) -> str:
-    """Return a version as people write it."""
     return ".".join(map(str, version))
 
 
@@ -308,12 +327,12 @@ async def _embedded_blender() -> BlenderProgram | str | None:
 
 async def _version_of(file: str, argv: Sequence[str]) -> Version | list[str]:
     """Return the version of the Blender `file`, which `argv` starts, or else its output."""
-    if (known := await asyncio.to_thread(cached_version, file)) is not None:
-        return known
+    if known := re.fullmatch(r"(\d+) (\d+) (\d+)\n", await asyncio.to_thread(cached_answer, file)):
+        return int(known[1]), int(known[2]), int(known[3])
     answer = await _program_output((*argv, "--version"))
     if (version := _parse_version(answer)) is None:
         return answer
-    await asyncio.to_thread(cache_version, file, version)
+    await asyncio.to_thread(cache_answer, file, "{} {} {}\n".format(*version))
     return version
 
 
@@ -339,7 +358,6 @@ async def find_ffmpegs(copied: Sequence[str] = ()) -> list[FfmpegProgram]:
 
 
 async def _probe_ffmpeg(kind: FfmpegKind, path: str) -> FfmpegProgram | None:
-    """Return the FFmpeg at `path` with its encoders; None if there is none."""
     known = await asyncio.to_thread(cached_answer, path)
     if not known:
         lines = await _program_output((path, "-encoders"))  # it also prints its version
@@ -368,14 +386,10 @@ async def _program_output(argv: Sequence[str], *, is_new: bool = False) -> list[
     """Return a program's output, or why it could not be started."""
     lines: list[str] = []
 
-    async def on_line(line: str) -> None:
-        if line.strip():
-            lines.append(line)
-
     idle_s = _NEW_IDLE_LIMIT_S if is_new else _IDLE_LIMIT_S
     try:
         async with asyncio.timeout(_ANSWER_LIMIT_S), idle_timeout(idle_s) as watch:
-            await process.run(argv, on_line=on_line, on_start=watch)
+            await process.collect_output(argv, lines, on_start=watch)
     except TimeoutError:
         lines.append("nothing, as it does not end")
     except process.CannotStart as error:
@@ -383,34 +397,8 @@ async def _program_output(argv: Sequence[str], *, is_new: bool = False) -> list[
     return lines
 
 
-# --- Remember what programs answered, until their files change: asking again takes seconds.
-
-Version = tuple[int, int, int]
-
-MAX_WRAPPER_BYTES: Final = 1_000_000
-"""A smaller file starts another program (as with snap) or uses libraries for most of its work:
-these may change without it."""
-
-_SYSTEM_PROGRAMS: Final = "/usr/bin"
-_SYSTEM_LIBRARIES: Final = "/etc/ld.so.cache"
-"""Linux writes this list anew whenever packages add, replace or remove libraries."""
-
-_CACHED_VERSION: Final = lazy_pattern(r"(\d+) (\d+) (\d+)\n")
-
-
-def cached_version(program: str) -> Version | None:
-    """Return the remembered version of a program, if its file has not changed. Blocks briefly."""
-    match = _CACHED_VERSION.fullmatch(cached_answer(program))
-    return (int(match[1]), int(match[2]), int(match[3])) if match else None
-
-
-def cache_version(program: str, version: Version) -> None:
-    """Remember the version of a program. Blocks briefly."""
-    cache_answer(program, "{} {} {}\n".format(*version))
-
-
 def cached_answer(program: str) -> str:
-    """Return what a program answered earlier; nothing if its file has changed since."""
+    """Return a program's earlier answer, as asking takes seconds; "" if its file has changed."""
     try:
         return _cache_file(program).read_text("ascii")
     except (OSError, ValueError):
@@ -453,23 +441,6 @@ def program_identity(program: str) -> tuple[str, str, int, int]:
     """Return values that change with a program's file. Blocks. Raises `OSError`."""
     file = Path(program).stat()
     return platform.node(), str(real_path(program)), file.st_size, file.st_mtime_ns
-
-
-# --- Where people, installers and shops put Blender. Everything here blocks.
-
-STORE_PROBLEM: Final = (
-    "Blender from the Microsoft Store cannot render for the farm, as Windows does not let other "
-    "programs start it. Install the same version from blender.org; you can keep both."
-)
-_STEAM_KEY: Final = r"Software\Valve\Steam"
-_STEAM_FOLDERS: Final = (
-    "Library/Application Support/Steam",
-    ".steam/steam",
-    ".local/share/Steam",
-    ".var/app/com.valvesoftware.Steam/.local/share/Steam",
-    "snap/steam/common/.local/share/Steam",
-)
-_STEAM_LIBRARY: Final = lazy_pattern(r'"path"\s+"(.+)"')
 
 
 def installed_blenders() -> Iterator[Path]:
@@ -519,7 +490,6 @@ def _steam_folders() -> Iterator[Path]:
 
 
 def is_from_store(path: str) -> bool:
-    """Return whether a program belongs to the Microsoft Store."""
     return "/windowsapps/" in path.lower().replace("\\", "/")
 
 

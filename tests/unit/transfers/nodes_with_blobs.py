@@ -49,7 +49,7 @@ class Node:
         self.lines = ThreadPoolExecutor(10, "lines")
         self.peers = PeerBlobs(self.id, self.lines)
         self.fetching = Downloader(self.id, self.blobs, self.peers, self.members)
-        self.uploads = Uploads(self.blobs, self.fetching.multi_source, self.lines)
+        self.uploads = Uploads(self.blobs, self.fetching, self.lines)
         self.asked = asyncio.Event()
         self.gone = asyncio.Event()
 

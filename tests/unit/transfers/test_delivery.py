@@ -13,7 +13,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.store.local import output_folders
+from flamenco_p2p.store import local
 from flamenco_p2p.transfers import delivery
 from flamenco_p2p.wire.jobs.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -198,7 +198,7 @@ async def test_nothing_is_delivered_to_an_empty_mount_point(
     trio: list[Member], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     anna, bert, _ = trio
-    monkeypatch.setattr(output_folders, "mount_of", lambda _: tmp_path)  # like a mounted disk
+    monkeypatch.setattr(local, "mount_of", lambda _: tmp_path)  # like a mounted disk
     await anna.submit()
     await bert.render(one=b"1")
     await anna.run_background_tasks()

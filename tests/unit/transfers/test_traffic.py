@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from flamenco_p2p.transfers.file_locations import WINDOW_S, TransferRate
+from flamenco_p2p.transfers.file_locations import RATE_WINDOW_S, TransferRate
 from tests.unit.transfers.nodes_with_blobs import nodes
 
 
@@ -14,7 +14,7 @@ def test_the_rate_is_that_of_the_last_seconds() -> None:
     for tenth in range(200):
         flow.add(300, tenth / 10)
     assert flow.per_s(20.0) == 3000
-    assert flow.per_s(20.0 + WINDOW_S) == 0
+    assert flow.per_s(20.0 + RATE_WINDOW_S) == 0
 
 
 async def test_the_remaining_bytes_decrease_to_zero(tmp_path: Path) -> None:

@@ -13,8 +13,8 @@ from flamenco_p2p.worker import programs
 from flamenco_p2p.worker.programs import (
     MAX_WRAPPER_BYTES,
     BlenderProgram,
-    cache_version,
-    cached_version,
+    cache_answer,
+    cached_answer,
     probe_blender,
 )
 
@@ -44,8 +44,8 @@ def probed_version(path: str) -> tuple[int, ...]:
 def test_a_blender_is_asked_for_its_version_only_once_until_it_changes(tmp_path: Path) -> None:
     path = program(tmp_path / "blender", "4.2.1")
     assert probed_version(path) == (4, 2, 1)
-    assert cached_version(path) == (4, 2, 1)
-    cache_version(path, (4, 2, 2))
+    assert cached_answer(path) == "4 2 1\n"
+    cache_answer(path, "4 2 2\n")
     assert probed_version(path) == (4, 2, 2)  # remembered, not started again
     assert probed_version(program(tmp_path / "blender", "5.1.0", MAX_WRAPPER_BYTES + 1)) == (
         5,
@@ -58,16 +58,16 @@ def test_a_blender_is_asked_for_its_version_only_once_until_it_changes(tmp_path:
 def test_a_wrapper_script_is_asked_each_time(tmp_path: Path) -> None:
     path = program(tmp_path / "blender", "4.2.1", size=0)
     assert probed_version(path) == (4, 2, 1)
-    assert cached_version(path) is None
+    assert not cached_answer(path)
 
 
 @pytest.mark.posix
 def test_the_version_of_a_broken_or_missing_blender_is_not_remembered(tmp_path: Path) -> None:
     path = program(tmp_path / "blender", "?")
     assert isinstance(asyncio.run(probe_blender("configured", path)), str)
-    assert cached_version(path) is None
+    assert not cached_answer(path)
     Path(path).unlink()
-    assert cached_version(path) is None
+    assert not cached_answer(path)
 
 
 @pytest.mark.posix
@@ -75,7 +75,7 @@ def test_a_blender_is_found_without_a_cache_folder(tmp_path: Path, cache: Path) 
     cache.write_text("no folder")
     path = program(tmp_path / "blender", "4.2.1")
     assert probed_version(path) == (4, 2, 1)
-    assert cached_version(path) is None
+    assert not cached_answer(path)
 
 
 @pytest.mark.posix

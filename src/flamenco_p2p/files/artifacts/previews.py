@@ -1,12 +1,7 @@
-"""Previews, which show what a job rendered last in three sizes, and the thumbnail of a frame.
+"""Previews, which show what a job rendered last in three sizes, and a thumbnail of each frame.
 
-A picture from a worker is decoded and written as three JPEGs, in one thread. The rendered frames
-belong to the artist and are never touched here.
-
-A frame has one thumbnail of `THUMBNAIL_SIZE`. Our workers make it themselves, in
-`worker/tasks/task_files`; `make_thumbnail` serves Flamenco's workers, and ranges of images.
-`wire/files/artifacts` carries it, `api/files/artifacts` takes and serves it, and `thumbnails`
-stores it. None of these has a field for the size.
+The rendered frames belong to the artist and are never touched here. Our workers make thumbnails of
+`THUMBNAIL_SIZE` themselves; `make_thumbnail` serves Flamenco's workers, and ranges of images.
 """
 
 from __future__ import annotations
@@ -53,6 +48,21 @@ THUMBNAIL_SIZE = (960, 540)
 QUALITY = 85
 MAX_WAITING = 3
 MAX_BYTES = 25 * 1024 * 1024
+
+GROWING_PICTURE_QUALITY: Final = 92  # it is encoded again with each range
+
+BUDGET_BYTES: Final = 1 << 30
+_TIDY_EVERY_BYTES: Final = BUDGET_BYTES // 64
+_MAX_KNOWN: Final = 64  # jobs whose indexes stay in memory
+_THUMBNAIL_HEAD: Final = struct.Struct(">IIQI")  # frame, task, milliseconds since 1970, size
+
+_LOOK_HEAD: Final = struct.Struct(">5sIIf")  # mark, width, height, share of invalid pixels
+_LOOK_MARK: Final = b"look1"
+_LOOK_CELLS: Final = WIDTH * HEIGHT * 3
+_JPEG_COMMENT: Final = 0xFE
+_JPEG_STREAM_BEGINS: Final = 0xDA
+READ_BYTES: Final = 4096
+"""The comment lies within these first bytes of a thumbnail."""
 
 
 def to_ppm(path: Path) -> bytes:
@@ -104,7 +114,6 @@ class Previews(PartWriter):
             self._last, self.last_job = stamp, job
 
     def require_capacity(self) -> None:
-        """Raise `QueueFull` if no further picture is accepted now."""
         if self._waiting >= MAX_WAITING:
             raise QueueFull("Several previews are being made already; this one is skipped.")
 
@@ -134,11 +143,9 @@ class Previews(PartWriter):
             self._note_newest(part.job, picture.stamp)
 
     async def has(self, job: JobId) -> bool:
-        """Return whether the job has previews."""
         return await self.find(job, PREVIEW_NAMES[-1]) is not None
 
     async def find(self, job: JobId, preview: str) -> Path | None:
-        """Return the path of a job's newest preview of this name; None if there is none."""
         newest = await self._thread.run(lambda: self._files.newest_pictures(job))
         return newest[preview][1] if preview in newest else None
 
@@ -164,7 +171,7 @@ class Previews(PartWriter):
         """Return the job's last picture with this one, if both are ranges of an image."""
         from PIL import Image  # slow to import, and not needed before the first picture
 
-        with Image.open(io.BytesIO(picture), formats=("PNG", "JPEG")) as new:
+        with _open(picture) as new:
             shown = read_range(new)
             last = None if shown is None else self._files.newest_pictures(job).get(PREVIEW_NAMES[0])
             if shown is None or last is None:
@@ -195,18 +202,15 @@ class Previews(PartWriter):
 
 def make_thumbnail(picture: bytes) -> bytes | None:
     """Return a thumbnail of a picture, or None if it is not a picture. Blocks."""
-    from PIL import Image  # slow to import, and not needed before the first picture
 
     try:
-        with Image.open(io.BytesIO(picture), formats=("PNG", "JPEG")) as opened:
+        with _open(picture) as opened:
             image = opened.convert("RGB")
         image.thumbnail(THUMBNAIL_SIZE)
-        file = io.BytesIO()
-        image.save(file, "JPEG", quality=QUALITY)
+        return _jpeg(image)
     except Exception as error:  # a broken picture can raise anything
         log.warning("cannot make a thumbnail: %s", error)
         return None
-    return file.getvalue()
 
 
 def _resized(picture: bytes) -> list[tuple[str, bytes]]:
@@ -214,7 +218,7 @@ def _resized(picture: bytes) -> list[tuple[str, bytes]]:
 
     resized = []
     names_and_sizes = [*zip(PREVIEW_NAMES, SIZES, strict=True)]
-    with Image.open(io.BytesIO(picture), formats=("PNG", "JPEG")) as opened:
+    with _open(picture) as opened:
         (largest_name, largest), (_, second) = names_and_sizes[:2]
         fits = opened.width <= largest[0] and opened.height <= largest[1]
         if fits and opened.format == "JPEG" and opened.mode == "RGB":  # as workers send it
@@ -223,23 +227,15 @@ def _resized(picture: bytes) -> list[tuple[str, bytes]]:
         image = opened.convert("RGB")
     for name, size in names_and_sizes[len(resized) :]:
         image.thumbnail(size, Image.Resampling.LANCZOS)
-        file = io.BytesIO()
-        image.save(file, "JPEG", quality=QUALITY)
-        resized.append((name, file.getvalue()))
+        resized.append((name, _jpeg(image)))
     return resized
-
-
-# --- The preview of an image that machines render together: each range is added to the last
-# picture.
-# A JPEG's comment says what it shows, so any manager can go on with the stored one.
-
-GROWING_PICTURE_QUALITY: Final = 92  # it is encoded again with each range
 
 
 class ShownRange(msgspec.Struct, frozen=True):
     """The "samples" or "rows" of an image from `first` to before `end`, or its "sketch".
 
-    `margin`: more rows at both sides. `rows`: those of a whole picture that are no sketch any more.
+    It is stored as the preview's JPEG comment, so any manager can add the next range. `margin`:
+    more rows at both sides. `rows`: those of a whole picture that have replaced the sketch.
     """
 
     image: str
@@ -269,7 +265,7 @@ def range_picture(picture: Image.Image, shown: ShownRange, largest: tuple[int, i
         whole.paste(picture, (0, max(0, shown.total - shown.end - shown.margin)))
         shown = msgspec.structs.replace(shown, rows=((shown.first, shown.end),))
     whole.thumbnail(largest, reducing_gap=1.0)
-    return _encode(whole, shown)
+    return _jpeg(whole, shown)
 
 
 def add_range(before: Image.Image, new: Image.Image, shown: ShownRange) -> bytes | None:
@@ -284,29 +280,29 @@ def add_range(before: Image.Image, new: Image.Image, shown: ShownRange) -> bytes
     if shown.kind != "rows":
         had, has = earlier.end - earlier.first, shown.end - shown.first
         mean = Image.blend(before.convert("RGB"), new.convert("RGB"), has / max(1, had + has))
-        return _encode(mean, msgspec.structs.replace(shown, first=0, end=had + has))
+        return _jpeg(mean, msgspec.structs.replace(shown, first=0, end=had + has))
     whole = before.convert("RGB")
     for first, end in shown.rows:
         top, bottom = ((shown.total - row) * new.height // shown.total for row in (end, first))
         whole.paste(new.crop((0, top, new.width, bottom)), (0, top))
-    return _encode(whole, msgspec.structs.replace(shown, rows=(*{*earlier.rows, *shown.rows},)))
+    return _jpeg(whole, msgspec.structs.replace(shown, rows=(*{*earlier.rows, *shown.rows},)))
 
 
-def _encode(picture: Image.Image, shown: ShownRange) -> bytes:
+def _open(picture: bytes) -> Image.Image:
+    from PIL import Image
+
+    return Image.open(io.BytesIO(picture), formats=("PNG", "JPEG"))
+
+
+def _jpeg(image: Image.Image, shown: ShownRange | None = None) -> bytes:
     file = io.BytesIO()
-    picture.save(file, "JPEG", quality=GROWING_PICTURE_QUALITY, comment=msgspec.json.encode(shown))
+    if shown is None:
+        image.save(file, "JPEG", quality=QUALITY)
+    else:
+        image.save(
+            file, "JPEG", quality=GROWING_PICTURE_QUALITY, comment=msgspec.json.encode(shown)
+        )
     return file.getvalue()
-
-
-# --- Thumbnails: a small picture of each rendered frame of a job.
-# Workers make them. Here they are appended to one file per job and manager period, each behind a
-# short header. All of them together stay within a budget; the thumbnails of the oldest jobs are
-# deleted first.
-
-BUDGET_BYTES: Final = 1 << 30
-_TIDY_EVERY_BYTES: Final = BUDGET_BYTES // 64
-_MAX_KNOWN: Final = 64  # jobs whose indexes stay in memory
-_HEAD: Final = struct.Struct(">IIQI")  # frame, task, milliseconds since 1970, size
 
 
 class Thumbnail(NamedTuple):
@@ -337,7 +333,10 @@ class _Index(Struct):
 
 
 class Thumbnails(PartWriter):
-    """The thumbnails of all jobs on this node."""
+    """Appends thumbnails to one file per job and manager period, each behind a short header.
+
+    Together they stay within a budget: those of the oldest jobs are deleted first.
+    """
 
     def __init__(
         self, files: ArtifactFolder, bus: EventBus, budget_bytes: int = BUDGET_BYTES
@@ -362,7 +361,7 @@ class Thumbnails(PartWriter):
         records, events = defaultdict[ArtifactPart, bytearray](bytearray), []
         for task, frame, picture in thumbnails:
             at_ms = self._last_ms = max(clock.now_ms(), self._last_ms + 1)
-            record = _HEAD.pack(frame, task.no, at_ms, len(picture)) + picture
+            record = _THUMBNAIL_HEAD.pack(frame, task.no, at_ms, len(picture)) + picture
             records[thumbnails_part(task.job, self._period)] += record
             events.append(ThumbnailStored(key=task, frame=frame, at_ms=at_ms))
         for part, data in records.items():
@@ -383,8 +382,6 @@ class Thumbnails(PartWriter):
         return sorted(location.thumbnail for location in locations)
 
     async def read(self, job: JobId, frame: int) -> bytes | None:
-        """Return the thumbnail of a frame; None if there is none."""
-
         def read() -> bytes | None:
             location = self._update_index(job).locations.get(frame)
             return None if location is None else location.read(location.size)
@@ -392,7 +389,7 @@ class Thumbnails(PartWriter):
         return await self._thread.run(read)
 
     async def beginnings(self, job: JobId) -> list[tuple[Thumbnail, bytes]]:
-        """Return the thumbnails of a job, each with the part that `frame_looks` reads."""
+        """Return the thumbnails of a job, each with the part that `read_look` reads."""
 
         def read() -> list[tuple[Thumbnail, bytes]]:
             locations = sorted(self._update_index(job).locations.values())
@@ -401,17 +398,13 @@ class Thumbnails(PartWriter):
         return await self._thread.run(read)
 
     async def newest(self) -> dict[JobId, Thumbnail]:
-        """Return the newest thumbnail of each job that has any."""
-
         def newest() -> dict[JobId, Thumbnail]:
             found = {}
             for job in self._files.jobs():
                 size = sum(stored.size for stored in self._files.thumbnail_parts(job))
                 if size and self._newest.get(job, (0,))[0] != size:
-                    thumbnails = [
-                        location.thumbnail
-                        for location in self._update_index(job).locations.values()
-                    ]
+                    locations = self._update_index(job).locations.values()
+                    thumbnails = [one.thumbnail for one in locations]
                     if thumbnails:
                         self._newest[job] = size, max(thumbnails, key=lambda one: one.at_ms)
                 if size and job in self._newest:
@@ -437,10 +430,10 @@ class Thumbnails(PartWriter):
     def _index_new_records(self, index: _Index, path: Path, size: int) -> None:
         with path.open("rb") as file:
             offset = index.read.get(path, 0)
-            while offset + _HEAD.size <= size:
+            while offset + _THUMBNAIL_HEAD.size <= size:
                 file.seek(offset)
-                frame, task, at_ms, length = _HEAD.unpack(file.read(_HEAD.size))
-                start = offset + _HEAD.size
+                frame, task, at_ms, length = _THUMBNAIL_HEAD.unpack(file.read(_THUMBNAIL_HEAD.size))
+                start = offset + _THUMBNAIL_HEAD.size
                 if start + length > size:
                     break  # not complete yet
                 thumbnail = Thumbnail(frame, task, at_ms)
@@ -468,19 +461,6 @@ class Thumbnails(PartWriter):
             self._deleted_until = max(self._deleted_until, job)
 
 
-# --- What a frame looks like travels in its thumbnail, as the comment of the JPEG.
-# The machine that rendered the frame writes it there. So no other machine has to decode pictures to
-# compare frames.
-
-_LOOK_HEAD: Final = struct.Struct(">5sIIf")  # mark, width, height, share of invalid pixels
-_MARK: Final = b"look1"
-_CELLS: Final = WIDTH * HEIGHT * 3
-_COMMENT: Final = 0xFE
-_STREAM_BEGINS: Final = 0xDA
-READ_BYTES: Final = 4096
-"""The comment lies within these first bytes of a thumbnail."""
-
-
 def look_at(image: Image.Image, size: Sequence[int], invalid: float = 0.0) -> FrameLook:
     """Return what a frame looks like. `image`: in RGB, possibly smaller than the frame's `size`."""
     from PIL import Image
@@ -490,8 +470,8 @@ def look_at(image: Image.Image, size: Sequence[int], invalid: float = 0.0) -> Fr
 
 
 def format_look(look: FrameLook) -> bytes:
-    """Return the comment for a thumbnail."""
-    return _LOOK_HEAD.pack(_MARK, *look.size, look.invalid) + look.cells
+    """Return the JPEG comment for a thumbnail, so that frames are compared without decoding."""
+    return _LOOK_HEAD.pack(_LOOK_MARK, *look.size, look.invalid) + look.cells
 
 
 def read_look(thumbnail: bytes) -> FrameLook | None:
@@ -502,16 +482,16 @@ def read_look(thumbnail: bytes) -> FrameLook | None:
     at = 2
     while at + 4 <= len(thumbnail) and thumbnail[at] == 0xFF:
         kind, length = thumbnail[at + 1], int.from_bytes(thumbnail[at + 2 : at + 4], "big")
-        if kind == _STREAM_BEGINS:
+        if kind == _JPEG_STREAM_BEGINS:
             break
-        if kind == _COMMENT:
+        if kind == _JPEG_COMMENT:
             return _parse_look(thumbnail[at + 4 : at + 2 + length])
         at += 2 + length
     return None
 
 
 def _parse_look(comment: bytes) -> FrameLook | None:
-    if not comment.startswith(_MARK) or len(comment) != _LOOK_HEAD.size + _CELLS:
+    if not comment.startswith(_LOOK_MARK) or len(comment) != _LOOK_HEAD.size + _LOOK_CELLS:
         return None
     _, width, height, invalid = _LOOK_HEAD.unpack_from(comment)
     return FrameLook(comment[_LOOK_HEAD.size :], (width, height), invalid)

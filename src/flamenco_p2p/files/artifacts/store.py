@@ -1,7 +1,7 @@
 """The logs and pictures of jobs on this node's disk: their paths, and copies from other nodes.
 
 One thread does all the work, so that two downloads of the same bytes do not both write them. The
-parts that this node writes itself as manager are in `task_logs`, `previews` and `thumbnails`.
+parts that this node writes itself as manager are in `task_logs` and `previews`.
 """
 
 from __future__ import annotations
@@ -48,6 +48,78 @@ KEPT_FREE_BYTES = 64 * 1024**2
 KEPT_FREE_SHARE = 8  # of a small disk
 
 
+class ArtifactFolder:
+    """This node's folder `job-files`, with the same names as in the API's URLs."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root
+
+    def folder(self, job: JobId) -> Path:
+        return self.root / job_folder(job).removeprefix(f"{URL_PREFIX}/")
+
+    def part(self, part: ArtifactPart) -> Path:
+        return self.folder(part.job) / part.name
+
+    # All methods below read the disk and block.
+
+    def jobs(self) -> list[JobId]:
+        """Return the jobs that have files here, oldest first."""
+        ids = (parse_id(path.name) for path in self.root.glob("job-*/*"))
+        return sorted(JobId(raw) for raw in ids if raw is not None)
+
+    def log_paths(self, task: TaskKey) -> list[Path]:
+        """Return the paths of the parts of a task's log that exist here, in order."""
+        name = task_log_name(task)
+        parts = [self.part(log_part(task, ""))]
+        parts += (folder / name for folder in self._log_folders(task.job))
+        return [path for path in parts if path.is_file()]
+
+    def log_parts(self, task: TaskKey) -> list[StoredPart]:
+        return [self._stored(task.job, path) for path in self.log_paths(task)]
+
+    def picture_parts(self, job: JobId) -> list[StoredPart]:
+        """Return the previews that exist here, complete or not."""
+        return list(self._parts_in(job, self.folder(job) / PICTURES))
+
+    def thumbnail_parts(self, job: JobId) -> list[StoredPart]:
+        """Return the parts with thumbnails that exist here, in order."""
+        return sorted(self._parts_in(job, self.folder(job) / THUMBNAILS))
+
+    def all_parts(self, job: JobId) -> Generator[StoredPart, None, None]:
+        """Yield all parts of a job that exist here; there may be a million."""
+        folder = self.folder(job)
+        for each in (folder, *self._log_folders(job), folder / PICTURES, folder / THUMBNAILS):
+            yield from self._parts_in(job, each)
+
+    def newest_pictures(self, job: JobId) -> dict[str, tuple[int, Path]]:
+        """Return the stamp and path of the newest complete preview of each kind, by its name."""
+        newest: dict[str, tuple[int, Path]] = {}
+        for part, size in self.picture_parts(job):
+            picture = parse_preview_name(part)
+            if picture is not None and picture.size == size:
+                candidate = (picture.stamp, self.part(part))
+                newest[picture.preview] = max(newest.get(picture.preview, candidate), candidate)
+        return newest
+
+    def _stored(self, job: JobId, path: Path) -> StoredPart:
+        name = path.relative_to(self.folder(job)).as_posix()
+        return StoredPart(ArtifactPart(job, name), path.stat().st_size)
+
+    def _log_folders(self, job: JobId) -> list[Path]:
+        try:
+            return sorted((self.folder(job) / LOGS).iterdir())
+        except OSError:
+            return []
+
+    def _parts_in(self, job: JobId, folder: Path) -> Iterator[StoredPart]:
+        with suppress(OSError), os.scandir(folder) as entries:
+            for entry in entries:
+                with suppress(FileNotFoundError):  # deleted meanwhile
+                    stored = self._stored(job, Path(entry.path))
+                    if parse_part_path(f"{format_id(job)}/{stored.part.name}"):
+                        yield stored
+
+
 class SerialThread(ThreadPoolExecutor):
     """One thread, so that each action finds the files as the earlier ones have left them."""
 
@@ -55,7 +127,6 @@ class SerialThread(ThreadPoolExecutor):
         super().__init__(1, name)
 
     def run(self, action: Callable[[], T]) -> asyncio.Future[T]:
-        """Begin an action after all earlier ones."""
         return asyncio.get_running_loop().run_in_executor(self, action)
 
 
@@ -98,10 +169,7 @@ class ArtifactStore:
         """Finish pending work."""
         await asyncio.to_thread(self._thread.shutdown)
 
-    # --- listing
-
     async def jobs(self) -> list[JobId]:
-        """Return the jobs that have parts here."""
         return await self._thread.run(self.files.jobs)
 
     async def one_page(
@@ -135,8 +203,6 @@ class ArtifactStore:
                     continue
             if (own_size := size_of(self.files.part(part))) < size:
                 yield StoredPart(part, own_size)
-
-    # --- reading and writing
 
     async def read_pieces(self, wanted: Sequence[StoredPart]) -> list[PartChunk]:
         """Read each part from the given size on, as much as fits into one request.
@@ -210,7 +276,6 @@ def append(path: Path, data: bytes, *, had_space: bool = False) -> None:
 
 
 def size_of(path: Path) -> int:
-    """Return a file's size; 0 if it does not exist."""
     try:
         return path.stat().st_size
     except FileNotFoundError:
@@ -231,85 +296,3 @@ def last_bytes(paths: Sequence[Path], count: int) -> bytes:
         except FileNotFoundError:
             continue
     return end
-
-
-# --- Paths of the logs and pictures of jobs on this node's disk.
-# The folder's name is the one in the API's URLs (wire/files/artifacts); the names in it are those
-# of the parts (wire/files/artifacts).
-
-
-class ArtifactFolder:
-    """This node's folder `job-files`."""
-
-    def __init__(self, root: Path) -> None:
-        self.root = root
-
-    def folder(self, job: JobId) -> Path:
-        """Return the folder of a job."""
-        return self.root / job_folder(job).removeprefix(f"{URL_PREFIX}/")
-
-    def part(self, part: ArtifactPart) -> Path:
-        """Return the path of a part, which need not exist."""
-        return self.folder(part.job) / part.name
-
-    # All methods below read the disk and block.
-
-    def jobs(self) -> list[JobId]:
-        """Return the jobs that have files here, oldest first."""
-        ids = (parse_id(path.name) for path in self.root.glob("job-*/*"))
-        return sorted(JobId(raw) for raw in ids if raw is not None)
-
-    def log_paths(self, task: TaskKey) -> list[Path]:
-        """Return the paths of the parts of a task's log that exist here, in order."""
-        name = task_log_name(task)
-        parts = [self.part(log_part(task, ""))]
-        parts += (folder / name for folder in self._log_folders(task.job))
-        return [path for path in parts if path.is_file()]
-
-    def log_parts(self, task: TaskKey) -> list[StoredPart]:
-        """Return the parts of a task's log that exist here, in order, with their sizes."""
-        return [
-            _part_with_size(task.job, self.folder(task.job), path) for path in self.log_paths(task)
-        ]
-
-    def picture_parts(self, job: JobId) -> list[StoredPart]:
-        """Return the previews that exist here, complete or not."""
-        return list(self._parts_in(job, self.folder(job) / PICTURES))
-
-    def thumbnail_parts(self, job: JobId) -> list[StoredPart]:
-        """Return the parts with thumbnails that exist here, in order."""
-        return sorted(self._parts_in(job, self.folder(job) / THUMBNAILS))
-
-    def all_parts(self, job: JobId) -> Generator[StoredPart, None, None]:
-        """Yield all parts of a job that exist here; there may be a million."""
-        folder = self.folder(job)
-        for each in (folder, *self._log_folders(job), folder / PICTURES, folder / THUMBNAILS):
-            yield from self._parts_in(job, each)
-
-    def newest_pictures(self, job: JobId) -> dict[str, tuple[int, Path]]:
-        """Return the stamp and path of the newest complete preview of each kind, by its name."""
-        newest: dict[str, tuple[int, Path]] = {}
-        for part, size in self.picture_parts(job):
-            picture = parse_preview_name(part)
-            if picture is not None and picture.size == size:
-                candidate = (picture.stamp, self.part(part))
-                newest[picture.preview] = max(newest.get(picture.preview, candidate), candidate)
-        return newest
-
-    def _log_folders(self, job: JobId) -> list[Path]:
-        try:
-            return sorted((self.folder(job) / LOGS).iterdir())
-        except OSError:
-            return []
-
-    def _parts_in(self, job: JobId, folder: Path) -> Iterator[StoredPart]:
-        with suppress(OSError), os.scandir(folder) as entries:
-            for entry in entries:
-                with suppress(FileNotFoundError):  # deleted meanwhile
-                    stored = _part_with_size(job, self.folder(job), Path(entry.path))
-                    if parse_part_path(f"{format_id(job)}/{stored.part.name}"):
-                        yield stored
-
-
-def _part_with_size(job: JobId, folder: Path, path: Path) -> StoredPart:
-    return StoredPart(ArtifactPart(job, path.relative_to(folder).as_posix()), path.stat().st_size)

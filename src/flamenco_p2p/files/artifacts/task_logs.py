@@ -45,6 +45,18 @@ BUFFER_S = 0.1
 MAX_BUFFERED_TASKS = 20_000  # tasks with unwritten lines
 DUPLICATE_SEARCH_BYTES = 256 * 1024  # how far back to look for a chunk that was sent twice
 
+_MARK: Final = lazy_pattern(
+    rb"\d{4}-\d\d-\d\dT\S+ assigned to worker .* \[attempt ([0-9a-f-]{36})\]\r?\n?"
+)
+_MAX_LINE: Final = 64 * 1024
+
+MAX_SEARCHED_BYTES: Final = 256 * 1024 * 1024
+FILE_OPEN_COST_BYTES: Final = 16 * 1024
+"""The cost of opening a file, in bytes that could be read instead."""
+
+PIECE_BYTES: Final = 1024 * 1024
+MAX_SHOWN: Final = 300
+
 
 class TaskLogs(PartWriter):
     """The logs of all tasks that run while this node is the manager."""
@@ -66,7 +78,6 @@ class TaskLogs(PartWriter):
         await self.append_each({task: text}, skip_duplicate=skip_duplicate)
 
     async def append_each(self, texts: Mapping[TaskKey, str], *, skip_duplicate: bool) -> None:
-        """Append a text to the log of each task; see `append`."""
         buffered = {task: bytes(self._buffer.pop(task, b"")) for task in texts}
 
         def write(task: TaskKey, text: str) -> bool:
@@ -91,18 +102,17 @@ class TaskLogs(PartWriter):
         self._schedule_flush()
 
     def _schedule_flush(self) -> None:
+        def flush() -> None:
+            if not self._closed:
+                self._flush(finished)
+
+        def finished() -> None:
+            self._flush_scheduled = False
+            self._schedule_flush()  # lines that arrived while the disk was busy
+
         if self._buffer and not self._flush_scheduled:
             self._flush_scheduled = True
-            asyncio.get_running_loop().call_later(BUFFER_S, self._flush_on_timer)
-
-    def _flush_on_timer(self) -> None:
-        if self._closed:
-            return
-        self._flush(self._flush_finished)
-
-    def _flush_finished(self) -> None:
-        self._flush_scheduled = False
-        self._schedule_flush()  # lines that arrived while the disk was busy
+            asyncio.get_running_loop().call_later(BUFFER_S, flush)
 
     def _flush(self, then: Callable[[], None] = lambda: None) -> None:
         """Make the thread write all buffered lines before its next action."""
@@ -112,8 +122,7 @@ class TaskLogs(PartWriter):
             self._notify_listener(buffered)
             then()
 
-        loop = asyncio.get_running_loop()
-        loop.run_in_executor(self._thread, self._write_all, buffered).add_done_callback(written)
+        self._thread.run(lambda: self._write_all(buffered)).add_done_callback(written)
 
     def _write_all(self, buffered: dict[TaskKey, bytearray]) -> None:
         had_space = False
@@ -178,10 +187,7 @@ class TaskLogs(PartWriter):
         return await self._thread.run(lambda: sum(map(size_of, self._files.log_paths(task))))
 
     async def delete_job(self, job: JobId) -> None:
-        """Delete all files of a job.
-
-        Files that cannot be deleted stay, with a warning in the log.
-        """
+        """Delete all files of a job; warn about those that cannot be deleted."""
         self._flush()
         folder = self._files.folder(job)
         moved = folder.with_name(f"{folder.name}.deleted")
@@ -214,15 +220,6 @@ def _delete(folder: Path) -> None:
     except OSError as error:
         if folder.exists():
             log.warning("cannot delete all files of a deleted job in %s: %s", folder, error)
-
-
-# --- Find the part of a task's log that belongs to one attempt.
-# `manager/work/updates` writes the marker line with which an attempt begins.
-
-_MARK: Final = lazy_pattern(
-    rb"\d{4}-\d\d-\d\dT\S+ assigned to worker .* \[attempt ([0-9a-f-]{36})\]\r?\n?"
-)
-_MAX_LINE: Final = 64 * 1024
 
 
 class LogRange(NamedTuple):
@@ -261,22 +258,17 @@ def find_attempt(
     return None if start is None else LogRange(start, at)
 
 
-# --- Search the logs of a job for plain text.
-# Only logs on this disk are searched, and only so many bytes per call; the caller continues from
-# the last task. There are no patterns: a bad one could keep a node busy for hours.
-
-MAX_BYTES: Final = 256 * 1024 * 1024
-FILE_OPEN_COST_BYTES: Final = 16 * 1024
-"""The cost of opening a file, in bytes that could be read instead."""
-
-PIECE_BYTES: Final = 1024 * 1024
-MAX_SHOWN: Final = 300
-
-
 def search_logs(
-    files: ArtifactFolder, job: JobId, text: str, after: int = 0, most_bytes: int = MAX_BYTES
+    files: ArtifactFolder,
+    job: JobId,
+    text: str,
+    after: int = 0,
+    most_bytes: int = MAX_SEARCHED_BYTES,
 ) -> SaidInLogs:
-    """Search a job's logs, starting after the task with number `after`. Blocks."""
+    """Search this disk's logs of a job, starting after the task with number `after`. Blocks.
+
+    Only plain text is supported: a bad pattern could keep a node busy for hours.
+    """
     wanted = text.encode().lower()
     result = SaidInLogs(job_id=format_id(job), tasks=[], logs=0, size_bytes=0)
     budget = most_bytes

@@ -1,3 +1,1 @@
-"""Files under the digest of their content: each is stored once, and laid out for the jobs that need
-it.
-"""
+"""Content-addressed files: each is stored once, and laid out for the jobs that need it."""

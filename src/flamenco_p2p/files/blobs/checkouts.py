@@ -18,6 +18,7 @@ import os
 import re
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import accumulate
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -25,7 +26,7 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.files import Blob, parse_blob
+from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
@@ -71,21 +72,16 @@ class CheckoutRecord(Struct, frozen=True, kw_only=True):
 
 
 def blob_of_link(target: str) -> Blob | None:
-    """Return the blob to which a link's text leads, wherever the storage is mounted."""
-    if (match := _TO_BLOB.fullmatch(target.replace("\\", "/"))) is None:
-        return None
-    return Blob(match[1] + match[2], int(match[3]))
+    """Return the blob that a path or a link's text names, wherever the storage is mounted."""
+    match = _TO_BLOB.fullmatch(target.replace("\\", "/"))
+    return None if match is None else Blob(match[1] + match[2], int(match[3]))
 
 
 class Checkouts:
-    """The checkouts below `folder`, made from `blobs`."""
-
     def __init__(self, folder: Path, blobs: BlobStore) -> None:
         self._folder = str(folder)
         self._records_folder = f"{blobs.root}/checkouts"
         self._blobs = blobs
-
-    # --- creating
 
     def create(self, wanted: str, files: Sequence[tuple[Blob, str]], request: str) -> str:
         """Lay out files at the wanted path below the folder, or at one like it if that is taken.
@@ -177,10 +173,7 @@ class Checkouts:
                 plain.append(path)
         return plain
 
-    # --- finding
-
     def record(self, place: str) -> CheckoutRecord | None:
-        """Return the record of the checkout at a path; None if there is none."""
         try:
             record = _read_record(self._record_path(place))
         except (FileNotFoundError, msgspec.DecodeError):
@@ -200,15 +193,11 @@ class Checkouts:
     def _write_record(self, record: CheckoutRecord) -> None:
         os.makedirs(self._records_folder, exist_ok=True)
         path = self._record_path(record.place)
-        with open(f"{path}.new", "wb") as file:
-            file.write(msgspec.json.encode(record))
+        Path(f"{path}.new").write_bytes(msgspec.json.encode(record))
         replace(f"{path}.new", path)
 
     def _delete_record(self, place: str) -> None:
-        with suppress(FileNotFoundError):
-            os.unlink(self._record_path(place))
-
-    # --- deleting
+        Path(self._record_path(place)).unlink(missing_ok=True)
 
     def remove(self, place: str) -> bool:
         """Delete the checkout at a path; return whether there was one.
@@ -229,15 +218,12 @@ class Checkouts:
         return True
 
     def _remove_empty_parents(self, place: str) -> None:
-        for each in reversed(list(_path_prefixes(os.path.dirname(place)))):
+        for each in reversed(_path_prefixes(os.path.dirname(place))):
             with suppress(OSError):
                 os.rmdir(f"{self._folder}/{each}")
 
     def remove_abandoned(self, now_s: float) -> None:
-        """Delete checkouts that were begun long ago and never completed.
-
-        `now_s`: seconds since 1970.
-        """
+        """Delete checkouts that were begun long ago and never completed. `now_s`: Unix time."""
         for record in self._records_before(now_s - ABANDONED_AFTER_S):
             if not record.whole:
                 with suppress(OSError):
@@ -266,11 +252,9 @@ def _suffix(request: str, attempt: int) -> str:
     return "".join(_LETTERS[byte % len(_LETTERS)] for byte in digest[:4])
 
 
-def _path_prefixes(place: str) -> Iterator[str]:
-    """Yield all parent folders of a path, outermost first, and the path itself."""
-    names = place.split("/") if place else []
-    for count in range(1, len(names) + 1):
-        yield "/".join(names[:count])
+def _path_prefixes(place: str) -> list[str]:
+    """Return all parent folders of a path, outermost first, and the path itself."""
+    return list(accumulate(place.split("/"), "{}/{}".format)) if place else []
 
 
 def _make_folders(root: str, path: str) -> None:
@@ -294,10 +278,7 @@ def _link(target: str, path: str) -> bool:
 
 
 def _link_or_copy(blob: str, path: str, *, force_copy: bool) -> bool:
-    """Create a hard link, or else a copy; return False if the file existed already.
-
-    `force_copy`: make a copy in any case.
-    """
+    """Create a hard link, or else a copy; return False if the file existed already."""
     if os.path.lexists(path):
         if os.path.islink(path) or os.path.isdir(path) or sha256_of(blob) != sha256_of(path):
             raise _path_conflict(path)
@@ -337,17 +318,7 @@ def _ignore_missing(error: OSError) -> None:
         raise error
 
 
-# --- Delete blobs that have been unused for a long time, by mark and sweep.
-# A blob is used if a link below `jobs` leads to it. When in doubt it stays: links are recognised by
-# their text, so that it does not matter where a storage is mounted, and a plain file protects all
-# blobs of its size. `manager/files/shaman_storage` decides when to collect.
-
-_BLOB: Final = lazy_pattern(r"([0-9]+)\.blob")
-
-
 class DeletedBlobs(NamedTuple):
-    """How many blobs were deleted, and their size."""
-
     blobs: int
     size_bytes: int
 
@@ -386,11 +357,11 @@ def collect_garbage(
     stop: Callable[[], bool],
     protected: Container[Blob] = frozenset(),
 ) -> DeletedBlobs:
-    """Delete unused blobs whose last use was before an instant (seconds since 1970).
+    """Delete unused blobs whose last use was before a Unix time, by mark and sweep.
 
-    `protected`: blobs to keep for other reasons. Raises `OSError` if the folder `jobs` cannot be
-    read; then nothing is deleted. Raises `CollectionStopped` soon after `stop` returns True.
-    Blocks, maybe for minutes.
+    A blob is used if a link below `jobs` leads to it, or if it is `protected`. Raises `OSError` if
+    `jobs` cannot be read; then nothing is deleted. Raises `CollectionStopped` soon after `stop`
+    returns True. Blocks, maybe for minutes.
     """
     old = {blob for blob in iterate_blobs(blobs, stop) if blobs.is_old(blob, before_s)}
     if not old:
@@ -405,15 +376,10 @@ def collect_garbage(
 
 
 def iterate_blobs(blobs: BlobStore, stop: Callable[[], bool] = lambda: False) -> Iterator[Blob]:
-    """Yield all stored blobs."""
     with suppress(FileNotFoundError):
         for entry in _walk(blobs.stored_folder, stop):
-            folder, name = os.path.split(entry.path)
-            parent, rest = os.path.split(folder)
-            if match := _BLOB.fullmatch(name):
-                blob = parse_blob(os.path.basename(parent) + rest, match[1])
-                if blob is not None:
-                    yield blob
+            if (blob := blob_of_link(entry.path)) is not None:
+                yield blob
 
 
 def _walk(root: str, stop: Callable[[], bool]) -> Iterator[os.DirEntry[str]]:

@@ -1,9 +1,11 @@
-"""Files that are being written, and the disk space that is reserved for them.
+"""How blobs get onto the disk: unfinished files, reserved space, and integrity marks.
 
-They lie on the disk where they will be kept. Each is flushed and marked as intact before it gets
-its final name. Files that a killed writer left behind are recognised by their name and age.
+Each file is flushed and marked as intact before it gets its final name. Files that a killed writer
+left behind are recognised by their name and age. Everything here blocks.
 
-Everything here blocks.
+A blob's modification time is its last use, to the second; the fraction of the second is the
+integrity mark, which a program breaks by changing the file. On disks without fractions there are no
+marks, and files are read more often. Marked files are read-only.
 """
 
 from __future__ import annotations
@@ -31,12 +33,44 @@ from flamenco_p2p.wire.files.peers import count_parts, part_bytes, part_range
 MIN_FREE_BYTES: Final = 512 * 1024 * 1024
 LEFTOVER_AGE_S: Final = 3600.0  # writers touch their files more often
 
+ProgressCallback = Callable[[int], None]
+
+INTEGRITY_MARK_NS: Final = 370_000_000  # disks that store hundredths of seconds keep it, too
+_SECOND_NS: Final = 10**9
+_WRITABLE: Final = stat.S_IWUSR | stat.S_IWGRP | stat.S_IWOTH
+
+PARTS_PER_FLUSH: Final = 16  # spreads the disk's work over the download
+
+
+class StorageFull(FarmError):
+    status = 507
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(
+            f"The disk with the storage folder “{folder}” is full.",
+            remedy="Free some space, for example by deleting old jobs, and try again.",
+        )
+
+
+class StorageError(InternalError):
+    """The storage folder cannot be used."""
+
+
+@contextmanager
+def as_storage_errors(folder: Path) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        if is_disk_full(error):
+            raise StorageFull(folder) from error
+        raise StorageError(
+            f"Cannot use the storage folder “{folder}”: {error.strerror or error}.",
+            remedy="Check this folder and its disk.",
+        ) from error
+
 
 class StagingArea:
-    """The unfinished files below `root`, which nodes may share.
-
-    `owner` identifies this node's files.
-    """
+    """The unfinished files below `root`, which nodes may share; `owner` marks this node's."""
 
     def __init__(self, root: Path, owner: str) -> None:
         self.root = root
@@ -76,10 +110,7 @@ class StagingArea:
         return True
 
     def remove_leftovers(self, now_s: float) -> None:
-        """Delete unfinished files of earlier runs of this program, and old ones of other nodes.
-
-        `now_s`: seconds since 1970.
-        """
+        """Delete unfinished files of earlier runs, and old ones of others. `now_s`: Unix time."""
         for folder, _, names in os.walk(self.folder, topdown=False):
             for name in names:
                 path = f"{folder}/{name}"
@@ -113,7 +144,7 @@ class Reservation:
         with staging.lock:
             free_bytes = shutil.disk_usage(staging.root).free - staging.reserved_bytes
             if free_bytes - size < MIN_FREE_BYTES:
-                raise storage_full(staging.root)
+                raise StorageFull(staging.root)
             staging.reserved_bytes += size
             self._bytes += size
 
@@ -125,7 +156,6 @@ class Reservation:
             self._bytes -= size
 
     def close(self) -> None:
-        """Release the rest."""
         self.release(self._bytes)
 
 
@@ -146,7 +176,6 @@ class StagedFile:
             staging._open += 1
 
     def write(self, piece: bytes | bytearray) -> None:
-        """Append bytes."""
         write_all(self.file.fileno(), piece)
         self.space.release(len(piece))
 
@@ -167,11 +196,6 @@ class StagedFile:
         self._staging.remove_empty_folders(self._folder)
 
 
-# --- Keep blobs that are in use, whether or not the farm's data names them.
-# The times of files are too coarse for this: they cannot tell a task's files from those of the task
-# that ended a moment before.
-
-
 class Hold:
     """The blobs that any part of the node has stored or used while this `is_growing`."""
 
@@ -182,17 +206,18 @@ class Hold:
 
 
 class Holds:
-    """The holds on a blob store. They begin and end on the event loop; threads add and ask."""
+    """Keeps blobs in use from being deleted; file times are too coarse to tell tasks apart.
+
+    Holds begin and end on the event loop; threads add and ask.
+    """
 
     def __init__(self) -> None:
         self._open: tuple[Hold, ...] = ()
 
     def __contains__(self, path: str) -> bool:
-        """Return whether the blob at a path must stay."""
         return any(hash(path) in hold.hashes for hold in self._open)
 
     def add(self, path: str) -> None:
-        """Record that the blob at a path is used."""
         for hold in self._open:
             if hold.is_growing:
                 hold.hashes.add(hash(path))
@@ -216,24 +241,8 @@ class Holds:
             await hold.ended.wait()
 
 
-# --- Detect changes to stored files without reading them.
-# A file's modification time is its last use, to the second; the fraction of the second is the
-# integrity mark. A program that changes the file sets a new time, and so breaks the mark. On disks
-# without fractions of seconds there are no marks: files are read more often there, and nothing else
-# changes. Marked files are read-only, so that programs do not change them by mistake.
-
-ProgressCallback = Callable[[int], None]
-
-INTEGRITY_MARK_NS: Final = 370_000_000  # disks that store hundredths of seconds keep it, too
-_SECOND_NS: Final = 10**9
-_WRITABLE: Final = stat.S_IWUSR | stat.S_IWGRP | stat.S_IWOTH
-
-
 def set_integrity_mark(path: str) -> None:
-    """Mark a file as intact and used just now.
-
-    Disks without permissions or times keep no mark; this is not an error.
-    """
+    """Mark a file as intact and used just now, if the disk keeps permissions and times."""
     with suppress(OSError):
         os.chmod(path, stat.S_IMODE(os.stat(path).st_mode) & ~_WRITABLE)
     with suppress(OSError):
@@ -281,54 +290,13 @@ def sha256_of(path: str, on_progress: ProgressCallback = ignore_progress) -> str
     return sha.hexdigest()
 
 
+def blob_of(path: str | Path) -> Blob:
+    return Blob(sha256_of(str(path)), os.path.getsize(path))
+
+
 def _set_time(path: str, fraction_ns: int) -> None:
     at_ns = clock.now_ms() // 1000 * _SECOND_NS + fraction_ns
     os.utime(path, ns=(at_ns, at_ns))
-
-
-# --- Turn the system's errors about stored files into messages for people.
-
-
-class StorageFull(FarmError):
-    """The disk has no space for a file."""
-
-    status = 507
-
-
-class StorageError(InternalError):
-    """The storage folder cannot be used."""
-
-
-@contextmanager
-def as_storage_errors(folder: Path) -> Iterator[None]:
-    """Turn system errors about a folder into `StorageFull` or `StorageError`."""
-    try:
-        yield
-    except OSError as error:
-        if is_disk_full(error):
-            raise storage_full(folder) from error
-        raise StorageError(
-            f"Cannot use the storage folder “{folder}”: {error.strerror or error}.",
-            remedy="Check this folder and its disk.",
-        ) from error
-
-
-def storage_full(folder: Path) -> StorageFull:
-    """Return the error for a full disk."""
-    return StorageFull(
-        f"The disk with the storage folder “{folder}” is full.",
-        remedy="Free some space, for example by deleting old jobs, and try again.",
-    )
-
-
-# --- Blobs that have arrived only in part.
-# Each is a file with holes, and a map of its parts that survives a restart. The digest of the whole
-# is computed while parts arrive, so that little is left to read at the end.
-#     partly/<sha>-<size>.blob
-#     partly/<sha>-<size>.parts      a byte for each part: 1 if it has arrived
-# Everything here blocks. Any thread may call, but only one at a time `advance_hash`.
-
-PARTS_PER_FLUSH: Final = 16  # spreads the disk's work over the download
 
 
 def delete_old_partials(root: Path, before_s: float) -> None:
@@ -340,7 +308,11 @@ def delete_old_partials(root: Path, before_s: float) -> None:
 
 
 class PartialBlob:
-    """An incomplete blob, with disk space reserved in `staging`. Always call `close`."""
+    """A download in progress: a sparse file, and a byte for each part that survives a restart.
+
+    The digest is computed while parts arrive, so that little is left to read at the end. Any thread
+    may call, but only one at a time `advance_hash`. Always call `close`.
+    """
 
     def __init__(self, staging: StagingArea, blob: Blob) -> None:
         self.blob = blob
@@ -348,11 +320,11 @@ class PartialBlob:
         folder = f"{staging.root}/partly"
         os.makedirs(folder, exist_ok=True)
         self.path = f"{folder}/{blob.sha}-{blob.size}.blob"
-        self._part_map_path = f"{folder}/{blob.sha}-{blob.size}.parts"
+        self._part_map = Path(self.path).with_suffix(".parts")
         self._parts = bytearray(self._read_part_map())
         self._space = Reservation(staging)
         self._space.add(self._parts.count(0) * part_bytes(blob.size))
-        self._write_part_map()
+        self._part_map.write_bytes(self._parts)
         os.close(os.open(self.path, os.O_RDWR | os.O_CREAT | O_BINARY, 0o644))
         self._lock = Lock()
         self._closed = False
@@ -361,23 +333,16 @@ class PartialBlob:
     def _read_part_map(self) -> bytes:
         no_parts = bytes(count_parts(self.blob.size))
         try:
-            part_map = Path(self._part_map_path).read_bytes()
+            part_map = self._part_map.read_bytes()
         except FileNotFoundError:
             return no_parts
         is_usable = os.path.exists(self.path) and len(part_map) == len(no_parts)
         return part_map if is_usable else no_parts
 
-    def _write_part_map(self) -> None:
-        with open(self._part_map_path, "wb") as file:
-            file.write(self._parts)
-
     def _reset_hash(self) -> None:
         self._hash, self._hashed_parts = hashlib.sha256(), 0
 
-    # --- reading
-
     def present_parts(self) -> Sequence[bool]:
-        """Return for each part whether it has arrived."""
         return [bool(part) for part in self._parts]
 
     def open(self) -> BinaryIO:
@@ -390,22 +355,18 @@ class PartialBlob:
             file.seek(start)
             return file.read(most)
 
-    # --- adding parts
-
     def write(self, at: int, piece: memoryview) -> None:
-        """Write bytes at their place."""
         # Without the lock, Linux makes other writers of the same file wait in a busy loop.
         with self._lock, open(self.path, "r+b", buffering=0) as file:
             file.seek(at)
             write_all(file.fileno(), piece)
 
     def mark_present(self, part: int) -> None:
-        """Record that a whole part has arrived."""
         with self._lock:
             if not self._parts[part]:
                 self._parts[part] = 1
                 self._space.release(part_bytes(self.blob.size))
-            with open(self._part_map_path, "r+b") as file:
+            with open(self._part_map, "r+b") as file:
                 file.seek(part)
                 file.write(b"\1")
 
@@ -413,7 +374,7 @@ class PartialBlob:
         """Treat all parts as missing. Their bytes stay until they are overwritten."""
         with self._lock:
             self._parts[:] = bytes(len(self._parts))
-            self._write_part_map()
+            self._part_map.write_bytes(self._parts)
             self._reset_hash()
 
     def advance_hash(self) -> bool:
@@ -437,8 +398,6 @@ class PartialBlob:
             os.path.getsize(self.path) == self.blob.size
         )
 
-    # --- ending
-
     def commit_as(self, path: str) -> None:
         """Move the complete blob to its final path, unless `close` came first."""
         with self._lock:  # after `close`, the files belong to the next download
@@ -446,7 +405,7 @@ class PartialBlob:
                 return
             if not self._staging.commit(self.path, path, self.blob.size):
                 delete_file(self.path)
-            delete_file(self._part_map_path)
+            delete_file(self._part_map)
 
     def close(self) -> None:
         """Release the reserved space. The parts that have arrived stay for the next try."""

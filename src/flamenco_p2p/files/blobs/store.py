@@ -57,16 +57,19 @@ TRIES: Final = 3  # for writes that network disks lose
 
 
 class ContentMismatch(Refused):
-    """The received bytes do not match the announced digest or size."""
-
     status = 417
 
 
-class BlobStore:
-    """The blobs below a folder, which nodes may share.
+class Unreadable(Refused):
+    """A file cannot be read, or not in a consistent state."""
 
-    `owner` identifies this node's unfinished files.
-    """
+
+class FileChanged(Unreadable):
+    """Another program wrote to a file while it was read."""
+
+
+class BlobStore:
+    """The blobs below a folder, which nodes may share; `owner` marks this node's uploads."""
 
     def __init__(self, root: Path, owner: str, threads: Executor) -> None:
         self.root = root
@@ -84,14 +87,10 @@ class BlobStore:
         act = as_storage_errors(self.root)(action)
         return asyncio.get_running_loop().run_in_executor(self._threads, act, *args)
 
-    # --- reading
-
     def path(self, blob: Blob) -> str:
-        """Return the path of a blob, which need not exist."""
         return f"{self.stored_folder}/{blob.sha[:2]}/{blob.sha[2:]}/{blob.size}.blob"
 
     def has(self, blob: Blob) -> bool:
-        """Return whether a blob exists here."""
         return self._stat(blob) is not None
 
     async def has_each(self, blobs: Sequence[Blob]) -> list[bool]:
@@ -148,16 +147,12 @@ class BlobStore:
         return is_right
 
     def open(self, blob: Blob) -> BinaryIO:
-        """Open a blob for reading. Raises `OSError` if it does not exist here."""
         return open(self.path(blob), "rb")
 
     def read(self, blob: Blob, start: int, most: int) -> bytes:
-        """Read from an offset on. Raises `OSError` if the blob does not exist here."""
         with self.open(blob) as file:
             file.seek(start)
             return file.read(most)
-
-    # --- storing
 
     def put_file(self, path: str, on_progress: ProgressCallback = ignore_progress) -> Blob:
         """Store the present content of a file; return its blob.
@@ -166,19 +161,20 @@ class BlobStore:
         read; an exception it raises ends the call. Raises `Unreadable`, `StorageFull`,
         `StorageError`; then nothing was stored.
         """
-        source = open_file(path)
-        try:
-            with as_storage_errors(self.root):
-                for _ in range(TRIES - 1):
-                    with _retry_unless_full():
-                        return self._put_file(source, path, on_progress)
-                return self._put_file(source, path, on_progress)
-        finally:
-            os.close(source)
 
-    def _put_file(self, source: int, path: str, on_progress: ProgressCallback) -> Blob:
-        with closing(StagedFile(self.staging, "here/files", os.fstat(source).st_size)) as staged:
-            return self._commit(staged, _copy(source, staged, path, on_progress))
+        def put() -> Blob:
+            with ExitStack() as stack:
+                return self._commit(*self._stage_file(path, stack, on_progress))
+
+        with as_storage_errors(self.root):
+            for _ in range(TRIES - 1):
+                try:
+                    return put()
+                except OSError as error:
+                    if is_disk_full(error):
+                        raise
+                    log.warning("cannot store a file, trying again: %s", error)
+            return put()
 
     def put_files(self, paths: Sequence[str]) -> list[Blob]:
         """Store small files as `put_file` does, but wait for the disk only once.
@@ -188,19 +184,34 @@ class BlobStore:
         blobs, new = [], []
         with as_storage_errors(self.root), ExitStack() as stack:
             for path in paths:
-                source = open_file(path)
-                try:
-                    staged = StagedFile(self.staging, "here/files", os.fstat(source).st_size)
-                    stack.callback(staged.close)
-                    blobs.append(blob := _copy(source, staged, path, ignore_progress))
-                finally:
-                    os.close(source)
+                staged, blob = self._stage_file(path, stack, ignore_progress)
+                blobs.append(blob)
                 if not self.touch_intact(blob):
                     begin_flush(staged.file.fileno())
                     new.append((staged.path, self.path(blob), blob.size))
                 staged.file.close()
             self.staging.commit_each(new)
         return blobs
+
+    def _stage_file(
+        self, path: str, stack: ExitStack, on_progress: ProgressCallback
+    ) -> tuple[StagedFile, Blob]:
+        """Clone or copy a file into the staging area, where it stays until `stack` closes."""
+        with _as_unreadable(path):
+            if not stat.S_ISREG(os.stat(path).st_mode):  # opening a pipe would block
+                raise Unreadable(f"“{path}” is not a file.", remedy="Choose a file.")
+            source = os.open(path, os.O_RDONLY | O_BINARY)
+        try:
+            size = os.fstat(source).st_size
+            staged = stack.enter_context(closing(StagedFile(self.staging, "here/files", size)))
+            if clone(source, staged.file.fileno()):
+                return staged, Blob(
+                    sha256_of(staged.path, on_progress), os.path.getsize(staged.path)
+                )
+            staged.space.add(size)
+            return staged, copy_and_hash(source, staged.file.fileno(), path, on_progress)
+        finally:
+            os.close(source)
 
     def put_pieces(self, pieces: Iterable[bytes]) -> Blob:
         """Store bytes that are generated on the fly; return their blob.
@@ -224,7 +235,7 @@ class BlobStore:
             staged.commit_as(self.path(blob), blob.size)
         return blob
 
-    async def put_batch(self, contents: Sequence[tuple[Blob, bytes]]) -> list[Blob]:
+    async def put_bundle(self, contents: Sequence[tuple[Blob, bytes]]) -> list[Blob]:
         """Store small blobs; return those whose bytes were wrong, which are not stored.
 
         Raises `StorageFull`, `StorageError`.
@@ -273,8 +284,6 @@ class BlobStore:
         if writing is not None:
             await writing
 
-    # --- deleting
-
     def delete(self, blob: Blob, before_s: float) -> bool:
         """Delete a blob, unless it is held or was used since an instant (seconds since 1970)."""
         path = self.path(blob)
@@ -303,14 +312,6 @@ class BlobStore:
             return None
 
 
-def _copy(source: int, staged: StagedFile, path: str, on_progress: ProgressCallback) -> Blob:
-    """Copy an open file; return its blob. `path` is for messages."""
-    if clone(source, staged.file.fileno()):
-        return Blob(sha256_of(staged.path, on_progress), os.path.getsize(staged.path))
-    staged.space.add(os.fstat(source).st_size)
-    return copy_and_hash(source, staged.file.fileno(), path, on_progress)
-
-
 class _Upload:
     """An upload in threads, one call after the other; only `end` may come at any time."""
 
@@ -333,7 +334,6 @@ class _Upload:
                 self._staged.space.add(blob.size)
 
     def write(self, piece: bytes | bytearray) -> None:
-        """Append bytes."""
         with self._lock:
             if self._staged is not None:
                 self._staged.write(piece)
@@ -358,22 +358,8 @@ class _Upload:
                 self._staged = None
 
 
-@contextmanager
-def _retry_unless_full() -> Iterator[None]:
-    """Ignore disk errors, except for a full disk."""
-    try:
-        yield
-    except OSError as error:
-        if is_disk_full(error):
-            raise
-        log.warning("cannot store a file, trying again: %s", error)
-
-
 async def _pieces(body: AsyncIterator[bytes], size: int) -> AsyncGenerator[bytearray, None]:
-    """Yield a body in pieces large enough for a write.
-
-    Raises `ContentMismatch` if it is too long.
-    """
+    """Yield a body in pieces worth a write. Raises `ContentMismatch` if it is too long."""
     piece, count = bytearray(), 0
     async for chunk in body:
         count += len(chunk)
@@ -387,39 +373,8 @@ async def _pieces(body: AsyncIterator[bytes], size: int) -> AsyncGenerator[bytea
         yield piece
 
 
-def _content_mismatch() -> ContentMismatch:
-    return ContentMismatch(
-        "The uploaded file differs from the announced one in its size or SHA-256.",
-        remedy="It may have changed during the upload. Submit again.",
-    )
-
-
-# --- Copy a file and detect changes made to it meanwhile.
-# Everything here blocks.
-
-
-class Unreadable(Refused):
-    """A file cannot be read, or not in a consistent state."""
-
-
-class FileChanged(Unreadable):
-    """Another program wrote to a file while it was read."""
-
-
-def open_file(path: str) -> int:
-    """Return a descriptor for reading a file.
-
-    Raises `Unreadable`, also for folders, pipes and the like.
-    """
-    with _as_unreadable(path):
-        if not stat.S_ISREG(os.stat(path).st_mode):  # opening a pipe would block
-            raise Unreadable(f"“{path}” is not a file.", remedy="Choose a file.")
-        return os.open(path, os.O_RDONLY | O_BINARY)
-
-
 @contextmanager
 def _as_unreadable(path: str) -> Iterator[None]:
-    """Turn system errors about an artist's file into `Unreadable`."""
     try:
         yield
     except OSError as error:
@@ -455,3 +410,10 @@ def copy_and_hash(
             remedy="Wait until the program that writes the file has finished, then try again.",
         )
     return Blob(sha.hexdigest(), size)
+
+
+def _content_mismatch() -> ContentMismatch:
+    return ContentMismatch(
+        "The uploaded file differs from the announced one in its size or SHA-256.",
+        remedy="It may have changed during the upload. Submit again.",
+    )

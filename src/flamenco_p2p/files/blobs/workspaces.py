@@ -56,6 +56,11 @@ from flamenco_p2p.wire.files.checkout_manifest import (
 
 _MANIFEST: Final = "manifest"
 
+_BAKED: Final = lazy_pattern(r"/meta/[^/]*[.]json\Z")
+
+_SETPRIV: Final = ("setpriv", "--bounding-set", "-dac_override")
+_MODES_TEST: Final = 'test -w "$0" && ! test -w "$1"'
+
 
 class InputMissing(TemporarilyUnavailable):
     """Blobs that existed a moment ago are gone, or damaged."""
@@ -75,10 +80,7 @@ class IdleFolder(NamedTuple):
 
 
 class Workspaces:
-    """The folders below `root`, made from `blobs`.
-
-    `platform` determines which file names are valid.
-    """
+    """The folders below `root`. `platform` determines which file names are valid."""
 
     def __init__(self, root: Path, blobs: BlobStore, platform: str) -> None:
         self._inputs = str(root / "inputs")
@@ -96,8 +98,6 @@ class Workspaces:
     def command_prefix(self) -> tuple[str, ...]:
         """The words with which command lines must begin whose programs work in these folders."""
         return self._linker.read_only_prefix or ()
-
-    # --- inputs
 
     def enter(self, attempt: str, manifest: Blob, *, keep: bool = True) -> str:
         """Return a folder with all files of a manifest, kept until the attempt calls `leave`.
@@ -133,9 +133,8 @@ class Workspaces:
     def _is_pristine(self, name: str, manifest: Blob) -> bool:
         folder = f"{self._inputs}/{name}"
         try:
-            with open(f"{folder}/{_MANIFEST}", encoding="ascii") as file:
-                if file.read() != f"{manifest.sha} {manifest.size}":
-                    return False
+            if Path(folder, _MANIFEST).read_text("ascii") != f"{manifest.sha} {manifest.size}":
+                return False
         except FileNotFoundError:
             return False
         count = sum(len(names) for _, _, names in os.walk(f"{folder}/files"))
@@ -159,8 +158,7 @@ class Workspaces:
         except BaseException:
             delete_folder(folder)  # free the space
             raise
-        with open(f"{folder}/{_MANIFEST}", "w", encoding="ascii") as file:
-            file.write(f"{manifest.sha} {manifest.size}")
+        Path(folder, _MANIFEST).write_text(f"{manifest.sha} {manifest.size}", "ascii")
 
     def _prepare_places(
         self, root: str, files: Iterable[tuple[str, Blob]]
@@ -177,8 +175,6 @@ class Workspaces:
                 os.makedirs(f"{root}/{parent}", exist_ok=True)
                 known.add(parent)
             yield self._blobs.path(blob), f"{root}/{local}"
-
-    # --- outputs
 
     def prepare_outputs(self, attempt: str, earlier_results: Mapping[str, Blob]) -> str:
         """Return the folder for an attempt's results, with those of earlier tasks in it.
@@ -217,15 +213,11 @@ class Workspaces:
             replace(f"{self._outputs}/{old}", f"{self._outputs}/{new}")
 
     def delete_outputs(self, attempt: str) -> None:
-        """Delete the folder of an ended attempt."""
         with self._lock:  # nobody may take over half of it
             delete_folder(f"{self._outputs}/{attempt}")
             self._attempts.discard(attempt)
 
-    # --- cleaning up
-
     def idle_inputs(self) -> list[IdleFolder]:
-        """Return the input folders that no attempt uses."""
         with self._lock:
             used = set(self._used.values())
             return [idle for idle in _folders_in(self._inputs) if idle.name not in used]
@@ -261,15 +253,6 @@ def _files_below(root: str) -> Iterable[tuple[str, str]]:
                 yield os.path.relpath(full_path, root).replace(os.sep, "/"), full_path
 
 
-# --- Put blobs into folders where programs read them, without storing them twice if possible.
-# Each file is a clone that shares the disk's blocks, else a hard link where programs cannot write
-# to it, else a copy. All files get an integrity mark, which shows whether a program has changed
-# them, and are read-only where programs can still read them then.
-# Everything here blocks.
-
-_BAKED: Final = lazy_pattern(r"/meta/[^/]*[.]json\Z")
-
-
 def needs_write_access(path: str) -> bool:
     """Return whether programs open a file for writing although they only read it.
 
@@ -279,9 +262,10 @@ def needs_write_access(path: str) -> bool:
 
 
 class BlobLinker:
-    """Puts blobs where programs read them.
+    """Puts blobs below `folder`, without storing them twice if possible.
 
-    `staging` reserves disk space for copies; all paths are below `folder`.
+    Each file is a clone, else a hard link where programs cannot write to it, else a copy. All get
+    an integrity mark, and are read-only where programs can still read them then.
     """
 
     def __init__(self, staging: StagingArea, folder: str) -> None:
@@ -313,7 +297,8 @@ class BlobLinker:
                 to_copy.append((blob, path))
                 continue
             clones = clones and _clone(blob, path)  # if one fails, all do
-            if not clones and not self._link(blob, path):
+            # Without a prefix, programs could write to the blob through a hard link.
+            if not clones and (self.read_only_prefix is None or not link(blob, path)):
                 to_copy.append((blob, path))
         if to_copy:
             self._copy(to_copy)
@@ -327,10 +312,6 @@ class BlobLinker:
                 if needs_write_access(path):
                     os.chmod(path, stat.S_IRUSR | stat.S_IWUSR)
                 space.release(os.path.getsize(path))
-
-    def _link(self, blob: str, path: str) -> bool:
-        """Make a hard link, unless programs could write to the blob through it."""
-        return self.read_only_prefix is not None and link(blob, path)
 
     def is_unchanged(self, path: str, blob: Blob) -> bool:
         """Return whether a placed file still exists and is unchanged.
@@ -360,10 +341,6 @@ def _clone(blob: str, path: str) -> bool:
     return is_clone
 
 
-_SETPRIV: Final = ("setpriv", "--bounding-set", "-dac_override")
-_MODES_TEST: Final = 'test -w "$0" && ! test -w "$1"'
-
-
 def find_read_only_prefix(folder: str) -> tuple[str, ...] | None:
     """Return the words that start a program without the right to write to read-only files.
 
@@ -382,12 +359,6 @@ def find_read_only_prefix(folder: str) -> tuple[str, ...] | None:
         except OSError:
             return None
     return _SETPRIV if result.returncode == 0 else None
-
-
-# --- Store manifests, the lists of jobs' files, and read them line by line.
-# A manifest is a blob that is read repeatedly instead of being kept in memory.
-# wire/files/checkout_manifest has its format, rules/files/file_names the rules for its paths.
-# Everything here blocks.
 
 
 def put_manifest(blobs: BlobStore, files: Iterable[ManifestFile]) -> Blob:
@@ -413,7 +384,7 @@ def read_manifest_head(path: str) -> ManifestHeader:
 
 
 def manifest_files(path: str) -> Iterator[ManifestFile]:
-    """Yield the files in a manifest, all with safe paths.
+    """Yield the files in a manifest, all with safe paths. It may be too large to keep in memory.
 
     Raises `BadManifest`, maybe only at the very end: read it twice where a bad manifest must have
     no effect.
@@ -428,11 +399,8 @@ def manifest_files(path: str) -> Iterator[ManifestFile]:
             yield each
 
 
-# --- Read from a checkout which results of other jobs it needs; see `rules/files/awaited_results`.
-
-
 def awaited_files(blobs: BlobStore, manifest: Blob) -> list[AwaitedFiles]:
-    """Return what a stored checkout lists. Blocks. Raises `Refused` and `OSError`."""
+    """Return which results of other jobs a checkout needs. Raises `Refused` and `OSError`."""
     files = manifest_files(blobs.path(manifest))
     for file in takewhile(lambda one: sort_key(one.path) <= LIST_PLACE, files):
         if file.path == LIST_PLACE:

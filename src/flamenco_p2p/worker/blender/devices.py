@@ -36,16 +36,9 @@ from flamenco_p2p.system import hardware
 from flamenco_p2p.system.hardware import GraphicsDrivers, card_memory_mib, graphics_drivers
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender.output_parser import (
-    CARD_FAILED,
-    CARD_TOO_SMALL,
-    NO_CARD,
-    NO_DRAWING,
-    NO_OSL_CARD,
-    USED_CARD,
-    lacking_features,
-)
+from flamenco_p2p.worker.blender import output_parser
 from flamenco_p2p.worker.programs import (
+    SCRIPTS,
     BlenderProgram,
     Programs,
     program_identity,
@@ -54,7 +47,7 @@ from flamenco_p2p.worker.programs import (
 
 log = logging.getLogger(__name__)
 
-SCRIPT: Final = Path(__file__).with_name("scripts") / "render_devices.py"
+SCRIPT: Final = SCRIPTS / "render_devices.py"
 _MARK: Final = "flamenco-p2p devices: "  # as in the script
 _IDLE_LIMIT_S: Final = 15.0
 _ANSWER_LIMIT_S: Final = 120.0
@@ -72,18 +65,13 @@ class _RememberedAnswer(msgspec.Struct, frozen=True):
 
 
 class _Line(msgspec.Struct, frozen=True):
-    """A line of the script's answer."""
-
     missing_features: tuple[str, ...] = ()
     cards: list[dict[str, str]] | None = None
     eevee: Drawing = Drawing.UNKNOWN
 
 
 def known_devices(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevices | None:
-    """Return what a Blender can render with, without starting it; None if it must be asked.
-
-    Blocks briefly.
-    """
+    """Return what a Blender can render with; None if it must be asked. Blocks briefly."""
     try:
         answer = msgspec.json.decode(
             _cache_file(blender, drivers).read_bytes(), type=_RememberedAnswer
@@ -174,7 +162,11 @@ def fallback_after_failure(why: str, programs: Programs, need: DeviceNeed) -> De
     A scene that did not fit into a card is tried by the farm: other machines may have a larger one.
     """
     missing = missing_device(why, programs, need)
-    has_failed = CARD_FAILED in why or USED_CARD in why or (missing is not None and missing.gpu)
+    has_failed = (
+        output_parser.CARD_FAILED in why
+        or output_parser.USED_CARD in why
+        or (missing is not None and missing.gpu)
+    )
     if not has_failed or not need.cpu_allowed or (missing is not None and missing.larger_than_mib):
         return None
     processor = structs.replace(need, larger_than_mib=UNKNOWN_SIZE_MIB)
@@ -186,15 +178,15 @@ def missing_device(why: str, programs: Programs, need: DeviceNeed) -> DeviceNeed
 
     `why`: the sentences about the failure.
     """
-    if features := lacking_features(why):
+    if features := output_parser.lacking_features(why):
         return DeviceNeed(features=features)
-    if NO_CARD in why:
+    if output_parser.NO_CARD in why:
         return DeviceNeed(gpu=True)
-    if NO_OSL_CARD in why:
+    if output_parser.NO_OSL_CARD in why:
         return DeviceNeed(gpu=True, features=(OSL,))
-    if NO_DRAWING in why:
+    if output_parser.NO_DRAWING in why:
         return DeviceNeed(eevee=True)
-    if CARD_TOO_SMALL in why:
+    if output_parser.CARD_TOO_SMALL in why:
         found = [one.devices.cards_for(need) for one in programs.blenders if one.devices]
         sizes = [card.memory_mib for cards in found for card in cards if card.memory_mib]
         return DeviceNeed(gpu=True, larger_than_mib=min(sizes, default=0))
@@ -248,7 +240,7 @@ def _evaluate(answers: Sequence[_Line], lines: Sequence[str], status: int | None
         eevee = Drawing.UNKNOWN
     elif eevee is Drawing.IMPOSSIBLE:
         eevee_problem = (
-            NO_DRAWING
+            output_parser.NO_DRAWING
             if any(map(_NO_DISPLAY.search, lines))
             else f"Blender {failure if status != 0 else 'failed'} when it drew a test picture."
         )

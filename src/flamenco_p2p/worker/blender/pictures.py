@@ -1,12 +1,10 @@
-"""Let Blender make a PNG of an image that browsers cannot show, such as a pass of an EXR."""
+"""Pictures that Blender makes outside of tasks: a PNG of an EXR for browsers, and a test frame."""
 
 from __future__ import annotations
 
 import asyncio
 import struct
-import tempfile
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from msgspec import json
@@ -14,16 +12,26 @@ from msgspec import json
 from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
+from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.errors import error_line, quote_error
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.programs import BlenderProgram, NoBlender, Programs, format_version
+from flamenco_p2p.worker.programs import (
+    SCRIPTS,
+    BlenderProgram,
+    NoBlender,
+    Programs,
+    format_version,
+)
 from flamenco_p2p.worker.tasks.task_files import make_thumbnail_and_preview
 
-_SCRIPT: Final = Path(__file__).parent / "scripts" / "picture_conversion.py"
-_LIMIT_S: Final = 120.0
+_SCRIPT: Final = SCRIPTS / "picture_conversion.py"
+_CONVERSION_LIMIT_S: Final = 120.0
 _LINEAR: Final = (".exr", ".hdr", ".dpx", ".cin")  # other files contain the view transform
 _EXR_WINDOW: Final = b"dataWindow\0box2i\0\x10\0\0\0"
 _EXR_HEADER_BYTES: Final = 8 << 20  # Cryptomatte lists all objects there
+
+RENDER_LIMIT_S: Final = 120.0
+TEST_FRAME: Final = 5
 
 
 class Conversion(NamedTuple):
@@ -41,34 +49,22 @@ async def convert(blender: BlenderProgram, wanted: Conversion) -> tuple[bytes, s
 
     Raises `Refused` if the image is at fault, else `TemporarilyUnavailable`.
     """
-    folder = await asyncio.to_thread(TemporaryDirectory, ignore_cleanup_errors=True)
-    try:
-        return await _convert_in(Path(folder.name), blender, wanted)
-    finally:
-        await asyncio.to_thread(folder.cleanup)
+    async with temporary_folder() as folder:
+        lines: list[str] = []
 
-
-async def _convert_in(
-    folder: Path, blender: BlenderProgram, wanted: Conversion
-) -> tuple[bytes, str]:
-    lines: list[str] = []
-
-    async def on_line(line: str) -> None:
-        lines.append(line)
-
-    argv = (*blender.argv, "-b", "--factory-startup", "-P", str(_SCRIPT), "--", str(folder))
-    try:
-        await asyncio.to_thread(_write_request, folder, wanted)
-        async with asyncio.timeout(_LIMIT_S):
-            await process.run(argv, on_line=on_line, keeps_priority=True)
-    except (OSError, process.CannotStart) as error:
-        why = str(error) or "it takes too long"
-        raise TemporarilyUnavailable(f"Blender cannot convert the image: {why}.") from None
-    try:
-        answer = await asyncio.to_thread((folder / "answer.json").read_text, "ascii")
-    except FileNotFoundError:
-        raise Refused(f"Blender cannot read “{wanted.name}”: {error_line(lines)}") from None
-    return await asyncio.to_thread((folder / "picture.png").read_bytes), answer
+        argv = (*blender.argv, "-b", "--factory-startup", "-P", str(_SCRIPT), "--", str(folder))
+        try:
+            await asyncio.to_thread(_write_request, folder, wanted)
+            async with asyncio.timeout(_CONVERSION_LIMIT_S):
+                await process.collect_output(argv, lines, keeps_priority=True)
+        except (OSError, process.CannotStart) as error:
+            why = str(error) or "it takes too long"
+            raise TemporarilyUnavailable(f"Blender cannot convert the image: {why}.") from None
+        try:
+            answer = await asyncio.to_thread((folder / "answer.json").read_text, "ascii")
+        except FileNotFoundError:
+            raise Refused(f"Blender cannot read “{wanted.name}”: {error_line(lines)}") from None
+        return await asyncio.to_thread((folder / "picture.png").read_bytes), answer
 
 
 def _write_request(folder: Path, wanted: Conversion) -> None:
@@ -93,12 +89,6 @@ def _exr_size(path: Path) -> tuple[int, int] | None:
     return right - left + 1, bottom - top + 1
 
 
-# --- Render a test frame of the shipped scene, to check that this machine can render.
-
-RENDER_LIMIT_S: Final = 120.0
-FRAME: Final = 5
-
-
 class TestFrame(NamedTuple):
     """The result. `picture`: a thumbnail."""
 
@@ -108,7 +98,7 @@ class TestFrame(NamedTuple):
 
 
 async def render_test_frame(programs: Programs) -> TestFrame:
-    """Render the test frame. Raises `InternalError` with Blender's error."""
+    """Render the shipped scene, to check this machine. Raises `InternalError`."""
     blender = programs.choose_blender(None)
     if isinstance(blender, NoBlender):
         raise InternalError(blender.reason)
@@ -116,16 +106,12 @@ async def render_test_frame(programs: Programs) -> TestFrame:
     began_s = clock.steady_s()
     lines: list[str] = []
 
-    async def on_line(line: str) -> None:
-        lines.append(line)
-
-    with await asyncio.to_thread(tempfile.TemporaryDirectory, prefix="flamenco-test-") as folder:
-        argv = (
-            *blender.argv, "-b", str(scene), "-o", f"{folder}/####", "-F", "PNG", "-f", str(FRAME),
-        )  # fmt: skip
+    async with temporary_folder() as folder:
+        output = "-o", f"{folder}/####", "-F", "PNG"
+        argv = *blender.argv, "-b", str(scene), *output, "-f", str(TEST_FRAME)
         try:
             async with asyncio.timeout(RENDER_LIMIT_S):
-                await process.run(argv, on_line=on_line)
+                await process.collect_output(argv, lines)
         except TimeoutError:
             raise InternalError(
                 f"Blender needed more than {RENDER_LIMIT_S:.0f} s.",
@@ -134,7 +120,7 @@ async def render_test_frame(programs: Programs) -> TestFrame:
         except process.CannotStart as error:
             raise InternalError(str(error)) from error
         pictures = await asyncio.to_thread(
-            make_thumbnail_and_preview, Path(folder, f"{FRAME:04}.png")
+            make_thumbnail_and_preview, Path(folder, f"{TEST_FRAME:04}.png")
         )
     if pictures is None:
         raise InternalError("Blender rendered no frame.", remedy=quote_error(lines))

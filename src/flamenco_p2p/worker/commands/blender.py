@@ -49,6 +49,43 @@ _SCRIPTS_OF_JOBS: Final = frozenset(("-P", "--python", "--python-expr", "--pytho
 _EXIT_CODE: Final = "--python-exit-code"
 _QUIET: Final = frozenset(("-q", "--quiet"))
 
+_SWITCHES: Final = frozenset(
+    (
+        *("-b", "--background", "-y", "--enable-autoexec", "-Y", "--disable-autoexec", "-noaudio"),
+        *("--factory-startup", "--offline-mode", "--online-mode", "--python-use-system-env"),
+        *("--disable-crash-handler", "--disable-abort-handler", "--no-native-pixels"),
+    )
+)
+_SCENE: Final = ("-S", "--scene")
+_FRAMES: Final = ("-f", "--render-frame")
+_WITH_VALUE: Final = frozenset(
+    (
+        *(*_SCENE, *_OUTPUT, "-F", "--render-format", "-x", "--use-extension", "-E", "--engine"),
+        *("-t", "--threads", "-s", "--frame-start", "-e", "--frame-end", "-j", "--frame-jump"),
+        *("--gpu-backend", "--python-exit-code", "--log", "--log-level", "--verbose"),
+    )
+)
+_CYCLES_OPTION: Final = "--cycles-"  # after "--": read by Cycles, not by scripts
+
+# Scripts without functions cannot leave anything behind that runs while frames are rendered. The
+# first names can do so nevertheless, the other ones depend on what is rendered, or render.
+_LASTING_NAMES: Final = frozenset(
+    (
+        *("handlers", "timers", "driver_namespace", "msgbus", "exec", "eval", "__import__"),
+        *("render_init", "filepath", "frame_path", "frame_set", "frame_current", "ops", "argv"),
+        *("exit", "quit", "open", "getattr", "setattr", "globals", "vars", "input"),
+    )
+)
+_DEFINITIONS: Final = (
+    ast.ImportFrom,
+    ast.FunctionDef,
+    ast.AsyncFunctionDef,
+    ast.ClassDef,
+    ast.Lambda,
+)
+
+_HARMLESS_MODULES: Final = frozenset(("bpy", "math"))
+
 
 async def blender_render(values: Mapping[str, Any], context: CommandContext) -> None:
     """Run Blender. Fail if it crashed, reported an error, or did not save all frames."""
@@ -89,7 +126,6 @@ async def _render(
     program: Sequence[str],
     device_choice: Sequence[str],
 ) -> None:
-    """Run a Blender. Raises `CommandFailed`."""
     before = parameters.text_list("argsBefore")
     blendfile = parameters.text_or_empty("blendfile")
     args = parameters.text_list("args")
@@ -110,16 +146,8 @@ async def _render(
     frames = frame_files.count_frames(args)
     file = _file_arguments(device_choice, blendfile, shown_file, context, renders=bool(frames))
     begin = [*own_args, *profile]
-    argv = _command_line(
-        program,
-        [
-            *begin,
-            *_output_arguments(context, node_folders, rules),
-            *before,
-            *file,
-            *_portable_arguments(args),
-        ],
-    )
+    outputs = _output_arguments(context, node_folders, rules)
+    argv = _command_line(program, [*begin, *outputs, *before, *file, *_portable_arguments(args)])
     is_quiet = not _QUIET.isdisjoint(argv)
     context.stopwatch.is_complete &= not is_quiet
     run = BlenderRun(
@@ -320,40 +348,6 @@ async def _move_stale_frames_aside(patterns: Sequence[str], context: CommandCont
         await context.log(line)
 
 
-# --- Split a Blender command line into the arguments that set Blender up, and the requested frames.
-# A Blender that was set up once can then render other frames, too (see `resident_blender`).
-
-_SWITCHES: Final = frozenset(
-    (
-        *("-b", "--background", "-y", "--enable-autoexec", "-Y", "--disable-autoexec", "-noaudio"),
-        *("--factory-startup", "--offline-mode", "--online-mode", "--python-use-system-env"),
-        *("--disable-crash-handler", "--disable-abort-handler", "--no-native-pixels"),
-    )
-)
-_SCENE: Final = ("-S", "--scene")
-_FRAMES: Final = ("-f", "--render-frame")
-_SCRIPT: Final = "--python-expr"
-_WITH_VALUE: Final = frozenset(
-    (
-        *(*_SCENE, *_OUTPUT, "-F", "--render-format", "-x", "--use-extension", "-E", "--engine"),
-        *("-t", "--threads", "-s", "--frame-start", "-e", "--frame-end", "-j", "--frame-jump"),
-        *("--gpu-backend", "--python-exit-code", "--log", "--log-level", "--verbose"),
-    )
-)
-_CYCLES_OPTION: Final = "--cycles-"  # after "--": read by Cycles, not by scripts
-
-# Scripts without functions cannot leave anything behind that runs while frames are rendered. The
-# first names can do so nevertheless, the other ones depend on what is rendered, or render.
-_LASTING_NAMES: Final = frozenset(
-    (
-        *("handlers", "timers", "driver_namespace", "msgbus", "exec", "eval", "__import__"),
-        *("render_init", "filepath", "frame_path", "frame_set", "frame_current", "ops", "argv"),
-        *("exit", "quit", "open", "getattr", "setattr", "globals", "vars", "input"),
-    )
-)
-_HARMLESS_MODULES: Final = frozenset(("bpy", "math"))
-
-
 class FrameRequest(NamedTuple):
     """Frames that a Blender can render that was set up with `setup`.
 
@@ -402,8 +396,8 @@ def _parse(args: Sequence[str]) -> list[tuple[str, ...]] | None:
             options.append((word,))
             continue
         value = next(words, None)
-        known = word in _WITH_VALUE or word in _FRAMES or word == _SCRIPT
-        if not known or value is None or (word == _SCRIPT and not only_sets_up(value)):
+        known = word in _WITH_VALUE or word in _FRAMES or word == "--python-expr"
+        if not known or value is None or (word == "--python-expr" and not only_sets_up(value)):
             return None
         options.append((word, value))
     return options
@@ -425,20 +419,10 @@ def only_sets_up(code: str) -> bool:
         return False
     for node in nodes:
         match node:
-            case ast.Import(names=names):
-                if not all(one.name in _HARMLESS_MODULES for one in names):
-                    return False
-            case ast.Name(id=name) | ast.Attribute(attr=name):
-                if name in _LASTING_NAMES:
-                    return False
-            case (
-                ast.ImportFrom()
-                | ast.FunctionDef()
-                | ast.AsyncFunctionDef()
-                | ast.ClassDef()
-                | ast.Lambda()
-            ):
+            case ast.Import(names=names) if {one.name for one in names} - _HARMLESS_MODULES:
+                return False
+            case ast.Name(id=name) | ast.Attribute(attr=name) if name in _LASTING_NAMES:
                 return False
             case _:
                 pass
-    return True
+    return not any(isinstance(node, _DEFINITIONS) for node in nodes)

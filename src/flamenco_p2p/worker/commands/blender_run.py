@@ -21,14 +21,7 @@ from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.rules.errors import LIKELY_MEMORY
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender.frame_files import (
-    check_saved_frames,
-    file_identity,
-    has_files,
-    mark_as_farms,
-    matching_files,
-    move_doubtful_frames_aside,
-)
+from flamenco_p2p.worker.blender import frame_files
 from flamenco_p2p.worker.blender.output_parser import (
     SAVED_ELSEWHERE,
     BlenderIssue,
@@ -54,14 +47,14 @@ _FILE_OPENS_AGAIN: Final = "The file is opened again"  # begins a line of script
 _NEEDS_FRAMES_BEFORE: Final = "This frame depends on the ones before."  # the same
 _EVALUATES: Final = "Evaluating "  # begins a line of scripts/frame_server
 _FRAME_BEGINS: Final = "The frame itself begins."  # the same
-_PREVIEW: Final = "Preview: "  # begins a line of scripts/frame_previews
+_PREVIEW: Final = "Preview: "  # begins a line of scripts/render_calls
 _RANGE: Final = "Picture of a range: "  # scripts/range_rendering; its file and range follow as JSON
 _PROGRESS: Final = "Progress: "  # begins a line of scripts/frame_server
-_FINISHED: Final = "This frame of the batch is finished: "  # the same; its files follow as JSON
-_PREPARING: Final = "Preparing: "  # begins the lines of scripts/frame_preparation
+_FINISHED: Final = "This frame of the batch is finished: "  # by a Batch; its files follow as JSON
+_PREPARING: Final = "Preparing: "  # begins the lines of scripts/render_calls
 # Phases without samples show only in the log, and older managers look nowhere else for progress.
 _LOG_PROGRESS_EVERY_S: Final = 20.0
-_NO_REQUESTS_STATUS: Final = 75  # of scripts/standard_streams, if it cannot read requests
+_NO_REQUESTS_STATUS: Final = 75  # of scripts/frame_server, if it cannot read requests
 
 
 class OpenBlenderFailed(Exception):
@@ -86,8 +79,8 @@ class BlenderRun:
         variables: Mapping[str, str],
         *,
         frames: int,
-        patterns: Sequence[str] = (),
-        file_names: tuple[str, str] = ("", ""),
+        patterns: Sequence[str],
+        file_names: tuple[str, str],
     ) -> None:
         self._context = context
         self._variables = variables
@@ -133,7 +126,7 @@ class BlenderRun:
         self._numbers = request["frames"]
         identity: tuple[int, ...] = ()
         if request["files_may_change"]:
-            identity = await asyncio.to_thread(file_identity, request["file"])
+            identity = await asyncio.to_thread(frame_files.file_identity, request["file"])
         setup = Setup(
             tuple(await start_arguments(server, context)),
             identity,
@@ -187,14 +180,16 @@ class BlenderRun:
 
         A Blender that is being ended may still save one.
         """
-        before = set(await asyncio.to_thread(matching_files, self._patterns))
+        before = set(await asyncio.to_thread(frame_files.matching_files, self._patterns))
         try:
             yield
         except (CommandFailed, OpenBlenderFailed):
             output = self._output
-            new = set(await asyncio.to_thread(matching_files, self._patterns)) - before
+            new = set(await asyncio.to_thread(frame_files.matching_files, self._patterns)) - before
             doubtful = {*output.doubtful, *new} - set(output.saved)
-            for line in await asyncio.to_thread(move_doubtful_frames_aside, sorted(doubtful)):
+            for line in await asyncio.to_thread(
+                frame_files.move_doubtful_frames_aside, sorted(doubtful)
+            ):
                 await self._context.log(line)
             raise
 
@@ -277,7 +272,7 @@ class BlenderRun:
         if parsed.saved is not None:
             path = await _absolute(parsed.saved)
             if context.folders is None:
-                await asyncio.to_thread(mark_as_farms, path)
+                await asyncio.to_thread(frame_files.mark_as_farms, path)
             await context.saved(path)
             if self._is_lost(path):
                 await self._remark(SAVED_ELSEWHERE.format(PurePath(path).parent))
@@ -326,9 +321,9 @@ class BlenderRun:
         """Return what is wrong with the files that Blender has saved. Blocks."""
         output, folders = self._output, self._context.folders
         kept = [one for one in output.saved if os.path.normpath(one) not in output.removed]
-        if (problem := check_saved_frames(kept)) or folders is None or not self._frames:
+        if (problem := frame_files.check_saved_frames(kept)) or folders is None or not self._frames:
             return problem
-        if self._saves_elsewhere(folders.outputs) or has_files(folders.outputs):
+        if self._saves_elsewhere(folders.outputs) or frame_files.has_files(folders.outputs):
             return None
         where = f" Blender saved {output.saved[-1]}." if output.saved else ""
         return f"The render left no file to deliver.{where} Check the output path, and the scripts."

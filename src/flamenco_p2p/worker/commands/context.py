@@ -34,6 +34,10 @@ from flamenco_p2p.worker.programs import (
 )
 from flamenco_p2p.worker.tasks.slot import Slot, TaskStopwatch
 
+_SHORT_ESCAPES: Final = dict(zip('"\\\a\b\f\n\r\t\v', '"\\abfnrtv', strict=True))
+
+_Result = TypeVar("_Result")
+
 
 class CommandFailed(Exception):
     """The command has failed. The text becomes the task's activity and goes into its log."""
@@ -47,7 +51,7 @@ class TaskSetup(Struct, frozen=True, kw_only=True):
     card: int | None  # the slot's, when the task began
     required_blender: BlenderRequirement | None  # None: unknown
     device_need: DeviceNeed
-    oom_score_adjust: int | None  # see `oom_score`
+    oom_score_adjust: int | None  # see `capacity.with_oom_score`
     measured: Callable[[FrameCost | None], None]  # takes what a frame has cost; None: unknown
 
 
@@ -104,23 +108,8 @@ class CommandContext:
         """Report a file of the task that existed already and that a program left unchanged."""
 
 
-# --- Read the parameters of a command, with Flamenco's rules and error texts.
-
-_SHORT_ESCAPES: Final = {
-    '"': '\\"',
-    "\\": "\\\\",
-    "\a": "\\a",
-    "\b": "\\b",
-    "\f": "\\f",
-    "\n": "\\n",
-    "\r": "\\r",
-    "\t": "\\t",
-    "\v": "\\v",
-}
-
-
 class Parameters:
-    """The parameters of a command. Read them in the order in which errors should appear."""
+    """A command's parameters, with Flamenco's rules and error texts, raised in reading order."""
 
     def __init__(self, command: str, values: Mapping[str, Any]) -> None:
         self.command = command
@@ -167,11 +156,9 @@ class Parameters:
         return value
 
     def number_or_zero(self, name: str) -> int | float:
-        """Return a number; 0 if it is missing."""
         return self.number(name) if self._values.get(name) else 0
 
     def flag(self, name: str) -> bool:
-        """Return whether a flag is set."""
         return self._values.get(name) is True
 
     def value(self, name: str) -> Any:
@@ -216,16 +203,13 @@ def quote(text: str) -> str:
 
 def _visible(char: str) -> str:
     if char in _SHORT_ESCAPES:
-        return _SHORT_ESCAPES[char]
+        return "\\" + _SHORT_ESCAPES[char]
     if char == " " or unicodedata.category(char)[0] not in "CZ":
         return char
     code = ord(char)
     if code < 0x20 or code == 0x7F:
         return f"\\x{code:02x}"
     return f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
-
-
-# --- Run a program for a task, with its command line and output in the task's log.
 
 
 async def run_logged(
@@ -271,7 +255,6 @@ async def run_logged(
 
 
 async def log_command_line(argv: Sequence[str], context: CommandContext) -> None:
-    """Add a command line to the task's log."""
     for line in ("going to run:", "", f"    {shell_words.join(argv)}", ""):
         await context.log(line)
 
@@ -296,11 +279,6 @@ async def with_task_rights(
 def exit_status_text(status: int) -> str:
     """Return the text that job types and people search for. Every signal is -1."""
     return f"command exited abnormally with code {max(status, -1)}"
-
-
-# --- Choose the Blender for a command; if it lacks something, another one of this machine goes on.
-
-_Result = TypeVar("_Result")
 
 
 async def run_best_blender(

@@ -26,14 +26,10 @@ from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.files.file_names import split_number
 from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
-from flamenco_p2p.rules.jobs.worker_commands import (
-    FRAMES_PARAMETER,
-    IS_PREVIEW_PARAMETER,
-    PATHS_PARAMETER,
-    RENDERED_BY_PARAMETER,
-    SCRIPT_PARAMETER,
-)
+from flamenco_p2p.rules.jobs import worker_commands
+from flamenco_p2p.rules.jobs.worker_commands import SCRIPT_PARAMETER
 from flamenco_p2p.system import disk
+from flamenco_p2p.worker import ffmpeg_arguments
 from flamenco_p2p.worker.blender.frame_files import file_identity, mark_as_farms
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput
 from flamenco_p2p.worker.commands.context import (
@@ -44,13 +40,7 @@ from flamenco_p2p.worker.commands.context import (
     run_best_blender,
     run_logged,
 )
-from flamenco_p2p.worker.ffmpeg_arguments import (
-    add_colour_conversion,
-    exact_frame_rate,
-    replace_missing_encoder,
-    requested_encoder,
-)
-from flamenco_p2p.worker.programs import NO_FFMPEG, script_call_arguments
+from flamenco_p2p.worker.programs import NO_FFMPEG, SCRIPTS, script_call_arguments
 
 _DEFAULT_NAMES: Final = ("ffmpeg", "ffmpeg.exe")
 _NEEDS_BLENDER: Final = frozenset((".exr", ".hdr", ".dpx", ".cin"))
@@ -60,6 +50,25 @@ _HEADER_BYTES: Final = 1 << 16
 _UNFINISHED: Final = ("Error writing trailer", "Error closing file")
 """After these, as on a full disk, FFmpeg 5 ends as if it had succeeded."""
 
+_PICTURES: Final = (
+    *(".png", ".jpg", ".jpeg", ".tif", ".tiff", ".webp", ".bmp", ".tga", ".jp2", ".j2c"),
+    *(".exr", ".hdr", ".dpx", ".cin", ".rgb"),
+)
+_BRACES: Final = lazy_pattern(r"\{([^{}]*,[^{}]*)\}")
+
+SCENE_SETTINGS: Final = "scene"
+"""Value for `VideoRequest.video`: use the scene's settings and Blender's own file name."""
+
+_SCRIPT: Final = SCRIPTS / "video_rendering.py"
+_VIDEO_PREFIX: Final = "Video: "  # the script prints this before the path
+_REMARK_PREFIX: Final = "Remark: "
+_COLOURS: Final = lazy_pattern(r"bt709|bt470|bt2020|smpte")
+_BLENDER_COLOUR_TAGS: Final = (
+    "h264_metadata=video_full_range_flag=0:colour_primaries=1:transfer_characteristics=1"
+    ":matrix_coefficients=6"
+)
+_MIN_RUN_S: Final = 0.5
+
 
 async def frames_to_video(values: Mapping[str, Any], context: CommandContext) -> None:
     """Make a video of a job's frames. If it is only a preview, the task succeeds without it."""
@@ -67,37 +76,36 @@ async def frames_to_video(values: Mapping[str, Any], context: CommandContext) ->
     try:
         await video.make()
     except CommandFailed as error:
-        if values.get(IS_PREVIEW_PARAMETER) is not True:
+        if values.get(worker_commands.IS_PREVIEW_PARAMETER) is not True:
             raise
         await context.remark(f"There is no preview video. {error}")
 
 
 class _Video:
-    """The video that a command should make."""
-
     def __init__(self, parameters: Parameters, context: CommandContext) -> None:
         self._context = context
         self._exe = parameters.text("exe")
         if not (fps := parameters.number_or_zero("fps")):
             raise parameters.missing("fps")
-        self._rate = exact_frame_rate(fps)
+        self._rate = ffmpeg_arguments.exact_frame_rate(fps)
         self._pattern = parameters.text("inputGlob")
         self._output = parameters.text("outputFile")
         self._before, self._args = parameters.text_list("argsBefore"), parameters.text_list("args")
         self._own_args = parameters.arguments("exeArgs")
-        paths, frames = map(parameters.text_list, (PATHS_PARAMETER, FRAMES_PARAMETER))
-        self._rendered = list(zip(paths, frames, strict=False))
-        self._skipped = (
-            parameters.optional_text("skippedPath"),
-            parameters.optional_text("skippedFrames"),
+        paths, frames = map(
+            parameters.text_list,
+            (worker_commands.PATHS_PARAMETER, worker_commands.FRAMES_PARAMETER),
         )
-        self._source = RenderSource(*parameters.text_list(RENDERED_BY_PARAMETER)[:4])
+        self._rendered = list(zip(paths, frames, strict=False))
+        self._skipped = [*map(parameters.optional_text, ("skippedPath", "skippedFrames"))]
+        self._source = RenderSource(
+            *parameters.text_list(worker_commands.RENDERED_BY_PARAMETER)[:4]
+        )
         self._overrides = parameters.optional_text(SCRIPT_PARAMETER)
         self._wants_sound = parameters.flag("sound")
         self._uses_scene_settings = parameters.flag("asTheScene")
 
     async def make(self) -> None:
-        """Make the video. Raises `CommandFailed`."""
         exe, args = self._program()
         frames = await self._frames()
         async with _temporary_folder(self._context) as folder:
@@ -108,7 +116,9 @@ class _Video:
             frames, sound = await self._prepare_inputs(frames, folder)
             names = folder / "frames.txt"
             await asyncio.to_thread(_write_list, names, frames, folder)
-            args = add_colour_conversion(args, await asyncio.to_thread(_start_of, frames[0]))
+            args = ffmpeg_arguments.add_colour_conversion(
+                args, await asyncio.to_thread(_start_of, frames[0])
+            )
             # Without a rate before the input, FFmpeg would drop or repeat frames.
             argv = [
                 exe, *self._own_args, *self._before, "-r", str(self._rate),
@@ -132,7 +142,6 @@ class _Video:
         )
 
     async def _make_with_blender(self, frames: Sequence[Frame], video: str, folder: Path) -> None:
-        """Make the whole video in Blender."""
         request = msgspec.structs.replace(
             self._video_request(frames, folder),
             pictures=str(folder) if _needs_blender(frames) else "",
@@ -179,8 +188,12 @@ class _Video:
         if self._exe not in _DEFAULT_NAMES:
             return self._exe, self._args
         programs = self._context.programs
-        if (ffmpeg := programs.ffmpeg_for_encoder(requested_encoder(self._args))) is not None:
-            return ffmpeg.path, replace_missing_encoder(self._args, ffmpeg.encoders)
+        if (
+            ffmpeg := programs.ffmpeg_for_encoder(ffmpeg_arguments.requested_encoder(self._args))
+        ) is not None:
+            return ffmpeg.path, ffmpeg_arguments.replace_missing_encoder(
+                self._args, ffmpeg.encoders
+            )
         if not programs.blenders:
             raise CommandFailed(NO_FFMPEG)
         return None, []
@@ -273,18 +286,6 @@ def _write_list(path: Path, frames: Sequence[Frame], folder: Path) -> None:
     path.write_text("".join(lines), encoding="utf-8", errors="surrogateescape")
 
 
-# --- Find the files for a video: exactly the job's frames, in order, each one once.
-# A job type names them by a pattern such as `/shot/*.png`; brackets in the names of folders have no
-# special meaning. If the farm sends which frames were rendered to which path, other files in the
-# folder are ignored. Stereo frames are represented by the first view.
-
-_PICTURES: Final = (
-    *(".png", ".jpg", ".jpeg", ".tif", ".tiff", ".webp", ".bmp", ".tga", ".jp2", ".j2c"),
-    *(".exr", ".hdr", ".dpx", ".cin", ".rgb"),
-)
-_BRACES: Final = lazy_pattern(r"\{([^{}]*,[^{}]*)\}")
-
-
 class Frame(NamedTuple):
     """A file, and the number of the frame that it shows; None: unknown."""
 
@@ -300,9 +301,10 @@ class VideoFrames(NamedTuple):
 
 
 def find_frames(pattern: str, rendered: Sequence[tuple[str, str]] = ()) -> VideoFrames:
-    """Return the frames for a pattern. Blocks. Raises `OSError`.
+    """Return the frames for a pattern such as `/shot/*.png`, in order. Blocks. Raises `OSError`.
 
-    `rendered`: Blender's output paths, each with the frames that were rendered to it.
+    `rendered`: Blender's output paths, each with the frames that were rendered to it; other files
+    are ignored then. Brackets in folders are literal. The first view represents a stereo frame.
     """
     matching = _matching(pattern)
     folder = _normalized_folder(pattern)
@@ -399,11 +401,8 @@ def _select_rendered(found: Iterable[Path], rendered: Sequence[tuple[str, str]])
             number: re.split(r"[/\\]", stem)[-1]
             for number, stem in expected_image_paths(output, parse_frames(numbers)).items()
         }
-        view = (
-            ""
-            if any(stem in by_stem for stem in stems.values())
-            else _first_view_suffix(by_stem, stems)
-        )
+        is_mono = any(stem in by_stem for stem in stems.values())
+        view = "" if is_mono else _first_view_suffix(by_stem, stems)
         for number, stem in stems.items():
             if file := by_stem.get(stem + view):
                 frames.setdefault(number, file)
@@ -437,22 +436,6 @@ def _natural_order(path: Path) -> tuple[str, int, str]:
 def _number(name: str) -> int | None:
     number = split_number(name).number
     return int(number) if number.isdecimal() else None
-
-
-# --- Help from Blender for a video: convert pictures for FFmpeg, render sound, or make all of it.
-
-SCENE_SETTINGS: Final = "scene"
-"""Value for `VideoRequest.video`: use the scene's settings and Blender's own file name."""
-
-_SCRIPT: Final = Path(__file__).parents[1] / "blender" / "scripts" / "video_rendering.py"
-_VIDEO_PREFIX: Final = "Video: "  # the script prints this before the path
-_REMARK_PREFIX: Final = "Remark: "
-_COLOURS: Final = lazy_pattern(r"bt709|bt470|bt2020|smpte")
-_BLENDER_COLOUR_TAGS: Final = (
-    "h264_metadata=video_full_range_flag=0:colour_primaries=1:transfer_characteristics=1"
-    ":matrix_coefficients=6"
-)
-_MIN_RUN_S: Final = 0.5
 
 
 class RenderSource(NamedTuple):
@@ -519,7 +502,6 @@ async def run_in_blender(
 async def _run_request(
     source: RenderSource, request_file: Path, context: CommandContext, program: Sequence[str]
 ) -> list[str]:
-    """Let a Blender make the requested files; return the paths of the videos."""
     argv = [
         *program, *shell_words.split(source.program_args), "--python-exit-code", "1",
         *([source.blendfile] if source.blendfile else []),
@@ -547,21 +529,20 @@ async def tag_colours(video: str, ffmpeg: str, temp: Path, context: CommandConte
 
     Older Blenders convert colours as for old television sets; in HD videos, players expect others.
     """
-    told = True
+    is_tagged = True
 
     async def parse_output(line: str) -> None:
-        nonlocal told
+        nonlocal is_tagged
         if "Video: h264" in line:
-            told = _COLOURS.search(line) is not None
+            is_tagged = _COLOURS.search(line) is not None
 
     await run_logged([ffmpeg, "-hide_banner", "-i", video], context, on_output=parse_output)
-    if told:
+    if is_tagged:
         return
     tagged = temp / f"video{Path(video).suffix}"
     argv = [
         ffmpeg, "-y", "-v", "error", "-i", video, "-map", "0", "-c", "copy", "-bsf:v",
-        _BLENDER_COLOUR_TAGS,
-        str(tagged),
+        _BLENDER_COLOUR_TAGS, str(tagged),
     ]  # fmt: skip
     if await run_logged(argv, context) == 0:
         await asyncio.to_thread(shutil.copyfile, tagged, video)

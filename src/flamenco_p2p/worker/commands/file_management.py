@@ -17,6 +17,7 @@ import threading
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -108,10 +109,8 @@ def _exists(path: Path) -> bool:
     """Return whether anything is at `path`, even a broken link or something unreadable."""
     try:
         path.lstat()
-    except FileNotFoundError:
-        return False
-    except OSError:
-        return True
+    except OSError as error:
+        return not isinstance(error, FileNotFoundError)
     return True
 
 
@@ -178,12 +177,8 @@ def _move(source: Path, target: Path, stop: threading.Event) -> None:
     temporary = _temporary_name(target)
     try:
         if source.is_dir() and not source.is_symlink():
-            shutil.copytree(
-                source,
-                temporary,
-                symlinks=True,
-                copy_function=lambda a, b: _copy_with_times(a, b, stop),
-            )
+            copy = partial(_copy_with_times, stop=stop)
+            shutil.copytree(source, temporary, symlinks=True, copy_function=copy)
         else:
             _copy_with_times(str(source), str(temporary), stop)
         replace(temporary, target)

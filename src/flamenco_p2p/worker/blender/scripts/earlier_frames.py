@@ -1,7 +1,7 @@
-"""Runs inside Blender: give each frame the simulations that it has in `blender -a`.
+"""Runs inside Blender: find out whether a frame depends on earlier ones, and evaluate those.
 
-A simulation that was not baked depends on all frames before. So a Blender that did not render them
-evaluates them, without a picture.
+A simulation that was not baked does. So may scripts: only a handler that sets values from the frame
+number alone is known to be independent, and code that cannot be read here is not.
 """
 
 from __future__ import annotations
@@ -25,6 +25,48 @@ _ONLY_FOR_PICTURES = (
     "render_cancel",
 )
 
+_NO_CODE = compile("", "", "exec")  # of a handler that is no function
+_BEFORE_EACH_FRAME = ("frame_change_pre", "frame_change_post")
+_OTHER_HANDLERS = (
+    *("depsgraph_update_pre", "depsgraph_update_post", "render_init", "render_pre", "render_post"),
+    *("render_write", "render_complete"),
+)
+_COLLECTIONS = frozenset(
+    (
+        *("cameras", "collections", "curves", "fonts", "images", "inputs", "lights", "materials"),
+        *("meshes", "modifiers", "node_groups", "nodes", "objects", "scenes", "worlds"),
+    )
+)
+_NOT_ANIMATED = _COLLECTIONS | {
+    *("app", "context", "data", "node_tree", "render", "scene", "world", "name", "type"),
+    *("frame_start", "frame_end", "frame_step", "fps", "fps_base"),
+    *("filepath", "parent", "parents", "parts", "path", "stem", "suffix"),
+}
+_OF_THE_FRAME = frozenset(("frame_current", "frame_current_final"))
+_COMPONENTS = frozenset("xyzwrgba")  # of a location or a colour
+_FUNCTIONS = frozenset(
+    (
+        *("abs", "bool", "divmod", "enumerate", "float", "format", "int", "len", "list", "max"),
+        *("min", "print", "range", "repr", "round", "sorted", "str", "sum", "tuple", "zip"),
+    )
+)
+_FOR_FILES = frozenset(
+    (
+        *("open", "save", "save_render", "copy", "copy2", "copyfile", "move", "rename", "replace"),
+        *("Popen", "run", "call", "check_call", "check_output", "system", "urlopen", "post"),
+        *("write_text", "write_bytes", "send", "sendmail", "unlink", "remove", "render", "ops"),
+    )
+)
+_METHODS = frozenset(
+    (
+        *("basename", "dirname", "splitext", "endswith", "format", "join", "ljust", "lower"),
+        *("lstrip", "replace", "rjust", "rstrip", "split", "startswith", "strip", "upper"),
+        "zfill",
+    )
+)
+
+_TRANSFORMS = ("location", "rotation_euler", "rotation_quaternion", "scale")
+
 
 class _NoPicture(bpy.types.RenderEngine):  # type: ignore[misc]
     """Evaluates a scene as for a picture, but makes none."""
@@ -46,7 +88,6 @@ class _NoPictures(bpy.types.RenderEngine):  # type: ignore[misc]
     bl_use_image_save = False
 
     def render(self, depsgraph: Any) -> None:
-        """Evaluate the times that a picture consists of."""
         _evaluate(self, depsgraph.scene)
 
 
@@ -219,51 +260,6 @@ def _bakes(obj: Any) -> Iterator[bool]:
             system = modifier.particle_system
             if system.settings.type == "EMITTER" or system.use_hair_dynamics:
                 yield system.point_cache.is_baked
-
-
-# --- Runs inside Blender: tell whether scripts of the file may remember earlier frames.
-# A handler that only sets values after the number of the frame gives each frame the same, whichever
-# were rendered before. Everything else may remember, also what cannot be read here.
-
-_NO_CODE = compile("", "", "exec")  # of a handler that is no function
-_BEFORE_EACH_FRAME = ("frame_change_pre", "frame_change_post")
-_OTHER_HANDLERS = (
-    *("depsgraph_update_pre", "depsgraph_update_post", "render_init", "render_pre", "render_post"),
-    *("render_write", "render_complete"),
-)
-_COLLECTIONS = frozenset(
-    (
-        *("cameras", "collections", "curves", "fonts", "images", "inputs", "lights", "materials"),
-        *("meshes", "modifiers", "node_groups", "nodes", "objects", "scenes", "worlds"),
-    )
-)
-_NOT_ANIMATED = _COLLECTIONS | {
-    *("app", "context", "data", "node_tree", "render", "scene", "world", "name", "type"),
-    *("frame_start", "frame_end", "frame_step", "fps", "fps_base"),
-    *("filepath", "parent", "parents", "parts", "path", "stem", "suffix"),
-}
-_OF_THE_FRAME = frozenset(("frame_current", "frame_current_final"))
-_COMPONENTS = frozenset("xyzwrgba")  # of a location or a colour
-_FUNCTIONS = frozenset(
-    (
-        *("abs", "bool", "divmod", "enumerate", "float", "format", "int", "len", "list", "max"),
-        *("min", "print", "range", "repr", "round", "sorted", "str", "sum", "tuple", "zip"),
-    )
-)
-_FOR_FILES = frozenset(
-    (
-        *("open", "save", "save_render", "copy", "copy2", "copyfile", "move", "rename", "replace"),
-        *("Popen", "run", "call", "check_call", "check_output", "system", "urlopen", "post"),
-        *("write_text", "write_bytes", "send", "sendmail", "unlink", "remove", "render", "ops"),
-    )
-)
-_METHODS = frozenset(
-    (
-        *("basename", "dirname", "splitext", "endswith", "format", "join", "ljust", "lower"),
-        *("lstrip", "replace", "rjust", "rstrip", "split", "startswith", "strip", "upper"),
-        "zfill",
-    )
-)
 
 
 def handlers_remember() -> bool:
@@ -450,15 +446,6 @@ def _targets(statements: list[ast.stmt]) -> list[str]:
     return sorted({ast.dump(target) for one in assignments for target in one.targets})
 
 
-# --- Runs inside Blender: let drivers that read their own value begin with the same one in each
-# frame.
-# In an animation, Blender evaluates a copy of the scene, so the value in the file stays. When an
-# operator is called, it also evaluates the scene itself, and such a value would grow with each
-# frame.
-
-_TRANSFORMS = ("location", "rotation_euler", "rotation_quaternion", "scale")
-
-
 def find_drivers() -> Iterator[tuple[Any, Any]]:
     """Yield the curve of each driver in the file, with the data-block that has it."""
     for name in dir(bpy.data):
@@ -472,7 +459,9 @@ def find_drivers() -> Iterator[tuple[Any, Any]]:
 def keep_driver_values(drivers: Sequence[tuple[Any, Any]]) -> None:
     """Set the present values again before each frame, where a driver reads its own.
 
-    Also those of its neighbours in the same data-block: Blender may use them before it drives them.
+    An animation evaluates a copy of the scene, but an operator also the scene itself, so the value
+    would grow with each call. The same goes for its neighbours in the data-block: Blender may use
+    them before it drives them.
     """
     owners = {owner for owner, curve in drivers if _reads_itself(owner, curve)}
     values = []

@@ -1,7 +1,8 @@
-"""A `blender` command line for the Blender from the Python package `bpy`.
+"""A `blender` command line for the Python package `bpy`, and for a Blender that is open already.
 
-It is started as `python embedded_blender.py -b file.blend …`. If an argument fails, it ends with
-status 1, where Blender continues after some errors.
+It is started as `python embedded_blender.py -b file.blend …`, and prints Blender's messages.
+Arguments about windows, logging and debugging are ignored. Blender continues after a missing scene,
+an unknown format, an invalid frame number or a failed script; this ends with status 1.
 """
 
 from __future__ import annotations
@@ -20,6 +21,16 @@ from pathlib import Path
 from typing import Any
 
 _STATISTICS_EVERY_S = 0.5
+
+_IGNORED = {
+    *("-b", "--background", "-noaudio", "--factory-startup", "--offline-mode", "--online-mode"),
+    *("--python-use-system-env", "--enable-event-simulate", "-d", "--no-native-pixels", "-q"),
+    *("--quiet", "--disable-crash-handler", "--disable-abort-handler"),
+}
+_IGNORED_WITH_VALUE = {
+    *("--log", "--log-level", "--log-file", "-setaudio", "--gpu-backend", "--debug-value"),
+    *("--verbose", "--app-template", "--env-system-datafiles", "--env-system-scripts"),
+}
 
 
 def print_render_stats(bpy: types.ModuleType) -> None:
@@ -57,22 +68,6 @@ def main(words: list[str]) -> int:
         return 1
     print_lines("", "Blender quit")
     return 0
-
-
-# --- Execute Blender's command line with `bpy`: the arguments for rendering, in their order.
-# It prints the same messages as Blender. Arguments about windows, logging and debugging are
-# accepted and ignored. Blender continues after some errors: a missing scene, an unknown format, an
-# invalid frame number, a failed script. `CommandLine` prints the same error but then stops.
-
-_IGNORED = {
-    *("-b", "--background", "-noaudio", "--factory-startup", "--offline-mode", "--online-mode"),
-    *("--python-use-system-env", "--enable-event-simulate", "-d", "--no-native-pixels", "-q"),
-    *("--quiet", "--disable-crash-handler", "--disable-abort-handler"),
-}
-_IGNORED_WITH_VALUE = {
-    *("--log", "--log-level", "--log-file", "-setaudio", "--gpu-backend", "--debug-value"),
-    *("--verbose", "--app-template", "--env-system-datafiles", "--env-system-scripts"),
-}
 
 
 class CommandLineError(Exception):
@@ -138,7 +133,6 @@ class CommandLine:
         return self.bpy.context.scene
 
     def next_argument(self, what: str) -> str:
-        """Return the argument after the present one."""
         value = next(self.words, None)
         if value is None:
             raise CommandLineError(f"{what} must follow '{self.option}'.")

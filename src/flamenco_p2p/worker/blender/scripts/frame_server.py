@@ -35,6 +35,11 @@ import bpy
 
 _FIRST_REQUEST_S = 0.005  # to read one that was sent during the start
 
+_PROGRESS_EVERY_S = 1.0
+_progress_printed_s = 0.0
+
+NO_REQUESTS_STATUS = 75
+
 
 def _load(path: str) -> Any:
     """Return a script, by its path from this folder. Its compiled code is kept, if possible."""
@@ -297,10 +302,6 @@ def _remove_guards() -> None:
     handlers[:] = [one for one in handlers if getattr(one, "__name__", "") != "guard"]
 
 
-_PROGRESS_EVERY_S = 1.0
-_progress_printed_s = 0.0
-
-
 def _print_progress(text: str | None, _: Any = None) -> None:
     """Print how far the frame is; older Blenders than 5 do so themselves, and give no text."""
     global _progress_printed_s
@@ -342,11 +343,6 @@ def _files_on_disk() -> dict[str, tuple[int, int] | None]:
         except (OSError, ValueError):
             files[path] = None
     return files
-
-
-# --- Runs inside Blender: read the requests of `frame_server` from stdin, and answer on stdout.
-
-NO_REQUESTS_STATUS = 75
 
 
 def read_requests() -> queue.SimpleQueue[dict[str, Any]]:

@@ -287,9 +287,6 @@ def _handler(method: Any, event: str, *, is_last: bool) -> Any:
     return handle
 
 
-# --- properties and values
-
-
 def _find_property(start: Any, *steps: tuple[bool, Any]) -> _Property:
     owners = [start]
     for is_key, name in steps[:-1]:
@@ -362,9 +359,6 @@ def _definition(target: _Property) -> Any:
     return target.owner.bl_rna.properties.get(target.name) if target.is_of("bpy_struct") else None
 
 
-# --- files
-
-
 def _is_output_path(target: _Property) -> bool:
     is_path = target.name in ("filepath", "directory", "base_path", "file_name")
     return is_path and target.is_of("RenderSettings", "CompositorNodeOutputFile")
@@ -387,9 +381,6 @@ def _use_file(owner: Any, path: str) -> None:
         owner.unpack(method="REMOVE")
     if getattr(owner, "source", "") == "GENERATED":
         owner.source = "FILE"
-
-
-# --- what else decides about a value
 
 
 def _mute_animation(target: _Property) -> bool:

@@ -39,7 +39,6 @@ class Range(NamedTuple):
 
     @property
     def file_name(self) -> str:
-        """The name of its file."""
         return "{}-{}-{}-of-{}-margin-{}-blender-{}.exr".format(*self)
 
     @property
@@ -57,7 +56,6 @@ def read_name(name: str) -> Range | None:
 
 
 def ranges_in(folder: Path) -> list[Range]:
-    """Return the ranges in a folder."""
     return [one for path in sorted(folder.glob("*.exr")) if (one := read_name(path.name))]
 
 

@@ -1,4 +1,8 @@
-"""Runs inside Blender: render a part of the animation, unnoticed by drivers and scripts."""
+"""Runs inside Blender: render a part of the animation, unnoticed by drivers and scripts.
+
+Neighbouring frames go in one call, as each call also evaluates the scene for the viewport, which
+can take longer than a short frame. Around the call come previews, timing and warnings.
+"""
 
 # A scene's paths may be anything, and `Path` refuses some.
 # ruff: noqa: PTH110, PTH122
@@ -17,6 +21,21 @@ from pathlib import Path
 from typing import Any
 
 import bpy
+
+_PREVIEW_FORMATS = ("OPEN_EXR", "OPEN_EXR_MULTILAYER", "HDR", "DPX", "CINEON")
+_PREVIEW_QUALITY = 90
+_PREVIEW_SHARE = 0.05
+"""Of Blender's time; without a limit, quick frames would wait long for their previews."""
+
+_PREVIEW_CREDIT_S = 3.0  # for the first ones, which take longer
+_PREVIEW_SETTINGS = (
+    *("media_type", "file_format", "color_mode", "color_depth", "quality"),
+    "views_format",  # a JPEG has one view
+)
+
+_began_s, _previews_s = time.perf_counter(), 0.0
+
+_NUMBER = re.compile(r"\d+(?=[^\d/\\]*$)")
 
 
 def render_moment(scene: Any, frame: int, _last: int, *, subframe: float) -> None:
@@ -109,11 +128,6 @@ def _as_in_an_animation() -> Iterator[None]:
             functions.remove(ignore_changes)
         for functions, before in changes:
             functions.extend(before)
-
-
-# --- Runs inside Blender: render neighbouring frames in one call, and tell those of a batch apart.
-# With each call, Blender also evaluates the scene for its viewport. That can take longer than a
-# short frame.
 
 
 class Batch:
@@ -210,14 +224,12 @@ def render_run(
     return saved
 
 
-# --- Runs inside Blender: grow particle hair in the pose in which `blender -a` grows it.
-# Hair that nobody has combed grows when its mesh is first evaluated, and then only follows it.
-# EEVEE, Workbench and Persistent Data evaluate a scene once for a whole animation, so in its first
-# frame.
-
-
 def hair_depends_on_first_frame(scene: Any) -> bool:
-    """Return whether hair would grow differently in another frame."""
+    """Return whether particle hair would grow differently in another frame.
+
+    Uncombed hair grows when its mesh is first evaluated, and then only follows it. EEVEE, Workbench
+    and Persistent Data evaluate a scene once for a whole animation, so in its first frame.
+    """
     growing = [obj for obj in bpy.data.objects if _grows_hair(obj) and _may_move(obj)]
     layers = [layer for layer in scene.view_layers if layer.use]
     # Blender forgets an object while it renders a layer without it.
@@ -276,9 +288,6 @@ def _change_frame(scene: Any, frame: int) -> int:
     return int(before)
 
 
-# --- Runs inside Blender: say how long Cycles prepares a frame before its first sample.
-
-
 @contextmanager
 def timing_preparation(scene: Any, *, is_wanted: bool) -> Iterator[None]:
     """Time the frames that are rendered in this context, if Persistent Data could shorten that.
@@ -303,24 +312,6 @@ def timing_preparation(scene: Any, *, is_wanted: bool) -> Iterator[None]:
         yield
 
 
-# --- Runs inside Blender: save a JPEG of a frame whose own format other programs cannot show.
-# Blender applies the scene's view transform, so the preview looks as the artist has seen the scene.
-
-_PREVIEW_FORMATS = ("OPEN_EXR", "OPEN_EXR_MULTILAYER", "HDR", "DPX", "CINEON")
-_PREVIEW_QUALITY = 90
-_PREVIEW_SHARE = 0.05
-"""Of Blender's time; without a limit, quick frames would wait long for their previews."""
-
-_PREVIEW_CREDIT_S = 3.0  # for the first ones, which take longer
-_PREVIEW_SETTINGS = (
-    *("media_type", "file_format", "color_mode", "color_depth", "quality"),
-    "views_format",  # a JPEG has one view
-)
-
-
-_began_s, _previews_s = time.perf_counter(), 0.0
-
-
 def wants_preview(scene: Any) -> bool:
     """Return whether the next frame needs a preview, and there is time for it."""
     budget_s = _PREVIEW_CREDIT_S + _PREVIEW_SHARE * (time.perf_counter() - _began_s)
@@ -328,7 +319,7 @@ def wants_preview(scene: Any) -> bool:
 
 
 def save_preview(scene: Any, frame: int) -> None:
-    """Save a preview of the frame that was just rendered, if it needs one, and print its path."""
+    """Save a JPEG of the new frame if other programs cannot show its format; print its path."""
     global _previews_s
     if not wants_preview(scene):
         return
@@ -345,7 +336,7 @@ def save_preview(scene: Any, frame: int) -> None:
 
 
 def save_picture(scene: Any, path: Path) -> None:
-    """Save what was just rendered as a JPEG."""
+    """Save what was just rendered as a JPEG, with the scene's view transform."""
     settings = scene.render.image_settings
     before = [
         (name, getattr(settings, name)) for name in _PREVIEW_SETTINGS if hasattr(settings, name)
@@ -378,15 +369,9 @@ def _keep_first_view(scene: Any, path: Path) -> None:
             picture.unlink(missing_ok=True)
 
 
-# --- Runs inside Blender: say which picture of a sequence a frame lacks. Blender does not.
-
-
-_NUMBER = re.compile(r"\d+(?=[^\d/\\]*$)")
-
-
 @contextmanager
 def reporting_sequence_gaps(scene: Any) -> Iterator[None]:
-    """Print the missing pictures of the frames that are rendered in this context."""
+    """Print which pictures of a sequence the frames in this context lack; Blender does not."""
 
     def look(*_: Any) -> None:
         frame = scene.frame_current

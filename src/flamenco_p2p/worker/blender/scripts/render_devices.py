@@ -20,9 +20,6 @@ _FIRST_WITH_OSL_ON_OPTIX = (3, 5)
 _SOFTWARE_RENDERERS = ("llvmpipe", "softpipe", "swiftshader", "software", "basic render")
 
 
-# --- listing
-
-
 def list_devices(types: str, features: str) -> None:
     """Print which features are missing, the cards that Cycles can use, and what draws for EEVEE.
 
@@ -98,9 +95,6 @@ def _drawing_device() -> str:
         return "none"
     renderer = gpu.platform.renderer_get().lower()  # older Blenders do not tell the device's type
     return "cpu" if any(name in renderer for name in _SOFTWARE_RENDERERS) else "gpu"
-
-
-# --- choosing
 
 
 def use_best_device(types: str, names: str, processor_allowed: str, number: str = "") -> None:

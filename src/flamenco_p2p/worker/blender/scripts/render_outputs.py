@@ -50,6 +50,13 @@ _seen_paths: dict[str, str] = {}  # by scene: as scripts have left it, even if i
 _saved_paths: set[str] = set()  # of File Output nodes, before any handler has run
 _first_frames: dict[Path, int] = {}  # in which scripts wrote these files
 
+_names = (
+    runpy.run_path(str(Path(__file__).parents[3] / "rules/files/windows_names.py"))
+    if os.name == "nt"
+    else {}
+)
+valid_path = _names.get("template_with_stand_ins", str)
+
 
 def follow_outputs(
     outputs: str, node_folders: str = "", checkout: str = "", rules: str = ""
@@ -422,20 +429,6 @@ def _below(path: str, folder: str) -> str | None:
 def _say(line: str) -> None:
     sys.stdout.write(f"\n{line}\n")  # Blender's own line may be unfinished
     sys.stdout.flush()
-
-
-# --- Runs inside Blender: save the files of File Output nodes in the job's output folder.
-# `render_outputs` uses this, because only files in that folder are delivered. Unless the job names
-# a place for it, the artist's `//passes/` becomes the folder `passes` next to the frames; file
-# names stay. If the script cannot change a node, the node saves to its own folder, and the log
-# reports it.
-
-_names = (
-    runpy.run_path(str(Path(__file__).parents[3] / "rules/files/windows_names.py"))
-    if os.name == "nt"
-    else {}
-)
-valid_path = _names.get("template_with_stand_ins", str)
 
 
 class Nodes:

@@ -1,4 +1,4 @@
-"""Runs inside Blender: set what the command line cannot set in every version of Blender."""
+"""Runs inside Blender: prepare it and its scenes, and watch the files that their scripts write."""
 
 from __future__ import annotations
 
@@ -29,6 +29,11 @@ _FORMATS = {
 }
 _MEDIA_TYPES = {"FFMPEG": "VIDEO", "OPEN_EXR_MULTILAYER": "MULTI_LAYER_IMAGE"}  # since 5.0
 _FIRST_WITH_TEMPLATES = (4, 5, 0)
+
+_CACHES = re.compile(r"__pycache__|blendcache_.*|fluid-\w{8}|BL_proxy")
+_SETTLED_S = 0.05
+_SHARED = "flamenco_p2p_script_files"
+_STARTS = ("subprocess.Popen", "os.system")
 
 
 def prepare_blender(checkout: str = "") -> None:
@@ -160,16 +165,6 @@ def escape_braces(path: str) -> str:
     return path.replace("{", "{{").replace("}", "}}")
 
 
-# --- Runs inside Blender: find the files that scripts write while a file is opened and rendered.
-# Python tells of those that it opens, and images and operators of those that they save, wherever
-# they are. Others, such as those of other programs, are found by looking at the job's copied files.
-
-_CACHES = re.compile(r"__pycache__|blendcache_.*|fluid-\w{8}|BL_proxy")
-_SETTLED_S = 0.05
-_SHARED = "flamenco_p2p_script_files"
-_STARTS = ("subprocess.Popen", "os.system")
-
-
 def script_files() -> Any:
     """Return the one `ScriptFiles`, although each of Blender's arguments loads this script anew."""
     shared = vars(sys.modules.setdefault(_SHARED, types.ModuleType(_SHARED)))
@@ -180,10 +175,11 @@ def script_files() -> Any:
 
 
 class ScriptFiles:
-    """Watches while `is_on`. Python keeps each instance for good.
+    """Finds the files that scripts write while `is_on`. Python keeps each instance for good.
 
-    `extended`: files that were opened to add to them. `removed`: deleted or renamed ones.
-    `of_opening`: written while the .blend was opened. `programs`: the names of started ones.
+    Python, images and operators report theirs; others are found by scanning the job's copied files.
+    `extended`: opened for appending. `removed`: deleted or renamed. `of_opening`: written while the
+    .blend was opened. `programs`: the names of started ones.
     """
 
     def __init__(self) -> None:
