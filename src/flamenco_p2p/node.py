@@ -32,7 +32,7 @@ from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import LifeCycle
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.features.hooks.context import HookContext
+from flamenco_p2p.features.hooks.service import HookContext
 from flamenco_p2p.features.provider.temporary_node import TemporaryNode
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.records import UpdateOrder

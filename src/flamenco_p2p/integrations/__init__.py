@@ -1,8 +1,8 @@
 """Connect the farm with the outside world: SSDP, MQTT, chat, mail and hooks.
 
 `ssdp` answers Flamenco's workers that search for a manager. `mqtt` sends events to a broker.
-`notifier` tells people about finished jobs, through `chat` and `mail`. Only the manager does this;
-`hooks` may run on any machine.
+`notifier` tells people about finished jobs, through `chat` and `mail`. Only the manager does this.
+`delivery` has what the notifier shares with `features/hooks`, which may run on any machine.
 Changed settings take effect at once, and an unreachable broker, chat room or mail server never
 stops the node.
 

@@ -11,22 +11,13 @@ from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
 import aiohttp
-from msgspec import DecodeError, json
+from msgspec import DecodeError, Struct, json
 
-from flamenco_p2p.client.connection import new_session
-from flamenco_p2p.integrations.notifier import Audience, DeliveryFailed, MessageRefused
-from flamenco_p2p.integrations.routes import route_to
+from flamenco_p2p.integrations.delivery import DeliveryFailed, post
+from flamenco_p2p.integrations.notifier import Audience, MessageRefused
 from flamenco_p2p.manager.settings import Settings
-from flamenco_p2p.rules.errors import explain_certificate_error
-from flamenco_p2p.rules.notifications import (
-    WELCOME_MESSAGE,
-    ChatService,
-    JobNews,
-    PicturePlace,
-    notification_text,
-    service_for_url,
-    shorten_message,
-)
+from flamenco_p2p.rules import notifications
+from flamenco_p2p.rules.notifications import WELCOME_MESSAGE, ChatService, JobNews
 from flamenco_p2p.rules.settings.validation import shorten
 
 TIMEOUT_S: Final = 15.0
@@ -37,36 +28,29 @@ INVALID_WEBHOOK_STATUSES: Final = (401, 403, 404, 410)
 REFUSED_CONTENT_STATUSES: Final = (400, 413, 415, 422)
 
 
-class ChatChannel:
+class ChatChannel(Struct):
     """The chat room of the webhook in the settings; a `Channel`."""
+
+    settings: Settings
 
     name = "chat"
     problem = "The chat room gets no notifications"
 
-    def __init__(self, settings: Settings) -> None:
-        self._settings = settings
-
     def destination(self) -> str:
         """Return the webhook's address, which is a secret."""
-        return self._settings.now.chat_webhook
+        return self.settings.now.chat_webhook
 
     async def send(self, news: Sequence[JobNews], url: str, *, is_new: bool, to: Audience) -> None:
         """Send all notifications in one message, to the whole room. Raises `DeliveryFailed`."""
         address = self.destination()
-        service = service_for_url(address)
+        service = notifications.service_for_url(address)
         lines = [WELCOME_MESSAGE] if is_new else []
         if news:
-            lines.append(notification_text(news, url, service.escape))
-        text = shorten_message("\n".join(lines), service)
+            lines.append(notifications.notification_text(news, url, service.escape))
+        text = notifications.shorten_message("\n".join(lines), service)
         try:
             picture = next((one.picture for one in news if one.picture), b"")
             await _post(address, service, text, picture if service.picture else b"")
-        except aiohttp.ClientConnectorCertificateError as error:
-            reason = getattr(error.certificate_error, "verify_message", "")
-            raise DeliveryFailed(
-                f"{error.host} cannot be trusted: "
-                f"{explain_certificate_error(reason or 'no reason given')}"
-            ) from None
         except (aiohttp.ClientHttpProxyError, aiohttp.ClientProxyConnectionError) as error:
             status = getattr(error, "status", 0)
             how = f"answers with status {status}" if status else "cannot be reached"
@@ -79,14 +63,7 @@ class ChatChannel:
 
 
 async def _post(address: str, service: ChatService, text: str, picture: bytes) -> None:
-    timeout = aiohttp.ClientTimeout(total=TIMEOUT_S)
-    data, headers = _request(service, text, picture)
-    async with (
-        new_session(timeout=timeout) as session,
-        session.post(
-            address, data=data, headers=headers, allow_redirects=False, **await route_to(address)
-        ) as response,
-    ):
+    async with post(address, *_request(service, text, picture), TIMEOUT_S) as response:
         body = await response.content.read(MAX_REPLY_BYTES)
     status, reply = response.status, _reply_text(body, address)
     if status in REFUSED_CONTENT_STATUSES and picture:
@@ -107,7 +84,7 @@ def _request(
     message = service.encode_message(text)
     if not picture:
         return message, {"Content-Type": f"{service.content_type}; charset=utf-8"}
-    if service.picture is PicturePlace.BODY:
+    if service.picture is notifications.PicturePlace.BODY:
         line = text.replace("\n", "\\n")
         encoded = f"=?utf-8?b?{b64encode(line.encode()).decode()}?="
         return picture, {"Message": encoded, "Filename": PICTURE_NAME}
@@ -131,7 +108,7 @@ def _refusal(service: ChatService, status: int, reply: str, redirect_host: str) 
 
 
 def _requested_pause_s(header: str, body: bytes) -> float:
-    """Return how long the service wants to hear nothing, from a reply's header or its body."""
+    """Return the delay that the service requests, from a reply's header or its body."""
     with suppress(ValueError):
         return max(0.0, float(header))
     with suppress(DecodeError):

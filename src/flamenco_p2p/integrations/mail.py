@@ -12,9 +12,12 @@ from email.message import EmailMessage
 from email.utils import format_datetime
 from typing import Final
 
+from msgspec import Struct
+
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.integrations.notifier import Audience, DeliveryFailed, PartlyDelivered
+from flamenco_p2p.integrations.delivery import DeliveryFailed
+from flamenco_p2p.integrations.notifier import Audience, PartlyDelivered
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.notifications import (
     WELCOME_MESSAGE,
@@ -36,38 +39,28 @@ TIMEOUT_S: Final = 60.0  # for all messages together
 PERMANENT_FAILURE: Final = 500  # SMTP status codes from here on are permanent
 
 
-class MailChannel:
+class MailChannel(Struct):
     """Mail through the server in the settings; a `Channel`.
 
     `machines`: returns the names of the farm's machines.
     """
 
+    settings: Settings
+    reads: FarmReads
+    threads: Executor
+    machines: Callable[[], Collection[str]]
+
     name = "mail"
     problem = "Mail about jobs does not arrive"
 
-    def __init__(
-        self,
-        settings: Settings,
-        reads: FarmReads,
-        threads: Executor,
-        machines: Callable[[], Collection[str]],
-    ) -> None:
-        self._settings = settings
-        self._reads = reads
-        self._threads = threads
-        self._machines = machines
-
     def destination(self) -> str:
         """Return all settings whose change requires a new test message."""
-        now = self._settings.now
+        now = self.settings.now
         return f"{now.mail_server} {now.mail_from} {now.mail_to}" if now.mail_server else ""
 
     async def send(self, news: Sequence[JobNews], url: str, *, is_new: bool, to: Audience) -> None:
-        """Send everybody their notifications.
-
-        Raises `DeliveryFailed` if all must be sent again, and `PartlyDelivered` if some must.
-        """
-        now = self._settings.now
+        """Raises `DeliveryFailed` if all must be sent again, `PartlyDelivered` if some must."""
+        now = self.settings.now
         server, mail_to = parse_mail_server(now.mail_server), parse_mail_addresses(now.mail_to)
         by_recipient = await self._by_recipient(news, mail_to, is_new=is_new)
         sender = sender_address(now.mail_from, server)
@@ -83,7 +76,7 @@ class MailChannel:
         session, failures = SmtpSession(server, messages), []
         try:
             async with asyncio.timeout(TIMEOUT_S):
-                await run_cancellable(self._threads, session.send_all, session.abort)
+                await run_cancellable(self.threads, session.send_all, session.abort)
         except TimeoutError:
             failures.append(f"{server.host} is too slow.")
         except DeliveryFailed as error:
@@ -110,8 +103,8 @@ class MailChannel:
         """Return the news for each address; one without any gets the welcome."""
         by_recipient: dict[str, list[JobNews]] = {address: [] for address in mail_to if is_new}
         for one in news:
-            job = await self._reads.job(JobId(one.entry.about))
-            owner = "" if job is None else job_owner_address(job.spec, self._machines())
+            job = await self.reads.job(JobId(one.entry.about))
+            owner = "" if job is None else job_owner_address(job.spec, self.machines())
             for address in (owner,) if owner else mail_to:
                 by_recipient.setdefault(address, []).append(one)
         return by_recipient

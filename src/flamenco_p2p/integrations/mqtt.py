@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import Event, LifeCycle, TaskLogged
+from flamenco_p2p.integrations.delivery import Duty
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.state_sync import event_payloads
@@ -40,8 +41,6 @@ AT_LEAST_ONCE: Final = 1
 
 
 class _ConnectionSettings(NamedTuple):
-    """The settings for the connection to the broker."""
-
     broker: str
     client_id: str
     topic_prefix: str
@@ -49,16 +48,16 @@ class _ConnectionSettings(NamedTuple):
     password: str
 
 
-class Mqtt:
-    """Sends events while this node is the manager; `run` must keep running.
+class Mqtt(Duty):
+    """Sends events while this node is the manager.
 
     Subscribers see one manager that starts and stops, whichever machine it is.
     """
 
     def __init__(self, bus: EventBus, settings: Settings, live_state: LiveState) -> None:
+        super().__init__()
         self._settings = settings
         self._live_state = live_state
-        self._is_managing = False
         self._disconnecting = False
         self._connected = False
         self._connection_task: asyncio.Task[None] | None = None
@@ -66,24 +65,20 @@ class Mqtt:
         self._settings_version = 0  # each event is sent with the settings of its time
         self._queue: deque[tuple[int, Message]] = deque()
         self._filled, self._emptied = asyncio.Event(), asyncio.Event()
-        self._changed, self._closing, self._ended = (asyncio.Event() for _ in range(3))
+        self._closing, self._ended = asyncio.Event(), asyncio.Event()
         self._dropped = 0
         self.problem = ""
         """Why events do not reach the broker, as a sentence; empty if there is no problem."""
         bus.subscribe(self.on_event)
-        settings.listen(self._changed.set)
+        settings.listen(self.wake)
 
     def start_managing(self) -> None:
-        """Start sending events."""
-        self._is_managing = True
+        super().start_managing()
         self._enqueue(LifeCycle(starting=True))
-        self._changed.set()
 
     def stop_managing(self) -> None:
-        """Announce the manager's shutdown and stop sending events."""
         self._enqueue(LifeCycle(starting=False))
-        self._is_managing = False
-        self._changed.set()
+        super().stop_managing()
 
     def on_event(self, event: Event) -> None:
         """Queue an event. The start and stop of this node are not events of the farm."""
@@ -96,17 +91,17 @@ class Mqtt:
         try:
             async with asyncio.TaskGroup() as group:
                 while not self._closing.is_set():
-                    self._changed.clear()
+                    self._wake.clear()
                     if (version := self._refresh_settings()) != running_version:
-                        running_version, connection_settings = version, self._current_settings
+                        running_version, settings = version, self._current_settings
                         await self._disconnect()
-                        if connection_settings is None:
+                        if settings is None:
                             self._queue.clear()
                         else:
                             self._connection_task = group.create_task(
-                                self._stay_connected(connection_settings, version)
+                                self._stay_connected(settings, version)
                             )
-                    await self._changed.wait()
+                    await self._wake.wait()
                 await self._disconnect()
         finally:
             self._ended.set()
@@ -116,10 +111,8 @@ class Mqtt:
         if self._is_managing:
             self.stop_managing()
         self._closing.set()
-        self._changed.set()
+        self.wake()
         await self._ended.wait()
-
-    # --- queue
 
     def _read_settings(self) -> _ConnectionSettings | None:
         now = self._settings.now
@@ -151,27 +144,21 @@ class Mqtt:
                 log.warning("the MQTT broker does not accept events; new events are dropped")
             self._dropped += 1
 
-    # --- connection
-
-    async def _stay_connected(
-        self, connection_settings: _ConnectionSettings, settings_version: int
-    ) -> None:
+    async def _stay_connected(self, settings: _ConnectionSettings, version: int) -> None:
         """Connect, again after each failure, until cancelled."""
         while True:
             try:
-                await self._connect_once(connection_settings, settings_version)
+                await self._connect_once(settings, version)
             except* Exception as broken:  # must not stop the node
-                self._report_trouble(broken.exceptions[0])
+                self._report_problem(broken.exceptions[0])
             if self._disconnecting:
                 return  # if it breaks while being cancelled, a task group raises only the error
             self._connected = False
             await asyncio.sleep(random.uniform(*RETRY_S))  # noqa: S311 -- no secret
 
-    async def _connect_once(
-        self, connection_settings: _ConnectionSettings, settings_version: int
-    ) -> None:
+    async def _connect_once(self, settings: _ConnectionSettings, version: int) -> None:
         """Connect and send events until the connection breaks. Raises the cause."""
-        async with _connection(connection_settings) as client:
+        async with _connection(settings) as client:
             if self._disconnecting:  # see `_send`
                 return
             self._connected, self.problem = True, ""
@@ -179,18 +166,16 @@ class Mqtt:
             self._dropped = 0
             async with asyncio.TaskGroup() as group:
                 group.create_task(_watch_connection(client))
-                group.create_task(
-                    self._send(client, connection_settings.topic_prefix, settings_version)
-                )
+                group.create_task(self._send(client, settings.topic_prefix, version))
 
-    async def _send(self, client: aiomqtt.Client, prefix: str, settings_version: int) -> None:
+    async def _send(self, client: aiomqtt.Client, prefix: str, version: int) -> None:
         """Send the queued events.
 
         Cancelling does not always end this: before Python 3.12, `asyncio.wait_for`, which the
         library uses, loses a cancellation if the broker replies at the same moment.
         """
         while True:
-            while self._queue and self._queue[0][0] <= settings_version:
+            while self._queue and self._queue[0][0] <= version:
                 topic, _, payload = self._queue[0][1]
                 await client.publish(prefix + topic, payload, qos=AT_LEAST_ONCE)
                 self._queue.popleft()  # only now, so that a lost event is sent again
@@ -212,7 +197,7 @@ class Mqtt:
         self._disconnecting = False
         self._connection_task, self._connected, self.problem = None, False, ""
 
-    def _report_trouble(self, reason: Exception) -> None:
+    def _report_problem(self, reason: Exception) -> None:
         explanation = explain_connection_error(str(reason)) or type(reason).__name__
         problem = f"Events do not reach the MQTT broker: {explanation}"
         if problem != self.problem:
@@ -221,11 +206,11 @@ class Mqtt:
 
 
 @asynccontextmanager
-async def _connection(connection_settings: _ConnectionSettings) -> AsyncIterator[aiomqtt.Client]:
+async def _connection(settings: _ConnectionSettings) -> AsyncIterator[aiomqtt.Client]:
     """Connect to the broker. Raises the library's errors, and others with a text for people."""
-    if not connection_settings.broker:
+    if not settings.broker:
         raise ValueError("no broker is set. Set mqtt.client.broker")
-    broker = parse_mqtt_address(connection_settings.broker)
+    broker = parse_mqtt_address(settings.broker)
     if isinstance(asyncio.get_running_loop(), getattr(asyncio, "ProactorEventLoop", ())):
         raise ValueError(
             "a manager on Windows cannot send them. Make a node on another system the manager."
@@ -243,9 +228,9 @@ async def _connection(connection_settings: _ConnectionSettings) -> AsyncIterator
         broker.host,
         broker.port,
         protocol=aiomqtt.ProtocolVersion.V5,
-        identifier=connection_settings.client_id or None,
-        username=connection_settings.username or None,
-        password=connection_settings.password or None,
+        identifier=settings.client_id or None,
+        username=settings.username or None,
+        password=settings.password or None,
         keepalive=KEEP_ALIVE_S,
         transport="websockets" if broker.websocket else "tcp",
         websocket_path=broker.path or None,

@@ -8,7 +8,6 @@ something keep a position of their own, so that they hold up nobody.
 
 from __future__ import annotations
 
-import asyncio
 import hashlib
 import logging
 from collections.abc import Awaitable, Callable, Sequence
@@ -21,11 +20,12 @@ from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.decisions import ChangeSettings, Proposer
-from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.journal import JournalEntry
 from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.integrations.delivery import DeliveryFailed, Runner
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.jobs.job_summary import job_summary, progress_text
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, NOTIFIED_ACTIONS, REQUESTS_STOPPED
@@ -42,21 +42,9 @@ MAX_NEWS_AGE_MS: Final = 7 * 24 * 3_600_000
 """Older notifications are not sent any more."""
 
 MAX_PICTURES: Final = 3  # in a message
-BATCH_DELAY_S: Final = 2.0  # jobs that end together share a message
+GATHER_S: Final = 2.0  # jobs that end together share a message
 CHECK_INTERVAL_S: Final = 60.0
 MAX_PAUSE_S: Final = 3600.0  # also if a service wants a longer one
-
-
-class DeliveryFailed(Exception):
-    """Why a message was not delivered, as the end of a sentence without secrets.
-
-    What the other side has said stands in “ ” after a colon, where `without_quotes` finds it.
-    `pause_s`: how long the service wants to hear nothing.
-    """
-
-    def __init__(self, why: str, pause_s: float = 0.0) -> None:
-        super().__init__(why)
-        self.pause_s = pause_s
 
 
 class MessageRefused(DeliveryFailed):
@@ -115,10 +103,11 @@ class DeliveryState(Position, frozen=True):
     problem: str = ""
 
 
-class Notifier:
+class Notifier(Runner):
     """Sends notifications through a channel while this node is the manager.
 
-    `run` must keep running. `url`: returns the address of the farm's page, for links.
+    `url`: returns the address of the farm's page, for links. `find_picture`: returns a job's newest
+    frame as JPEG, or b"".
     """
 
     def __init__(
@@ -131,7 +120,7 @@ class Notifier:
         url: Callable[[], str],
         find_picture: Callable[[JobId], Awaitable[bytes]],
     ) -> None:
-        """`find_picture`: returns a job's newest frame as JPEG, or b""."""
+        super().__init__(channel.name)
         self._channel = channel
         self._reads = reads
         self._find_picture = find_picture
@@ -139,51 +128,33 @@ class Notifier:
         self._journal = Journal(reads)
         self._proposer = proposer
         self._url = url
-        self._is_managing = False
-        self._wake = asyncio.Event()
         self._state = DeliveryState()
         self._silent_until_s = 0.0
-        self.key = f"{channel.name}.told"
-        """The setting that stores the `DeliveryState`."""
+        self._key = f"{channel.name}.told"
         self._known_settings = settings.now
-        bus.subscribe(self.on_event)
+        bus.subscribe(self._on_event)
         settings.listen(self._on_settings_changed)
 
     @property
     def problem(self) -> str:
-        """Why notifications are not delivered, as a sentence; empty if there is no problem."""
         return self._last_state().problem
 
     def _on_settings_changed(self) -> None:
         """Wake up, but not for a delivery state: a stored problem would cause the next attempt."""
         if self._settings.now != self._known_settings:
             self._known_settings = self._settings.now
-            self._wake.set()
-
-    def start_managing(self) -> None:
-        """Start sending notifications."""
-        self._is_managing = True
-        self._wake.set()
+            self.wake()
 
     def stop_managing(self) -> None:
-        """Stop sending notifications."""
-        self._is_managing, self._state = False, DeliveryState()
+        super().stop_managing()
+        self._state = DeliveryState()
 
-    def on_event(self, event: JobChanged) -> None:
+    def _on_event(self, event: JobChanged) -> None:
         """Wake up when a job has ended, or waits for approval of its test frames."""
         if not event.previous:
             return
         if event.job.status in JOB_END_ACTIONS or event.job.cause is Cause.TEST_FRAMES:
-            self._wake.set()
-
-    async def run(self) -> None:
-        """Send new notifications, until cancelled."""
-        while True:
-            await clock.wait_for(self._wake, CHECK_INTERVAL_S)
-            self._wake.clear()
-            await asyncio.sleep(BATCH_DELAY_S)
-            if self._is_managing:
-                await self._check()
+            self.wake()
 
     async def send_test(self) -> str:
         """Send a welcome message; return why it failed, or "". Raises `Refused`."""
@@ -193,28 +164,29 @@ class Notifier:
             await self._channel.send([], self._url(), is_new=True, to=_everybody)
         except DeliveryFailed as error:
             return str(error)
-        self._wake.set()  # what waits may arrive now, too
+        self.wake()  # pending notifications may succeed now, too
         return ""
+
+    async def _step(self) -> None:
+        await self._wait(CHECK_INTERVAL_S, GATHER_S)
+        self._wake.clear()
+        if self._is_managing:
+            await self._check()
 
     async def _check(self) -> None:
         destination, now = self._channel.destination(), clock.local_now()
-        try:
-            if not destination:
-                await self._reset()
-            elif clock.steady_s() >= self._silent_until_s and not is_quiet_time(
-                self._settings.now.quiet_hours, now.hour * 60 + now.minute
-            ):
-                await self._deliver(hashlib.sha256(destination.encode()).hexdigest()[:16])
-        except FarmError as error:  # the manager will send it again
-            log.warning("%s", error)
-        except Exception:  # errors of a channel must not stop the node
-            log.exception("sending notifications failed (%s)", self._channel.name)
+        is_quiet = is_quiet_time(self._settings.now.quiet_hours, now.hour * 60 + now.minute)
+        if not destination:  # forget the position, so that a new destination gets no old news
+            self._state = DeliveryState()
+            if self._settings.stored(self._key) is not None:
+                await self._store_state(None)
+        elif clock.steady_s() >= self._silent_until_s and not is_quiet:
+            await self._deliver(hashlib.sha256(destination.encode()).hexdigest()[:16])
 
     async def _deliver(self, destination: str) -> None:
-        """Send everybody what they lack, and store what stands in the way."""
+        """Send all pending notifications, and store the first failure as the problem."""
         failures: list[DeliveryFailed] = []
-        backlogs = self._last_state().backlogs
-        for backlog in (None, *backlogs):
+        for backlog in (None, *self._last_state().backlogs):
             try:
                 if backlog is None:
                     await self._send_new(destination)
@@ -288,12 +260,6 @@ class Notifier:
             if entry.deed in NOTIFIED_ACTIONS or entry.what.startswith(REQUESTS_STOPPED)
         ]
 
-    async def _describe_all(self, entries: Sequence[JournalEntry]) -> list[JobNews]:
-        return [
-            await self._describe(entry, with_picture=at < MAX_PICTURES)
-            for at, entry in enumerate(entries)
-        ]
-
     async def _send_one_by_one(
         self, news: Sequence[JobNews], destination: str, *, is_new: bool
     ) -> None:
@@ -318,8 +284,13 @@ class Notifier:
         for refusal in refusals:
             log.warning("%s: %s This notification is left out.", self._channel.problem, refusal)
 
+    async def _describe_all(self, entries: Sequence[JournalEntry]) -> list[JobNews]:
+        return [
+            await self._describe(entry, with_picture=at < MAX_PICTURES)
+            for at, entry in enumerate(entries)
+        ]
+
     async def _describe(self, entry: JournalEntry, *, with_picture: bool) -> JobNews:
-        """Add what people want to know about a job."""
         job = await self._reads.job(JobId(entry.about))
         if job is None:
             return JobNews(entry=entry)
@@ -337,19 +308,13 @@ class Notifier:
             picture=await self._find_picture(job.id) if with_picture else b"",
         )
 
-    async def _reset(self) -> None:
-        """Forget the delivery state, so that a new destination gets no old notifications."""
-        self._state = DeliveryState()
-        if self._settings.stored(self.key) is not None:
-            await self._store_state(None)
-
     async def _remember(self, state: DeliveryState) -> None:
         self._state = state
         if state != self._stored_state():
             await self._store_state(msgspec.json.encode(state).decode())
 
     async def _store_state(self, text: str | None) -> None:
-        await self._proposer.propose(ChangeSettings(values={self.key: text}))
+        await self._proposer.propose(ChangeSettings(values={self._key: text}))
 
     def _last_state(self) -> DeliveryState:
         """Return the latest delivery state: the stored one, or an own one that was not stored."""
@@ -359,7 +324,7 @@ class Notifier:
         return max(self._state, stored, key=lambda state: state.until_ms)
 
     def _stored_state(self) -> DeliveryState:
-        text = self._settings.stored(self.key)
+        text = self._settings.stored(self._key)
         return DeliveryState() if text is None else msgspec.json.decode(text, type=DeliveryState)
 
 

@@ -9,8 +9,7 @@ from flamenco_p2p import __version__
 from flamenco_p2p.cluster.service import ClusterService
 from flamenco_p2p.config import Config, os_name
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.features.hooks.context import HookContext
-from flamenco_p2p.features.hooks.service import HookService
+from flamenco_p2p.features.hooks.service import HookContext, HookService
 from flamenco_p2p.features.provider.service import ProviderCaller
 from flamenco_p2p.files.artifacts.previews import Previews
 from flamenco_p2p.integrations.chat import ChatChannel
@@ -60,7 +59,7 @@ class Integrations:
             may_call=may_call,
             software=f"{os_name()}/0.0 UPnP/1.0 flamenco-p2p/{__version__}",
         )
-        settings.listen(ssdp.on_settings_changed)
+        settings.listen(ssdp.wake)
 
         def permanent_urls() -> list[str]:
             own = url_for_others(config.host, context.url())

@@ -10,7 +10,7 @@ from contextlib import suppress
 from email.message import EmailMessage
 from typing import Any, Final
 
-from flamenco_p2p.integrations.notifier import DeliveryFailed
+from flamenco_p2p.integrations.delivery import DeliveryFailed
 from flamenco_p2p.rules.errors import explain_certificate_error
 from flamenco_p2p.rules.notifications import MailServer, explain_login_error, refusal_remedy
 from flamenco_p2p.rules.settings.validation import shorten
@@ -56,38 +56,10 @@ class SmtpSession:
 
     def send_all(self) -> None:
         """Send all messages. Blocks. Raises `DeliveryFailed`."""
-        host = self.server.host
         try:
             self._send_all()
-        except smtplib.SMTPAuthenticationError as error:  # its text may contain the password
-            raise DeliveryFailed(
-                f"{host} {explain_login_error(_reply_text(error.smtp_error))}"
-            ) from None
-        except smtplib.SMTPNotSupportedError:
-            raise DeliveryFailed(
-                f"{host} offers no encrypted login, so no password is sent. "
-                "Use smtps:// in mail.server, or remove the user."
-            ) from None
-        except smtplib.SMTPResponseException as error:
-            why = _reply_text(error.smtp_error)
-            remedy = refusal_remedy(error.smtp_code, why)
-            raise DeliveryFailed(
-                f"{host} answers “{error.smtp_code} {why}”. {remedy}".strip()
-            ) from None
-        except (smtplib.SMTPServerDisconnected, TimeoutError):
-            raise DeliveryFailed(f"{host} does not answer.") from None
-        except smtplib.SMTPException:
-            raise DeliveryFailed(f"{host} sent an invalid SMTP reply.") from None
-        except ssl.SSLCertVerificationError as error:
-            raise DeliveryFailed(
-                f"{host} cannot be trusted: {explain_certificate_error(error.verify_message)}"
-            ) from None
-        except ssl.SSLError as error:
-            raise DeliveryFailed(
-                f"{host} does not support a secure connection ({error.reason or 'no TLS'})."
-            ) from None
-        except OSError as error:
-            raise DeliveryFailed(f"{host} cannot be reached ({error.strerror}).") from None
+        except OSError as error:  # also those of smtplib and ssl
+            raise DeliveryFailed(f"{self.server.host} {_explain(error)}") from None
 
     def _send_all(self) -> None:
         server = self.server
@@ -132,6 +104,30 @@ def _send(connection: smtplib.SMTP, address: str, message: EmailMessage) -> None
         message.clear_content()
         message.set_content(text)
         connection.sendmail(message["From"], [address], message.as_bytes())
+
+
+def _explain(error: OSError) -> str:
+    """Return why a session failed, as the end of a sentence about the server."""
+    match error:
+        case smtplib.SMTPAuthenticationError():  # its text may contain the password
+            return explain_login_error(_reply_text(error.smtp_error))
+        case smtplib.SMTPNotSupportedError():
+            return (
+                "offers no encrypted login, so no password is sent. "
+                "Use smtps:// in mail.server, or remove the user."
+            )
+        case smtplib.SMTPResponseException(smtp_code=code):
+            why = _reply_text(error.smtp_error)
+            return f"answers “{code} {why}”. {refusal_remedy(code, why)}".strip()
+        case smtplib.SMTPServerDisconnected() | TimeoutError():
+            return "does not answer."
+        case smtplib.SMTPException():
+            return "sent an invalid SMTP reply."
+        case ssl.SSLCertVerificationError():
+            return f"cannot be trusted: {explain_certificate_error(error.verify_message)}"
+        case ssl.SSLError():
+            return f"does not support a secure connection ({error.reason or 'no TLS'})."
+    return f"cannot be reached ({error.strerror})."
 
 
 def _reply_text(reply: bytes | str) -> str:

@@ -15,6 +15,7 @@ from contextlib import suppress
 from typing import Final
 
 from flamenco_p2p import clock
+from flamenco_p2p.integrations.delivery import Duty
 from flamenco_p2p.rules.cluster.network_interfaces import (
     Interface,
     node_urls,
@@ -33,8 +34,8 @@ MAX_SEARCHES_PER_S: Final = 100  # a worker sends one
 MULTICAST_TTL: Final = 2  # the number of networks that a datagram may cross
 
 
-class SsdpResponder:
-    """Answers searches while this node is the manager; `run` must keep running."""
+class SsdpResponder(Duty):
+    """Answers searches while this node is the manager."""
 
     def __init__(
         self,
@@ -49,13 +50,12 @@ class SsdpResponder:
 
         `may_call`: whether the API would answer an IP address, too.
         """
+        super().__init__()
         self._host = host
         self._port = port
         self._is_enabled = is_enabled
         self._may_call = may_call
         self._software = software
-        self._is_managing = False
-        self._changed = asyncio.Event()
         self._socket: socket.socket | None = None
         self._transport: asyncio.DatagramTransport | None = None
         self._joined: dict[str, Interface] = {}
@@ -65,35 +65,19 @@ class SsdpResponder:
         self.problem = ""
         """Why workers cannot find the farm, as a sentence; empty if there is no problem."""
 
-    def start_managing(self) -> None:
-        """Start answering searches."""
-        self._is_managing = True
-        self._changed.set()
-
-    def stop_managing(self) -> None:
-        """Stop answering searches."""
-        self._is_managing = False
-        self._changed.set()
-
-    def on_settings_changed(self) -> None:
-        """Apply changed settings."""
-        self._changed.set()
-
     async def run(self) -> None:
         """Answer searches until cancelled. A problem is logged once, and retried."""
         try:
             while True:
-                self._changed.clear()
+                self._wake.clear()
                 if self._is_managing and self._is_enabled():
                     await self._serve()
-                    await clock.wait_for(self._changed, CHECK_INTERVAL_S)
+                    await clock.wait_for(self._wake, CHECK_INTERVAL_S)
                 else:
                     self._close()
-                    await self._changed.wait()
+                    await self._wake.wait()
         finally:
             self._close()
-
-    # --- socket and memberships
 
     async def _serve(self) -> None:
         try:
@@ -103,14 +87,14 @@ class SsdpResponder:
             if self._transport is None or self._transport.is_closing():
                 await self._open()
         except OSError as error:
-            self._report_trouble(f"port {ssdp.PORT} of this machine cannot be used: {error}")
+            self._report_problem(f"port {ssdp.PORT} of this machine cannot be used: {error}")
             return
         self._update_memberships({each.address: each for each in interfaces if not each.is_ipv6})
 
     async def _open(self) -> None:
-        hear_own = socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 1
-        reach = socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, MULTICAST_TTL
-        self._socket = udp_socket(ssdp.PORT, hear_own, reach)
+        loopback = socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 1
+        ttl = socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, MULTICAST_TTL
+        self._socket = udp_socket(ssdp.PORT, loopback, ttl)
         self._transport = await listen(self._socket, self._answer_search)
         self._joined, self._next_alive_s = {}, 0.0
 
@@ -131,7 +115,7 @@ class SsdpResponder:
             self._joined[address] = interfaces[address]
             self._next_alive_s = 0.0
         if not self._joined:
-            self._report_trouble("; ".join(refusals) or "this machine is on no IPv4 network")
+            self._report_problem("; ".join(refusals) or "this machine is on no IPv4 network")
             return
         if self.problem:
             self.problem = ""
@@ -141,7 +125,7 @@ class SsdpResponder:
             for url in self._urls:
                 self._multicast(ssdp.alive_notification(url, self._software))
 
-    def _report_trouble(self, reason: str) -> None:
+    def _report_problem(self, reason: str) -> None:
         urls = " or ".join(self._urls) or "this node's address"
         problem = (
             f"Flamenco's workers cannot find the farm by themselves ({reason}). The node tries "
@@ -152,14 +136,11 @@ class SsdpResponder:
             log.warning("%s", problem)
 
     def _close(self) -> None:
-        """Say goodbye and close the socket."""
         self.problem = ""
         if self._transport is not None and not self._transport.is_closing():
             self._multicast(ssdp.byebye_notification())
             self._transport.abort()
         self._transport = self._socket = None
-
-    # --- datagrams
 
     def _multicast(self, datagram: bytes) -> None:
         """Send a datagram to the group on every network."""

@@ -1,4 +1,7 @@
-"""Notifications about jobs: their texts, and their formats for chat, mail and MQTT."""
+"""Notifications about jobs: their texts, and their formats for chat, mail and MQTT.
+
+Names of jobs stay plain text in a chat: they mention nobody, and become neither links nor markup.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +25,34 @@ WELCOME_MESSAGE: Final = "From now on this farm reports its finished and failed 
 
 _HOURS: Final = lazy_pattern(r"([01]?\d|2[0-3]):([0-5]\d)\s*[-–]\s*([01]?\d|2[0-3]):([0-5]\d)")  # noqa: RUF001 -- people type both
 
+ZERO_WIDTH_SPACE: Final = "\u200b"  # invisible; breaks up links, mentions and markup
+_LINK: Final = lazy_pattern(r"(?i):(?=//)|(?<=\bwww)\.|:(?=[\w+-]+:)")  # also `:smile:`
+_DOMAIN: Final = lazy_pattern(r"(?i)(?<=[\w-])\.(?=(?:com|net|org|info|io|app|dev|xyz|[a-z]{2})\b)")
+_MARKDOWN: Final = lazy_pattern(r"([\\`*_~|<>\[\]#])")
+_ENTITIES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
+_CARD: Final = "application/vnd.microsoft.card.adaptive"
+
+MAX_ADDRESSES: Final = 50
+
+_ADDRESS: Final = lazy_pattern(
+    r"(?=.{3,254}\Z)[\w+'&=-]+(?:\.[\w+'&=-]+)*@([a-z\d-]+(?:\.[a-z\d-]+)+)", re.A | re.I
+)
+_HOST: Final = lazy_pattern(r"[a-z\d:._-]+", re.A | re.I)
+
+# MQTT: scheme -> (over WebSocket, encrypted, default port)
+_SCHEMES: Final = {
+    "tcp": (False, False, 1883),
+    "mqtt": (False, False, 1883),
+    "ssl": (False, True, 8883),
+    "tls": (False, True, 8883),
+    "mqtts": (False, True, 8883),
+    "ws": (True, False, 80),
+    "wss": (True, True, 443),
+}
+
 
 def parse_quiet_hours(text: str) -> tuple[int, int]:
-    """Return the first and the last minute of quiet hours, counted from midnight.
-
-    Raises `ValueError`.
-    """
+    """Return the start and the end in minutes after midnight. Raises `ValueError`."""
     if (match := _HOURS.fullmatch(text.strip())) is None:
         raise ValueError("it must look like 22:00-07:00")
     hour, minute, until_hour, until_minute = map(int, match.groups())
@@ -57,10 +82,7 @@ class JobNews(Struct, frozen=True, kw_only=True):
 
 
 def notification_text(news: Sequence[JobNews], url: str, escape: Callable[[str], str] = str) -> str:
-    """Return the message about some jobs.
-
-    `url`: the farm's page; `escape`: turns names into plain text.
-    """
+    """Return the message. `url`: the farm's page; `escape`: turns names into plain text."""
     lines = [_sentences(one, url, escape) for one in news[:MAX_JOBS_PER_MESSAGE]]
     if (more := len(news) - MAX_JOBS_PER_MESSAGE) > 0:
         lines.append(f"And {more} more.")
@@ -75,17 +97,6 @@ def _sentences(news: JobNews, url: str, escape: Callable[[str], str]) -> str:
     why = f" {escape(news.reason)}" if news.reason else ""
     link = f"{url}/jobs/{format_id(news.entry.about)}"
     return f"The farm {escape(news.entry.what)}{after}{who}.{why} {link}"
-
-
-# --- Format messages for chat services, which are recognized by their webhook's URL.
-# Names of jobs stay plain text: they mention nobody, and become neither links nor markup.
-
-ZERO_WIDTH_SPACE: Final = "\u200b"  # invisible; breaks up links, mentions and markup
-_LINK: Final = lazy_pattern(r"(?i):(?=//)|(?<=\bwww)\.|:(?=[\w+-]+:)")  # also `:smile:`
-_DOMAIN: Final = lazy_pattern(r"(?i)(?<=[\w-])\.(?=(?:com|net|org|info|io|app|dev|xyz|[a-z]{2})\b)")
-_MARKDOWN: Final = lazy_pattern(r"([\\`*_~|<>\[\]#])")
-_ENTITIES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
-_CARD: Final = "application/vnd.microsoft.card.adaptive"
 
 
 class PicturePlace(Enum):
@@ -129,7 +140,6 @@ def escape_html(text: str) -> str:
 
 
 def service_for_url(address: str) -> ChatService:
-    """Return the chat service that a webhook's URL belongs to."""
     parts = urlsplit(address)
     host = parts.hostname or ""
     for hosts, path, service in _SERVICES:
@@ -160,7 +170,6 @@ def _count_utf16(text: str) -> int:
 
 
 def _defuse_links_and_mentions(text: str) -> str:
-    """Return a text in which nothing becomes a mention or a link."""
     text = " ".join(text.split()).replace("@", f"@{ZERO_WIDTH_SPACE}")
     text = _LINK.sub(lambda match: f"{match[0]}{ZERO_WIDTH_SPACE}", text)
     return _DOMAIN.sub(f".{ZERO_WIDTH_SPACE}", text)
@@ -241,15 +250,6 @@ _SERVICES: Final = (
     (None, rf"/{UUID}/?$", ChatService("Matrix", _defuse_links_and_mentions, _hookshot_body)),
 )  # fmt: skip
 """Recognized by host or by path. Discord's URLs with `/slack` at the end accept Slack's format."""
-
-# --- Choose the server, the sender, the recipient and the subject of mail about jobs.
-
-MAX_ADDRESSES: Final = 50
-
-_ADDRESS: Final = lazy_pattern(
-    r"(?=.{3,254}\Z)[\w+'&=-]+(?:\.[\w+'&=-]+)*@([a-z\d-]+(?:\.[a-z\d-]+)+)", re.A | re.I
-)
-_HOST: Final = lazy_pattern(r"[a-z\d:._-]+", re.A | re.I)
 
 
 class MailServer(Struct, frozen=True):
@@ -361,20 +361,6 @@ def mail_subject(entries: Sequence[JournalEntry]) -> str:
         character if character.isprintable() else " " for character in f"The farm {entries[0].what}"
     )
     return text if len(text) <= 150 else f"{text[:149]}…"
-
-
-# --- Read the address of an MQTT broker.
-
-# scheme -> (over WebSocket, encrypted, default port)
-_SCHEMES: Final = {
-    "tcp": (False, False, 1883),
-    "mqtt": (False, False, 1883),
-    "ssl": (False, True, 8883),
-    "tls": (False, True, 8883),
-    "mqtts": (False, True, 8883),
-    "ws": (True, False, 80),
-    "wss": (True, True, 443),
-}
 
 
 class MqttAddress(Struct, frozen=True):

@@ -64,7 +64,7 @@ class Scene:
 def scene(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Scene]:
     monkeypatch.setattr("flamenco_p2p.features.provider.manager.PATIENCE_S", 0.0)
     monkeypatch.setattr("flamenco_p2p.features.provider.service.ROUND_S", 0.1)
-    monkeypatch.setattr("flamenco_p2p.integrations.notifier.BATCH_DELAY_S", 0.0)
+    monkeypatch.setattr("flamenco_p2p.integrations.notifier.GATHER_S", 0.0)
     monkeypatch.setattr("flamenco_p2p.features.hooks.runner._PROBLEM_AFTER_S", 0.0)
     with ExitStack() as stack:
         stack.callback(os.umask, os.umask(0o022))

@@ -24,7 +24,7 @@ async def speaking(
         return picture
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(notifier, "BATCH_DELAY_S", 0.05)
+        patch.setattr(notifier, "GATHER_S", 0.05)
         patch.setattr(notifier, "CHECK_INTERVAL_S", 0.1)
         job_notifier = Notifier(
             channel,

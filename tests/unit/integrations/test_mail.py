@@ -18,8 +18,9 @@ from aiosmtpd.smtp import SMTP, AuthResult, Envelope, LoginPassword, Session
 
 from flamenco_p2p import clock
 from flamenco_p2p.integrations import smtp
+from flamenco_p2p.integrations.delivery import DeliveryFailed
 from flamenco_p2p.integrations.mail import MailChannel
-from flamenco_p2p.integrations.notifier import DeliveryFailed, Notifier
+from flamenco_p2p.integrations.notifier import Notifier
 from flamenco_p2p.rules.notifications import WELCOME_MESSAGE, parse_mail_server
 from tests.unit.certificates import self_signed
 from tests.unit.integrations.notifying_node import speaking, until

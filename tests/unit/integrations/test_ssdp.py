@@ -155,13 +155,13 @@ async def test_switching_discovery_off_takes_effect_at_once(port: int) -> None:
     async with listener(port) as receiver, running(server), caller() as sender:
         await search(sender, port)
         discovery.is_on = False
-        server.on_settings_changed()
+        server.wake()
         while "NTS: ssdp:byebye" not in await next_datagram(receiver):
             pass
         async with caller() as other:  # gets no late replies to earlier searches
             assert not await is_found(other, port)
         discovery.is_on = True
-        server.on_settings_changed()
+        server.wake()
         await search(sender, port)
 
 

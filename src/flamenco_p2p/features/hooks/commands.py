@@ -8,29 +8,26 @@ from pathlib import Path
 
 import click
 import msgspec
+from msgspec.structs import replace
 
 from flamenco_p2p.cli.farm_requests import call_farm, farm_options, find_node
 from flamenco_p2p.cli.output import print_json, print_line, print_result
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode, local_node_token, node_options, target_node
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.data_folder import read_node_id
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.features.hooks.executables import (
-    HookCommand,
-    check_interpreted_script,
-    find_program,
-    load_command,
-    save_command,
-)
+from flamenco_p2p.features.hooks import executables
 from flamenco_p2p.features.hooks.records import DEFAULT_EVENTS, Hook, HookEvent
 from flamenco_p2p.features.hooks.rules import check_hook, check_name
+from flamenco_p2p.features.hooks.wire import ShownHook
 from flamenco_p2p.rules.units import parse_duration
 
 timeout_option = click.option(
     "--timeout",
     metavar="TIME",
-    help="A try fails after this time. Default: 30s for an address, 10m for a command.",
+    help="An attempt fails after this time. Default: 30s for an address, 10m for a command.",
 )
 header_option = click.option(
     "--header", "headers", multiple=True, metavar="'NAME: VALUE'", help="Send this header, too."
@@ -43,7 +40,7 @@ header_option = click.option(
 def hooks(context: click.Context, /, *, as_json: bool) -> None:
     """List, add or delete hooks: commands or addresses for events.
 
-    A hook gets each event as JSON, and is tried again until it succeeds.
+    A hook gets each event as JSON, and is retried until it succeeds.
     """
     if context.invoked_subcommand is not None:
         return
@@ -51,16 +48,17 @@ def hooks(context: click.Context, /, *, as_json: bool) -> None:
     if as_json:
         print_json({"hooks": listed})
         return
+    shown = as_record(listed, list[ShownHook])
     rows = [
-        (one["name"], one["host"] or "a command", one["machine"] or "the manager",
-         ", ".join(one["events"]), str(one["waiting"]))
-        for one in listed
+        (one.name, one.host or "a command", one.machine or "the manager",
+         ", ".join(one.events), str(one.waiting))
+        for one in shown
     ]  # fmt: skip
     no_hooks = "There are no hooks. Add one: flamenco-p2p hooks add NAME ADDRESS"
     print_table(("hook", "to", "on", "events", "waiting"), rows, no_hooks)
-    for one in listed:
-        if one["trouble"]:
-            print_line(f"{one['name']}: {one['trouble']}")
+    for one in shown:
+        if one.trouble:
+            print_line(f"{one.name}: {one.trouble}")
 
 
 @hooks.command()
@@ -91,15 +89,16 @@ def add(
 ) -> None:
     """Send events to ADDRESS, or run COMMAND for them on this machine.
 
-    ADDRESS gets a POST with JSON. COMMAND gets the JSON as its input, and runs in the present
+    ADDRESS gets a POST with JSON. COMMAND gets the JSON as its input, and runs in the current
     folder. A hook with the same NAME is replaced, and its waiting events go to the new one.
     """
     hook = hook_for(check_name(name), receiver, machine=machine, headers=headers, timeout=timeout)
     chosen = tuple(dict.fromkeys(map(HookEvent, events))) or DEFAULT_EVENTS
-    hook = msgspec.structs.replace(hook, events=chosen)
+    hook = replace(hook, events=chosen)
     call_farm(FarmClient.save_hook, name, msgspec.to_builtins(hook))
-    saved = next((one for one in call_farm(FarmClient.hooks) if one["name"] == name), {})
-    place = saved.get("machine") or "whichever machine is the manager"
+    listed = call_farm(FarmClient.hooks)
+    saved = next((one for one in listed if as_record(one, ShownHook).name == name), {})
+    place = as_record(saved, ShownHook).machine or "whichever machine is the manager"
     text = f"The hook “{name}” gets {', '.join(hook.events)}, on {place}."
     print_result(saved, text, as_json=as_json)
 
@@ -116,7 +115,7 @@ def hook_for(
     node = "" if machine is None else call_farm(find_node, machine).id
     hook = Hook(node=node, headers=dict(map(_header, headers)), timeout_s=_seconds(timeout))
     if len(receiver) == 1 and "://" in receiver[0] and " " not in receiver[0]:
-        return check_hook(msgspec.structs.replace(hook, address=receiver[0]))
+        return check_hook(replace(hook, address=receiver[0]))
     return _with_command(hook, name, receiver, target_node())
 
 
@@ -130,14 +129,15 @@ def _with_command(hook: Hook, name: str, argv: tuple[str, ...], target: TargetNo
         )
     if hook.headers:
         raise Refused("Headers are only for addresses.", remedy="Leave out --header.")
-    program = find_program(argv[0])
-    check_interpreted_script(argv)
+    program = executables.find_program(argv[0])
+    executables.check_interpreted_script(argv)
     # A replaced command keeps its id, so the hook is never without one.
-    known = load_command(target.data_dir, name)
+    known = executables.load_command(target.data_dir, name)
     id_ = secrets.token_hex(16) if known is None else known.id
-    hook = check_hook(msgspec.structs.replace(hook, node=own, command_id=id_))
+    hook = check_hook(replace(hook, node=own, command_id=id_))
     try:
-        save_command(target.data_dir, name, HookCommand(id_, (program, *argv[1:]), str(Path.cwd())))
+        command = executables.HookCommand(id_, (program, *argv[1:]), str(Path.cwd()))
+        executables.save_command(target.data_dir, name, command)
     except (OSError, UnicodeError) as error:
         raise Refused(f"The command cannot be stored in {target.data_dir}: {error}.") from None
     return hook
@@ -170,9 +170,9 @@ def delete(*, name: str) -> None:
 @click.argument("name")
 @node_options
 def skip(*, name: str) -> None:
-    """Leave out the events at which the hook NAME fails.
+    """Skip the failing events of the hook NAME.
 
-    Later ones follow then.
+    Later events are then delivered.
     """
     call_farm(FarmClient.skip_hook_events, name)
     print_line(f"The hook “{name}” goes on with the next events.")

@@ -36,7 +36,6 @@ class HookCommand(msgspec.Struct, frozen=True):
 
 
 def command_file(data_dir: Path, hook: str) -> Path:
-    """Return the file with a hook's command."""
     return data_dir / "hooks" / f"{hook}.json"
 
 

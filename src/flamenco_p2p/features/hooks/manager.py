@@ -1,4 +1,4 @@
-"""Stores hooks and their progress. `integrations/hooks` runs them."""
+"""Stores hooks and their progress. `service` runs them."""
 
 from __future__ import annotations
 
@@ -31,10 +31,7 @@ _MAX_CLOCK_ERROR_MS: Final = 24 * 3_600_000
 
 
 class Hooks(ManagerPart):
-    """Carries out requests about hooks."""
-
     def all(self) -> dict[str, Hook]:
-        """Return the hooks by name."""
         return rules.parse_hooks(self._settings.stored_below(HOOK_PREFIX))
 
     async def save(self, name: str, hook: Hook, request: RequestId) -> None:
@@ -53,18 +50,18 @@ class Hooks(ManagerPart):
                 lineage=log.lineage, since_ms=clock.now_ms() - _MAX_CLOCK_ERROR_MS,
             )  # fmt: skip
             await self._proposer.propose(SaveHookProgress(hook=name, progress=_text(progress)))
-        values: dict[str, str | None] = {HOOK_PREFIX + name: _text(hook)}
-        await self._proposer.propose(ChangeSettings(values=values), request=request)
+        change = ChangeSettings(values={HOOK_PREFIX + name: _text(hook)})
+        await self._proposer.propose(change, request=request)
 
     async def delete(self, name: str, request: RequestId) -> None:
         """Delete a hook; its waiting events are not delivered."""
         if not await self._reads.knows_request(request):
             self._require(name)
-        values: dict[str, str | None] = {HOOK_PREFIX + name: None}
-        await self._proposer.propose(ChangeSettings(values=values), request=request)
+        change = ChangeSettings(values={HOOK_PREFIX + name: None})
+        await self._proposer.propose(change, request=request)
 
     async def skip(self, name: str, request: RequestId) -> None:
-        """Leave out the events at which a hook fails."""
+        """Skip the events that a hook fails to deliver."""
         self._require(name)
         if await self._reads.knows_request(request):
             return
@@ -77,7 +74,7 @@ class Hooks(ManagerPart):
         )
 
     async def report(self, name: str, report: HookReport) -> None:
-        """Store a hook's progress. Raises `Conflict` if it has gone on elsewhere."""
+        """Store a hook's progress. Raises `Conflict` if another node has advanced it."""
         self._require(name)
         try:
             msgspec.json.decode(report.progress, type=HookProgress)
@@ -118,7 +115,7 @@ class Hooks(ManagerPart):
 
 
 async def require_level(reads: FarmReads) -> None:
-    """Raise `OlderMembers`, unless the farm is only too new to have raised its level."""
+    """Raise `OlderMembers` if the farm's level is too low; a new farm gets time to raise it."""
     until_s = clock.steady_s() + _LEVEL_WAIT_S
     while await reads.level() < FAIR_FAILURES:
         if clock.steady_s() > until_s:

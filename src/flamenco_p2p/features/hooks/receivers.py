@@ -16,18 +16,15 @@ import aiohttp
 import msgspec
 
 from flamenco_p2p import __version__, clock
-from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import end_sentence, normalize_name
-from flamenco_p2p.features.hooks.context import HookContext
 from flamenco_p2p.features.hooks.executables import find_program, load_command
 from flamenco_p2p.features.hooks.records import PROVIDER, Hook
 from flamenco_p2p.features.hooks.rules import MAX_PAUSE_S, MAX_REQUESTED_PAUSE_S, without_secrets
+from flamenco_p2p.features.hooks.service import HookContext
 from flamenco_p2p.features.hooks.wire import HookMessage
 from flamenco_p2p.features.provider.wire import MachineRequest
-from flamenco_p2p.integrations.notifier import DeliveryFailed
-from flamenco_p2p.integrations.routes import route_to
-from flamenco_p2p.rules.errors import explain_certificate_error
+from flamenco_p2p.integrations.delivery import DeliveryFailed, NothingDone, post
 from flamenco_p2p.rules.units import format_duration
 from flamenco_p2p.worker import process
 
@@ -42,10 +39,6 @@ _TRY_LATER: Final = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABL
 _EXIT_TRY_LATER: Final = 75  # `EX_TEMPFAIL`
 
 
-class NothingDone(DeliveryFailed):
-    """The receiver has not got the message, or says that it has not acted on it."""
-
-
 async def send(
     name: str,
     hook: Hook,
@@ -54,38 +47,28 @@ async def send(
     variables: Mapping[str, str],
 ) -> None:
     """Send a message to the hook's address or command. Only a command gets the `variables`."""
+    body = msgspec.json.encode(message)
     if hook.address:
-        await _post(hook, message)
+        await _post(hook, message.id, body)
     else:
-        await _run_command(name, hook, context, message, variables)
+        await _run_command(name, hook, context, body, variables)
 
 
-async def _post(hook: Hook, message: HookMessage | MachineRequest) -> None:
-    """Send a message to an address."""
+async def _post(hook: Hook, id_: str, body: bytes) -> None:
     host, timeout_s = urlsplit(hook.address).hostname, hook.timeout_s or ADDRESS_TIMEOUT_S
     headers = {
         "Content-Type": "application/json", "User-Agent": f"flamenco-p2p/{__version__}",
-        "Idempotency-Key": message.id,
+        "Idempotency-Key": id_,
     }  # fmt: skip
     try:
-        async with (
-            new_session(timeout=aiohttp.ClientTimeout(total=timeout_s)) as session,
-            session.post(
-                hook.address, data=msgspec.json.encode(message), headers=headers | hook.headers,
-                allow_redirects=False, **await route_to(hook.address),
-            ) as response,
-        ):  # fmt: skip
+        async with post(hook.address, body, headers | hook.headers, timeout_s) as response:
             if response.status >= HTTPStatus.MULTIPLE_CHOICES:
                 raise await _refusal(hook, response)
-    except aiohttp.ClientConnectorCertificateError as error:
-        reason = getattr(error.certificate_error, "verify_message", "") or "no reason given"
-        raise NothingDone(
-            f"{host} cannot be trusted: {explain_certificate_error(reason)}"
-        ) from None
     except aiohttp.ClientConnectorError as error:
         raise NothingDone(f"{error.host} cannot be reached.") from None
     except TimeoutError:
-        raise DeliveryFailed(f"{host} has not answered after {_duration(timeout_s)}.") from None
+        limit = format_duration(timeout_s * 1000)
+        raise DeliveryFailed(f"{host} has not answered after {limit}.") from None
     except (aiohttp.ClientError, OSError, ValueError) as error:  # its text may contain secrets
         raise DeliveryFailed(f"{host} gives no answer ({type(error).__name__}).") from None
 
@@ -119,11 +102,7 @@ def _quoted(text: str) -> str:
 
 
 async def _run_command(
-    name: str,
-    hook: Hook,
-    context: HookContext,
-    message: msgspec.Struct,
-    variables: Mapping[str, str],
+    name: str, hook: Hook, context: HookContext, body: bytes, variables: Mapping[str, str]
 ) -> None:
     """Run a command with a message as its input."""
     data_dir = context.data_dir
@@ -148,7 +127,7 @@ async def _run_command(
         del output[:-_KEPT_BYTES]
 
     def write(stdin: asyncio.WriteTransport) -> None:
-        stdin.write(msgspec.json.encode(message) + b"\n")
+        stdin.write(body + b"\n")
         stdin.write_eof()
 
     try:
@@ -161,7 +140,7 @@ async def _run_command(
     except process.CannotStart as error:
         raise NothingDone(end_sentence(f"The node {error}")) from None
     except TimeoutError:
-        outcome = f"The command was ended after {_duration(timeout_s)}"
+        outcome = f"The command was ended after {format_duration(timeout_s * 1000)}"
     else:
         if status == 0:
             return
@@ -179,7 +158,3 @@ def _save_output(path: Path, lines: list[str]) -> None:
     with suppress(OSError):  # the last line is reported anyway
         path.parent.mkdir(mode=0o700, exist_ok=True)
         path.write_text("".join(f"{line}\n" for line in lines), "utf-8", "replace")
-
-
-def _duration(seconds: int) -> str:
-    return format_duration(seconds * 1000)

@@ -1,4 +1,4 @@
-"""Hooks: commands and addresses that get the farm's events, and how far each has come."""
+"""Hooks: commands and addresses that get the farm's events, and their progress."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decides how a hook's progress goes on: which events are next, and which may be repetitions."""
+"""Validates hooks and advances their progress: which events are next, and which may be repeats."""
 
 from __future__ import annotations
 

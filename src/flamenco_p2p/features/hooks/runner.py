@@ -12,7 +12,6 @@ import logging
 import math
 import sqlite3
 from collections import deque
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -24,31 +23,22 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.errors import Conflict, FarmError
+from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, format_task_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.features.hooks import rules
-from flamenco_p2p.features.hooks.context import HookContext
 from flamenco_p2p.features.hooks.receivers import send
 from flamenco_p2p.features.hooks.records import Happening, Hook, HookEvent, HookProgress
-from flamenco_p2p.features.hooks.rules import event_id
+from flamenco_p2p.features.hooks.service import HookContext
 from flamenco_p2p.features.hooks.wire import EventFile, EventJob, EventTask, HookMessage, HookReport
-from flamenco_p2p.integrations.notifier import DeliveryFailed
+from flamenco_p2p.integrations.delivery import DeliveryFailed, Runner
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.jobs.job_summary import job_summary
-from flamenco_p2p.store.reads.hooks import (
-    ended_attempt,
-    has_undelivered,
-    is_arriving,
-    log_state,
-    name_in_journal,
-    next_events,
-    stored_progress,
-)
+from flamenco_p2p.store.reads import hooks as queries
 from flamenco_p2p.wire.json import rfc3339
 
 log = logging.getLogger(__name__)
@@ -59,8 +49,6 @@ _MIN_SCAN_INTERVAL_S: Final = 0.05
 _MAX_SCANNING_SHARE: Final = 0.1  # of the time
 _IDLE_S: Final = 60.0
 _WAITING_S: Final = 2.0  # a person may skip an event meanwhile
-_FARM_PAUSE_S: Final = 0.5
-_ERROR_PAUSE_S: Final = 30.0
 _RESULTS_POLL_S: Final = 0.2
 _RESULTS_LIMIT_S: Final = 600.0
 _NOTE_INTERVAL_S: Final = 60.0  # the journal is not for a thousand failures
@@ -89,15 +77,12 @@ class _Scan(NamedTuple):
     found: dict[str, list[Happening]]
 
 
-class HookRunner:
-    """Runs a hook."""
-
+class HookRunner(Runner):
     def __init__(self, name: str, hook: Hook, context: HookContext) -> None:
-        self.hook = hook
-        self._name = name
+        super().__init__(name)
+        self._hook = hook
         self._context = context
         self._messages = Messages(name, hook, context)
-        self._wake = asyncio.Event()
         self._progress: HookProgress | None = None  # None: take the stored one
         self._saved: HookProgress | None = None
         self._saved_text = ""
@@ -114,26 +99,11 @@ class HookRunner:
             one.failures and one.began_s < since_s for one in self._tries.values()
         ):
             return ""
-        return f"The hook “{self._name}” fails, and is tried again: {self._progress.trouble}"
-
-    def wake(self) -> None:
-        """Look for new events soon."""
-        self._wake.set()
+        return f"The hook “{self.name}” fails, and is tried again: {self._progress.trouble}"
 
     async def run(self) -> None:
-        """Deliver events, until cancelled."""
         async with FarmClient(self._context.url(), "the node") as self._farm:
-            while True:
-                try:
-                    await self._step()
-                except FarmError as error:  # usually there is no manager for a moment
-                    if isinstance(error, FarmSaid) and error.answered == Conflict.status:
-                        self._progress = None
-                    log.debug("hook %s: %s", self._name, error)
-                    await asyncio.sleep(_FARM_PAUSE_S)
-                except Exception:  # errors of a hook must not stop the node
-                    log.exception("the hook %s failed", self._name)
-                    await asyncio.sleep(_ERROR_PAUSE_S)
+            await super().run()
 
     async def _step(self) -> None:
         event = self._due_event()
@@ -147,12 +117,9 @@ class HookRunner:
             await self._save(self._progress)
         now_s = clock.steady_s()
         due_s = min((self._tries[job].due_s for job in self._queues), default=now_s + _IDLE_S)
-        with suppress(TimeoutError):
-            async with asyncio.timeout(min(due_s - now_s, _WAITING_S if self._queues else _IDLE_S)):
-                await self._wake.wait()
-                await asyncio.sleep(
-                    max(_MIN_SCAN_INTERVAL_S, self._scan_took_s / _MAX_SCANNING_SHARE)
-                )
+        limit_s = min(due_s - now_s, _WAITING_S if self._queues else _IDLE_S)
+        gather_s = max(_MIN_SCAN_INTERVAL_S, self._scan_took_s / _MAX_SCANNING_SHARE)
+        await self._wait(limit_s, gather_s)
 
     def _is_ahead_of_saved(self, progress: HookProgress) -> bool:
         saved = self._saved
@@ -193,13 +160,13 @@ class HookRunner:
         }
 
     def _read(self, own: HookProgress | None, now_ms: int, db: sqlite3.Connection) -> _Scan | None:
-        if (stored := stored_progress(db, self._name)) is None:
+        if (stored := queries.stored_progress(db, self.name)) is None:
             return None
         adopted, progress = stored if own is None or own.serial < stored[1].serial else (None, own)
-        tables = log_state(db)
+        tables = queries.log_state(db)
         progress = rules.in_lineage(progress, tables.lineage, now_ms)
         progress = rules.after_merge(progress, tables.merged_index, tables.merged_ms)
-        found = next_events(db, progress, self.hook.events, _EVENTS_AT_ONCE)
+        found = queries.next_events(db, progress, self._hook.events, _EVENTS_AT_ONCE)
         applied = max(tables.applied, progress.scanned)
         return _Scan(adopted, rules.with_found(progress, found, applied), found)
 
@@ -221,7 +188,7 @@ class HookRunner:
             "FLAMENCO_JOB": message.job.id,
         }  # fmt: skip
         try:
-            await send(self._name, self.hook, self._context, message, variables)
+            await send(self.name, self._hook, self._context, message, variables)
         except DeliveryFailed as error:
             await self._record_failure(progress, event, tries, error)
             return
@@ -235,7 +202,7 @@ class HookRunner:
             del self._queues[event.job]
         if tries.is_noted or not event.task:
             late = f" at try {tries.failures + 1}" if tries.failures else ""
-            await self._save(progress, event, f"“{self._name}” got {event.event}{late}.")
+            await self._save(progress, event, f"“{self.name}” got {event.event}{late}.")
 
     async def _record_failure(
         self, progress: HookProgress, event: Happening, tries: _Tries, error: DeliveryFailed
@@ -245,7 +212,7 @@ class HookRunner:
         tries.due_s = now_s + max(rules.pause_s(tries.failures - tries.forgiven), error.pause_s)
         self._progress = progress = structs.replace(progress, trouble=str(error))
         if not tries.is_noted and now_s - self._noted_s > _NOTE_INTERVAL_S:
-            note = f"“{self._name}” failed at {event.event}, and is tried again: {error}"
+            note = f"“{self.name}” failed at {event.event}, and is tried again: {error}"
             await self._save(progress, event, note)
             tries.is_noted, self._noted_s = True, now_s
             log.warning("the hook %s", note)
@@ -255,69 +222,66 @@ class HookRunner:
     async def _save(
         self, progress: HookProgress, event: Happening | None = None, note: str = ""
     ) -> HookProgress:
-        """Raises `FarmError`; then the progress here stays as it was."""
+        """Store the progress, with a `note` for the journal. Raises `FarmError`."""
         progress = structs.replace(progress, serial=progress.serial + 1)
         text = msgspec.json.encode(progress).decode()
         report = HookReport(
             progress=text, previous=hashlib.sha256(self._saved_text.encode()).hexdigest(),
             job="" if event is None else format_id(bytes.fromhex(event.job)), note=note,
         )  # fmt: skip
-        await self._farm.report_hook_progress(self._name, report)
+        try:
+            await self._farm.report_hook_progress(self.name, report)
+        except FarmSaid as error:
+            if error.answered == Conflict.status:  # another node has stored a newer one
+                self._progress = None
+            raise
         self._progress = self._saved = progress
         self._saved_text = text
         return progress
-
-
-# --- Collects what a hook is told about an event.
 
 
 class ResultsPending(Exception):
     """The files of an event, or its job, are on their way to this machine."""
 
 
-class Messages:
+class Messages(Struct):
     """Makes the messages of a hook."""
 
-    def __init__(self, name: str, hook: Hook, context: HookContext) -> None:
-        self._name = name
-        self._hook = hook
-        self._context = context
+    name: str
+    hook: Hook
+    context: HookContext
 
     async def about(self, event: Happening, *, repeated: bool, may_wait: bool) -> HookMessage:
         """Return the message about an event. Raises `ResultsPending`, if it `may_wait`."""
-        context, job_id = self._context, JobId(bytes.fromhex(event.job))
+        context, job_id = self.context, JobId(bytes.fromhex(event.job))
         job = await context.reads.job(job_id)
         output = "" if job is None else await self._output_folder(job)
         if job is None:
-            if may_wait and await context.reads.ask(lambda db: is_arriving(db, job_id)):
+            if may_wait and await context.reads.ask(lambda db: queries.is_arriving(db, job_id)):
                 raise ResultsPending
-            name = await context.reads.ask(lambda db: name_in_journal(db, event))
+            name = await context.reads.ask(lambda db: queries.name_in_journal(db, event))
             shown = EventJob(id=format_id(job_id), name=name)
         else:
             shown = self._job(job, output)
         message = HookMessage(
-            id=event_id(event), event=event.event, time=rfc3339(event.position.at_ms),
-            repeated=repeated, hook=self._name, job=shown,
-            farm=context.url() if self._hook.command_id else context.public_url() or context.url(),
+            id=rules.event_id(event), event=event.event, time=rfc3339(event.position.at_ms),
+            repeated=repeated, hook=self.name, job=shown,
+            farm=context.url() if self.hook.command_id else context.public_url() or context.url(),
         )  # fmt: skip
         may_wait = may_wait and bool(output)
         if event.task:
             return await self._with_task(message, event, output, may_wait=may_wait)
-        is_waited_for = event.event in (HookEvent.JOB_COMPLETED, HookEvent.TEST_FRAMES_READY)
-        if (
-            may_wait
-            and is_waited_for
-            and await context.reads.ask(lambda db: has_undelivered(db, job_id))
-        ):
+        may_wait &= event.event in (HookEvent.JOB_COMPLETED, HookEvent.TEST_FRAMES_READY)
+        if may_wait and await context.reads.ask(lambda db: queries.has_undelivered(db, job_id)):
             raise ResultsPending
         return message
 
     async def _output_folder(self, job: Job) -> str:
         """Return the folder to which this node delivers a job's results, if the hook stays here."""
         checkout = job.spec.checkout
-        if checkout is None or not self._hook.node or not checkout.folder_id:
+        if checkout is None or not self.hook.node or not checkout.folder_id:
             return ""
-        folder = await asyncio.to_thread(self._context.output_folders().folder, checkout.folder_id)
+        folder = await asyncio.to_thread(self.context.output_folders().folder, checkout.folder_id)
         return "" if folder is None else str(folder)
 
     def _job(self, job: Job, output: str) -> EventJob:
@@ -331,13 +295,13 @@ class Messages:
 
     def _local(self, path: str, output: str) -> str | None:
         """Return a job's path as this machine has it; None if it is on another one."""
-        path = self._context.settings.variables.expand(local_path(path, output), platform=os_name())
+        path = self.context.settings.variables.expand(local_path(path, output), platform=os_name())
         return path if path and not path.startswith("{") else None
 
     async def _with_task(
         self, message: HookMessage, event: Happening, output: str, *, may_wait: bool
     ) -> HookMessage:
-        attempt = await self._context.reads.ask(lambda db: ended_attempt(db, event))
+        attempt = await self.context.reads.ask(lambda db: queries.ended_attempt(db, event))
         task = format_task_id(TaskKey(JobId(bytes.fromhex(event.job)), event.task))
         if attempt is None:
             return structs.replace(message, task=EventTask(id=task, name="", worker="", message=""))

@@ -3,48 +3,61 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from importlib import import_module
+from pathlib import Path
 from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import JobChanged
-from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.features.hooks.context import HookContext
+from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.features.hooks.records import HOOK_PREFIX, Hook
 from flamenco_p2p.features.hooks.rules import parse_hooks
+from flamenco_p2p.integrations.delivery import Duty, Runner
+from flamenco_p2p.manager.settings import Settings
+from flamenco_p2p.store.local import OutputFolders
+from flamenco_p2p.store.reads.farm import FarmReads
 
 if TYPE_CHECKING:
-    from flamenco_p2p.features.hooks.runner import HookRunner
+    from flamenco_p2p.worker.process import ProcessRegistry
 
 
-class HookService:
-    """Starts and stops a runner for each hook. `run` must keep running."""
+class HookContext(Struct, frozen=True, kw_only=True):
+    """What hooks and the provider need of their node.
+
+    `url`: its address on this machine; `public_url`: that of the farm for other machines.
+    `commands`: their running processes.
+    """
+
+    node: NodeId
+    data_dir: Path
+    reads: FarmReads
+    settings: Settings
+    output_folders: Callable[[], OutputFolders]
+    url: Callable[[], str]
+    public_url: Callable[[], str]
+    commands: ProcessRegistry
+
+
+class HookService(Duty):
+    """Starts and stops a runner for each hook."""
 
     def __init__(self, context: HookContext, bus: EventBus) -> None:
+        super().__init__()
         self._context = context
-        self._is_managing = False
-        self._changed = asyncio.Event()
-        self._runners: dict[str, tuple[HookRunner, asyncio.Task[None]]] = {}
+        self._runners: dict[str, tuple[Hook, Runner, asyncio.Task[None]]] = {}
         bus.subscribe(self._on_event)
-        context.settings.listen(self._changed.set)
+        context.settings.listen(self.wake)
 
     @property
     def problem(self) -> str:
         """Why hooks have been failing for a while, a line for each; empty if none has."""
-        return "\n".join(filter(None, (runner.problem for runner, _ in self._runners.values())))
-
-    def start_managing(self) -> None:
-        """Run the manager's hooks, too."""
-        self._is_managing = True
-        self._changed.set()
-
-    def stop_managing(self) -> None:
-        """Leave the manager's hooks to the next one."""
-        self._is_managing = False
-        self._changed.set()
+        return "\n".join(filter(None, (runner.problem for _, runner, _ in self._runners.values())))
 
     def _on_event(self, event: JobChanged) -> None:
-        for runner, _ in self._runners.values():
+        for _, runner, _ in self._runners.values():
             runner.wake()
 
     async def run(self) -> None:
@@ -53,19 +66,19 @@ class HookService:
         async with asyncio.TaskGroup() as group:
             group.create_task(self._context.commands.save_changes())
             while True:
-                self._changed.clear()
+                self._wake.clear()
                 wanted = self._own_hooks()
-                for name, (runner, task) in [*self._runners.items()]:
+                for name, (hook, runner, task) in [*self._runners.items()]:
                     runner.wake()  # the tables may have been replaced
-                    if wanted.get(name) != runner.hook:
+                    if wanted.get(name) != hook:
                         task.cancel()
                         await asyncio.wait([task])
                         del self._runners[name]
                 for name in wanted.keys() - self._runners.keys():
                     module = await asyncio.to_thread(import_module, f"{__package__}.runner")
                     runner = module.HookRunner(name, wanted[name], self._context)
-                    self._runners[name] = runner, group.create_task(runner.run())
-                await self._changed.wait()
+                    self._runners[name] = wanted[name], runner, group.create_task(runner.run())
+                await self._wake.wait()
 
     def _own_hooks(self) -> dict[str, Hook]:
         own = {format_id(self._context.node), *(("",) if self._is_managing else ())}

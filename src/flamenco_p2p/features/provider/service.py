@@ -17,12 +17,12 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.features.hooks.context import HookContext
 from flamenco_p2p.features.hooks.executables import command_file
 from flamenco_p2p.features.hooks.records import PROVIDER, Hook
+from flamenco_p2p.features.hooks.service import HookContext
 from flamenco_p2p.features.provider.manager import ProviderRequests
 from flamenco_p2p.features.provider.wire import FailedCall, MachineRequest
-from flamenco_p2p.integrations.notifier import DeliveryFailed
+from flamenco_p2p.integrations.delivery import DeliveryFailed, NothingDone
 from flamenco_p2p.system.disk import write_atomically
 from flamenco_p2p.system.tools import text_of
 
@@ -119,7 +119,7 @@ class ProviderCaller:
 
     async def _send(self, hook: Hook, request: MachineRequest) -> FailedCall | None:
         await asyncio.to_thread(import_module, "flamenco_p2p.features.hooks.receivers")
-        from flamenco_p2p.features.hooks.receivers import NothingDone, send
+        from flamenco_p2p.features.hooks.receivers import send
 
         variables = {
             "FLAMENCO_P2P_MANAGER": self._context.url(), "FLAMENCO_REQUEST": request.id,
