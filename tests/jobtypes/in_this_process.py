@@ -15,7 +15,7 @@ import msgspec
 
 from flamenco_p2p.compiler.job_types import Script, read_script
 from flamenco_p2p.compiler.messages import CompileRequest, Limits
-from flamenco_p2p.compiler.script_runner import Engine, pack_slices, switched_time_zone
+from flamenco_p2p.compiler.script_runner import Engine, pack_pages, switched_time_zone
 
 SHIPPED = Path(__file__).parents[2] / "jobtypes"
 LIMITS = Limits(stack_mib=1, time_s=5, describe_time_s=5)  # a test's own stack is small
@@ -84,7 +84,7 @@ def compile_here(
         engine = Engine(script, modules or {}, limits, job_id=submission.job_id)
         engine.describe()
         header = engine.compile(submission)
-    slices = list(pack_slices(engine.task_batches(), limits))
+    slices = list(pack_pages(engine.task_texts(), limits))
     return Job(
         name=header.name,
         priority=header.priority,

@@ -1,6 +1,6 @@
 """Compile submissions to jobs with the scripts of job types, in child processes.
 
-Nothing here blocks or decodes more than a small header; slices of tasks pass through as bytes.
+Nothing here blocks or decodes more than a small header; pages of tasks pass through as bytes.
 """
 
 from __future__ import annotations
@@ -18,28 +18,8 @@ import msgspec
 import psutil
 from msgspec import structs
 
-from flamenco_p2p.compiler.messages import (
-    FRAME_HEADER,
-    MAX_FRAME_BYTES,
-    MESSAGE,
-    Answer,
-    Compile,
-    Compiled,
-    CompileRequest,
-    Describe,
-    DropJob,
-    EtagDiffers,
-    Failed,
-    JobType,
-    JobTypeNames,
-    Limits,
-    ListNames,
-    NextSlice,
-    NoSuchType,
-    Question,
-    StartUp,
-    frame,
-)
+from flamenco_p2p.compiler import messages
+from flamenco_p2p.compiler.messages import Compiled, CompileRequest, Failed, JobType, Limits
 from flamenco_p2p.farm.errors import Outdated, Refused, Unknown
 
 log = logging.getLogger(__name__)
@@ -48,18 +28,37 @@ _MAX_CHILDREN: Final = 2
 _MAX_TASKS_FOR_REUSE: Final = 10_000
 _VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
 _LEVELS: Final = {"info": logging.INFO, "warning": logging.WARNING}
+_answers: Final = msgspec.msgpack.Decoder[messages.Answer](messages.Answer)
+_MAX_WAITS: Final = 10  # times the CPU time that a script may use
+
+
+class UnknownJobType(Unknown):
+    """No script has this name."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(
+            f"There is no job type {name!r}.",
+            remedy="Refresh the list of job types and choose another one.",
+        )
+
+
+class ScriptFailed(Refused):
+    """The job type's script failed, for these settings or for all.
+
+    The problem begins with the script's own message, which is written for artists.
+    """
 
 
 class CompiledJob(Compiled, frozen=True, kw_only=True):
-    """The result of a script. `slices` can be read once.
+    """The result of a script. `pages` can be read once.
 
     Each is msgpack of at most 256 KiB: [tasks, dependencies]. A task is [no, name, type, priority,
     steps_total, commands as JSON bytes]; a dependency entry is [no, [[first, last], …]], the
     numbers of the tasks for which task `no` waits. The entries of one task may continue in later
-    slices, so a slice may have no tasks.
+    pages, so a page may have no tasks.
     """
 
-    slices: AsyncIterator[bytes]
+    pages: AsyncIterator[bytes]
 
 
 class JobCompiler:
@@ -67,7 +66,7 @@ class JobCompiler:
 
     def __init__(self, folders: Sequence[Path], *, limits: Limits = Limits()) -> None:  # noqa: B008 - frozen
         """Use the scripts in these folders. If two have the same name, the first folder wins."""
-        self._start_up = StartUp([str(folder) for folder in folders], limits)
+        self._start_up = messages.StartUp([str(folder) for folder in folders], limits)
         self._limits = limits
         self._free = asyncio.Semaphore(_MAX_CHILDREN)
         self._idle: list[RunnerProcess] = []
@@ -102,32 +101,32 @@ class JobCompiler:
 
     @asynccontextmanager
     async def compile(self, request: CompileRequest) -> AsyncIterator[CompiledJob]:
-        """Compile a submission. Its slices can be read while the context is open.
+        """Compile a submission. Its pages can be read while the context is open.
 
         Raises `UnknownJobType`, `ScriptFailed`, or `Outdated` for another `type_etag`.
         """
         async with self._child() as child:
-            answer = await child.ask(Compile(request), work_s=self._limits.time_s)
+            answer = await child.ask(messages.Compile(request), work_s=self._limits.time_s)
             match answer:
                 case Compiled():
                     self._log_printed(request.type, answer)
-                    slices = self._slices(child)
+                    pages = self._pages(child)
                     try:
-                        yield CompiledJob(**structs.asdict(answer), slices=slices)
+                        yield CompiledJob(**structs.asdict(answer), pages=pages)
                     finally:
-                        await slices.aclose()  # a kept iterator must not use the child's next job
-                        await _drop_job(child, answer)
+                        await pages.aclose()  # a kept iterator must not use the child's next job
+                        await child.drop_job(answer.task_count)
                 case Failed():
                     self._log_printed(request.type, answer)
                     remedy = answer.remedy or _remedy_for(answer.problem)
                     raise ScriptFailed(answer.problem, remedy=remedy)
-                case EtagDiffers():
+                case messages.EtagDiffers():
                     self._described.pop(request.type, None)  # it may depend on the date
                     raise Outdated(
                         f"The job type {request.type!r} has changed since this job was prepared.",
                         remedy="Refresh the list of job types and submit again.",
                     )
-                case NoSuchType():
+                case messages.NoSuchType():
                     raise UnknownJobType(request.type)
                 case _:
                     raise AssertionError(answer)
@@ -138,17 +137,17 @@ class JobCompiler:
         while self._idle:
             await self._idle.pop().end()
 
-    async def _slices(self, child: RunnerProcess) -> AsyncGenerator[bytes]:
+    async def _pages(self, child: RunnerProcess) -> AsyncGenerator[bytes]:
         work_s = self._limits.time_s
-        while isinstance(answer := await child.ask(NextSlice(), work_s=work_s), bytes):
+        while isinstance(answer := await child.ask(messages.NextPage(), work_s=work_s), bytes):
             yield answer
         if isinstance(answer, Failed):
             raise ScriptFailed(answer.problem, remedy=answer.remedy)
 
     async def _fingerprints(self) -> dict[str, str]:
         async with self._child() as child:
-            answer = await child.ask(ListNames(), work_s=60.0)
-        if not isinstance(answer, JobTypeNames):
+            answer = await child.ask(messages.ListNames(), work_s=60.0)
+        if not isinstance(answer, messages.JobTypeNames):
             raise AssertionError(answer)
         return answer.fingerprints
 
@@ -159,7 +158,9 @@ class JobCompiler:
             return described[1]
         async with self._child() as child:
             try:
-                answer = await child.ask(Describe(name), work_s=self._limits.describe_time_s)
+                answer = await child.ask(
+                    messages.Describe(name), work_s=self._limits.describe_time_s
+                )
             except ScriptFailed as error:
                 self._scripts_over_limit[fingerprint] = error
                 raise
@@ -174,7 +175,7 @@ class JobCompiler:
                 if answer.exceeded_limit:
                     self._scripts_over_limit[fingerprint] = failure
                 raise failure
-            case NoSuchType():
+            case messages.NoSuchType():
                 raise UnknownJobType(name)
             case _:
                 raise AssertionError(answer)
@@ -215,20 +216,6 @@ def _remedy_for(problem: str) -> str:
     )
 
 
-async def _drop_job(child: RunnerProcess, header: Compiled) -> None:
-    """Make the child drop its job. After a large job, end it, as only that frees the memory."""
-    if header.task_count > _MAX_TASKS_FOR_REUSE:
-        await child.end()
-    else:
-        child.drop_job()
-
-
-# --- The node's side of one child process that runs scripts.
-
-_answers: Final = msgspec.msgpack.Decoder[Answer](Answer)
-_MAX_WAITS: Final = 10  # times the CPU time that a script may use
-
-
 class RunnerProcess:
     """A running child. Use it from one task at a time."""
 
@@ -239,7 +226,7 @@ class RunnerProcess:
         self._has_answered = True
 
     @classmethod
-    async def start(cls, start_up: StartUp) -> RunnerProcess:
+    async def start(cls, start_up: messages.StartUp) -> RunnerProcess:
         """Start a child. It is ready when its first answer arrives."""
         process = await asyncio.create_subprocess_exec(
             sys.executable,
@@ -256,8 +243,8 @@ class RunnerProcess:
         """Whether the child runs and waits for a request."""
         return self._has_answered and self._process.returncode is None
 
-    async def ask(self, question: Question, *, work_s: float) -> Answer | bytes:
-        """Send a request; return its answer, or the payload of a SLICE frame.
+    async def ask(self, question: messages.Question, *, work_s: float) -> messages.Answer | bytes:
+        """Send a request; return its answer, or the payload of a PAGE frame.
 
         Raises `ScriptFailed` if the child dies, or is killed after using `work_s` of CPU time. Only
         CPU time counts, as scripts run slowly while this machine renders.
@@ -278,13 +265,15 @@ class RunnerProcess:
                 remedy="It may need too much memory, or be nested too deeply.",
             ) from error
         self._has_answered = True
-        return _answers.decode(payload) if kind == MESSAGE else payload
+        return _answers.decode(payload) if kind == messages.MESSAGE else payload
 
-    def drop_job(self) -> None:
-        """Make the child drop its compiled job."""
+    async def drop_job(self, task_count: int) -> None:
+        """Make the child drop its job. After a large one, end it, as only that frees the memory."""
         stdin = self._process.stdin
-        if self.is_idle and stdin is not None:
-            stdin.write(frame(MESSAGE, msgspec.msgpack.encode(DropJob())))
+        if task_count > _MAX_TASKS_FOR_REUSE:
+            await self.end()
+        elif self.is_idle and stdin is not None:
+            stdin.write(messages.frame(messages.DropJob()))
 
     async def end(self) -> None:
         """Kill the child and wait for its end."""
@@ -293,7 +282,7 @@ class RunnerProcess:
                 self._process.kill()
         await self._process.communicate()
 
-    async def _exchange(self, question: Question, work_s: float) -> tuple[bytes, bytes]:
+    async def _exchange(self, question: messages.Question, work_s: float) -> tuple[bytes, bytes]:
         """Send a request; return the kind and payload of the answer.
 
         Raises `TimeoutError` if the child has used `work_s` of CPU time, or does not answer.
@@ -302,7 +291,7 @@ class RunnerProcess:
         if stdin is None or stdout is None:
             raise BrokenPipeError
         before_s = await asyncio.to_thread(_cpu_time_s, self._process.pid)
-        stdin.write(frame(MESSAGE, msgspec.msgpack.encode(question)))
+        stdin.write(messages.frame(question))
         for _ in range(_MAX_WAITS):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(work_s + self._grace_s):
@@ -315,9 +304,11 @@ class RunnerProcess:
     async def _next_frame(self, stdout: asyncio.StreamReader) -> tuple[bytes, bytes]:
         """Return a frame's kind and payload. After a cancelled call, the next one continues."""
         if self._head is None:
-            self._head = FRAME_HEADER.unpack(await stdout.readexactly(FRAME_HEADER.size))
+            self._head = messages.FRAME_HEADER.unpack(
+                await stdout.readexactly(messages.FRAME_HEADER.size)
+            )
         size, kind = self._head
-        if size > MAX_FRAME_BYTES:
+        if size > messages.MAX_FRAME_BYTES:
             raise BrokenPipeError
         payload = await stdout.readexactly(size)
         self._head = None
@@ -334,23 +325,3 @@ def _cpu_time_s(pid: int) -> float:
     except psutil.Error:  # it has ended; reading its answer fails then
         return 0.0
     return float(sum(one.user + one.system for one in times))
-
-
-# --- Errors about job types and their scripts.
-
-
-class UnknownJobType(Unknown):
-    """No script has this name."""
-
-    def __init__(self, name: str) -> None:
-        super().__init__(
-            f"There is no job type {name!r}.",
-            remedy="Refresh the list of job types and choose another one.",
-        )
-
-
-class ScriptFailed(Refused):
-    """The job type's script failed, for these settings or for all.
-
-    The problem begins with the script's own message, which is written for artists.
-    """

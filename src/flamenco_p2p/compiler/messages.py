@@ -1,6 +1,6 @@
 """Messages between a node and the child process that runs scripts.
 
-A message is a frame: a 4-byte length, a kind byte, a payload. `runner_process` is the node's side,
+A message is a frame: a 4-byte length, a kind byte, a payload. `job_compiler` is the node's side,
 `script_runner` the child's.
 """
 
@@ -14,7 +14,7 @@ import msgspec
 from msgspec import Struct
 
 MESSAGE: Final = b"M"  # msgpack of one of the structs below
-SLICE: Final = b"S"  # see `CompiledJob`
+PAGE: Final = b"S"  # see `CompiledJob`
 MAX_FRAME_BYTES: Final = 64 << 20
 FRAME_HEADER: Final = struct.Struct(">Ic")
 
@@ -30,8 +30,8 @@ class Limits(Struct, frozen=True, kw_only=True):
     frames: int = 1_000_000  # of one frameChunker call
     tasks: int = 200_000
     task_bytes: int = 200 * 1024
-    slice_tasks: int = 500
-    slice_bytes: int = 256 * 1024
+    page_tasks: int = 500
+    page_bytes: int = 256 * 1024
 
 
 class CompileRequest(Struct, frozen=True, kw_only=True):
@@ -55,44 +55,44 @@ class CompileRequest(Struct, frozen=True, kw_only=True):
     worker_tag: str
 
 
-class StartUp(msgspec.Struct, frozen=True):
+class StartUp(Struct, frozen=True):
     """The child's only argument, as JSON."""
 
     folders: list[str]
     limits: Limits
 
 
-class ListNames(msgspec.Struct, tag=True, frozen=True):
+class ListNames(Struct, tag=True, frozen=True):
     """List the job types, without running scripts."""
 
 
-class Describe(msgspec.Struct, tag=True, frozen=True):
+class Describe(Struct, tag=True, frozen=True):
     """Return the contents of a job type's JOB_TYPE."""
 
     name: str
 
 
-class Compile(msgspec.Struct, tag=True, frozen=True):
-    """Compile a job. Its slices can be requested afterwards."""
+class Compile(Struct, tag=True, frozen=True):
+    """Compile a job. Its pages can be requested afterwards."""
 
     request: CompileRequest
 
 
-class NextSlice(msgspec.Struct, tag=True, frozen=True):
-    """Return the next tasks of the compiled job: a SLICE frame, or NoMoreSlices."""
+class NextPage(Struct, tag=True, frozen=True):
+    """Return the next tasks of the compiled job: a PAGE frame, or NoMorePages."""
 
 
-class DropJob(msgspec.Struct, tag=True, frozen=True):
+class DropJob(Struct, tag=True, frozen=True):
     """Drop the compiled job. Has no answer."""
 
 
-class JobTypeNames(msgspec.Struct, tag=True, frozen=True):
+class JobTypeNames(Struct, tag=True, frozen=True):
     """Every job type, with a fingerprint of its script."""
 
     fingerprints: dict[str, str]
 
 
-class JobType(msgspec.Struct, tag="Described", frozen=True):
+class JobType(Struct, tag="Described", frozen=True):
     """A valid job type. `raw` is the JSON text of Flamenco's AvailableJobType, with the etag.
 
     `warnings` are for the script's author.
@@ -106,7 +106,7 @@ class JobType(msgspec.Struct, tag="Described", frozen=True):
     warnings: tuple[str, ...] = ()
 
 
-class Compiled(msgspec.Struct, tag=True, frozen=True):
+class Compiled(Struct, tag=True, frozen=True):
     """A compiled job without its tasks.
 
     `settings`, `conditions`: JSON text. `printed`: the script's output: (level, text).
@@ -123,19 +123,19 @@ class Compiled(msgspec.Struct, tag=True, frozen=True):
     conditions: bytes = b"{}"
 
 
-class NoMoreSlices(msgspec.Struct, tag=True, frozen=True):
+class NoMorePages(Struct, tag=True, frozen=True):
     """All tasks have been sent."""
 
 
-class NoSuchType(msgspec.Struct, tag=True, frozen=True):
+class NoSuchType(Struct, tag=True, frozen=True):
     """No script has this name."""
 
 
-class EtagDiffers(msgspec.Struct, tag=True, frozen=True):
+class EtagDiffers(Struct, tag=True, frozen=True):
     """The submission was made for another version of this job type."""
 
 
-class Failed(msgspec.Struct, tag=True, frozen=True):
+class Failed(Struct, tag=True, frozen=True):
     """The script failed. `exceeded_limit`: it ran into a limit, so another try is expensive."""
 
     problem: str
@@ -144,10 +144,13 @@ class Failed(msgspec.Struct, tag=True, frozen=True):
     printed: list[tuple[str, str]]
 
 
-Question = ListNames | Describe | Compile | NextSlice | DropJob
-Answer = JobTypeNames | JobType | Compiled | NoMoreSlices | NoSuchType | EtagDiffers | Failed
+Question = ListNames | Describe | Compile | NextPage | DropJob
+Answer = JobTypeNames | JobType | Compiled | NoMorePages | NoSuchType | EtagDiffers | Failed
 
 
-def frame(kind: bytes, payload: bytes) -> bytes:
-    """Return a payload as a frame."""
-    return FRAME_HEADER.pack(len(payload), kind) + payload
+def frame(message: Question | Answer | bytes) -> bytes:
+    """Return a message, or a page of tasks, as a frame."""
+    if isinstance(message, bytes):
+        return FRAME_HEADER.pack(len(message), PAGE) + message
+    payload = msgspec.msgpack.encode(message)
+    return FRAME_HEADER.pack(len(payload), MESSAGE) + payload

@@ -18,208 +18,28 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
-from typing import Any, BinaryIO, Final
+from typing import Any, Final
 
 import _quickjs as quickjs  # the package only adds a wrapper, with slow imports and a thread
 import msgspec
 from msgspec.structs import replace
 
-from flamenco_p2p.compiler.job_types import (
-    Script,
-    UnreadableScript,
-    find_scripts,
-    fingerprint,
-    job_type_name,
-    read_modules,
-    read_script,
-)
-from flamenco_p2p.compiler.messages import (
-    FRAME_HEADER,
-    MESSAGE,
-    SLICE,
-    Answer,
-    Compile,
-    Compiled,
-    CompileRequest,
-    Describe,
-    DropJob,
-    EtagDiffers,
-    Failed,
-    JobType,
-    JobTypeNames,
-    Limits,
-    ListNames,
-    NextSlice,
-    NoMoreSlices,
-    NoSuchType,
-    Question,
-    StartUp,
-    frame,
-)
+from flamenco_p2p.compiler import job_types, messages
+from flamenco_p2p.compiler.job_types import Script, UnreadableScript
+from flamenco_p2p.compiler.messages import FRAME_HEADER, Answer, CompileRequest, JobType, Limits
 
 _ADDRESS_SPACE_FOR_PYTHON_MIB: Final = 1024
-_questions: Final = msgspec.msgpack.Decoder[Question](Question)
-
-
-class ScriptRunner:
-    """Answers requests. Holds at most one compiled job, until its slices have been fetched."""
-
-    def __init__(self, start_up: StartUp) -> None:
-        self._folders = [Path(folder) for folder in start_up.folders]
-        self._limits = start_up.limits
-        self._slices: Iterator[bytes] = iter(())
-
-    def answer(self, question: Question) -> bytes:
-        """Return the frame with the answer; empty for requests without one."""
-        match question:
-            case NextSlice():
-                return self._next_slice()
-            case DropJob():
-                self._slices = iter(())
-                return b""
-            case ListNames():
-                return _message(self._names())
-            case Describe(name):
-                return _message(self._catch_script_errors(lambda: self._describe(name)))
-            case Compile(request):
-                return _message(self._catch_script_errors(lambda: self._compile(request)))
-
-    def _next_slice(self) -> bytes:
-        try:
-            payload = next(self._slices)
-        except StopIteration:
-            return _message(NoMoreSlices())
-        except ScriptError as error:
-            return _message(_failure(error))
-        return frame(SLICE, payload)
-
-    def _names(self) -> JobTypeNames:
-        scripts = find_scripts(self._folders)
-        return JobTypeNames(
-            {name: fingerprint(paths, self._folders) for name, paths in scripts.items()}
-        )
-
-    def _catch_script_errors(self, action: Callable[[], Answer]) -> Answer:
-        try:
-            return action()
-        except ScriptError as error:
-            return _failure(error)
-        except UnreadableScript as error:
-            return _failure(ScriptError(f"{error}."))
-        except MemoryError:
-            return _failure(ScriptError("The script needed too much memory.", exceeded_limit=True))
-
-    def _describe(self, name: str) -> Answer:
-        loaded = self._load_script(name)
-        return NoSuchType() if loaded is None else loaded[1]
-
-    def _compile(self, request: CompileRequest) -> Answer:
-        self._slices = iter(())
-        with switched_time_zone(request.time_zone) as in_zone:
-            loaded = self._load_script(request.type, request.job_id)
-            if loaded is None:
-                return NoSuchType()
-            engine, job_type = loaded
-            if request.type_etag not in ("", job_type.etag):
-                return EtagDiffers()
-            warnings = [*job_type.warnings]
-            if not in_zone:
-                warnings.append(
-                    f"Times are in this machine's time zone, not in {request.time_zone!r}."
-                )
-            try:
-                header = engine.compile(request)
-            except ScriptError as error:
-                return _failure(error, engine.printed())
-        self._slices = pack_slices(engine.task_batches(), self._limits)
-        return replace(header, warnings=(*warnings, *header.warnings), printed=engine.printed())
-
-    def _load_script(self, name: str, job_id: str = "") -> tuple[Engine, JobType] | None:
-        """Run the preferred script and read its JOB_TYPE; None if there is no such script.
-
-        If it cannot be parsed, use the next script of the same name.
-        """
-        warnings: list[str] = []
-        paths = find_scripts(self._folders).get(name)
-        if paths is None:
-            return None
-        for index, path in enumerate(paths):
-            try:
-                script = read_script(path)
-                engine = Engine(script, self._modules(script), self._limits, job_id=job_id)
-                return engine, replace(engine.describe(), warnings=tuple(warnings))
-            except (ScriptError, UnreadableScript) as error:
-                parsed = isinstance(error, ScriptError) and error.parsed
-                if parsed or index + 1 == len(paths):
-                    raise
-                warnings.append(f"{error}: {paths[index + 1]} is used instead.")
-        return None
-
-    def _modules(self, script: Script) -> dict[str, str]:
-        return read_modules(self._folders) if script.uses_require else {}
-
-
-def main() -> None:
-    """Answer requests until stdin is closed."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and kills this process
-    start_up = msgspec.json.decode(sys.argv[1], type=StartUp)
-    gc.disable()  # reference counts free all large objects; a collection takes up to a second
-    _set_memory_limit(start_up.limits.memory_mib + _ADDRESS_SPACE_FOR_PYTHON_MIB)
-    threading.stack_size((start_up.limits.stack_mib + 32) << 20)
-    worker = threading.Thread(target=_serve, args=(start_up,))
-    worker.start()
-    worker.join()
-
-
-def _serve(start_up: StartUp) -> None:
-    questions, answers = sys.stdin.buffer, sys.stdout.buffer
-    child = ScriptRunner(start_up)
-    limits = start_up.limits
-    while (payload := _read_frame(questions)) is not None:
-        _set_cpu_limit(limits.time_s + limits.describe_time_s + 2 * limits.grace_s)
-        answers.write(child.answer(_questions.decode(payload)))
-        answers.flush()
-
-
-def _read_frame(stream: BinaryIO) -> bytes | None:
-    head = stream.read(FRAME_HEADER.size)
-    if len(head) < FRAME_HEADER.size:
-        return None
-    return stream.read(FRAME_HEADER.unpack(head)[0])
-
-
-def _message(answer: Answer) -> bytes:
-    return frame(MESSAGE, msgspec.msgpack.encode(answer))
-
-
-def _failure(error: ScriptError, printed: list[tuple[str, str]] | None = None) -> Failed:
-    return Failed(error.problem, error.remedy, error.exceeded_limit, printed or [])
-
-
-def _set_memory_limit(mib: int) -> None:
-    if sys.platform == "linux":
-        import resource
-
-        _lower_limit(resource.RLIMIT_AS, mib << 20)
-
-
-def _set_cpu_limit(seconds: float) -> None:
-    """End this process if the engine fails to stop a script and the node is gone."""
-    if sys.platform != "win32":
-        import resource
-
-        _lower_limit(resource.RLIMIT_CPU, int(time.process_time() + seconds) + 1)
-
-
-if sys.platform != "win32":
-
-    def _lower_limit(kind: int, amount: int) -> None:
-        import resource
-
-        _, hard = resource.getrlimit(kind)
-        allowed = amount if hard == resource.RLIM_INFINITY else min(amount, hard)
-        resource.setrlimit(kind, (allowed, hard))
-
+_questions: Final = msgspec.msgpack.Decoder[messages.Question](messages.Question)
+_BEGIN_MARKER: Final = "__flamencoP2pScriptBegins__"
+# Each uses only what the ones before it define.
+_RUNTIME_FILES: Final = ("conversions", "job", "globals", "job_type", "requests")
+_PLATFORMS: Final = {"win32": "windows", "cygwin": "windows"}  # others: sys.platform without digits
+_THROWN: Final = re.compile(
+    r"(?P<text>.*?)\n(?:undefined|(?P<stack>(?: +at [^\n]*\n?)+))\Z", re.DOTALL
+)
+_LINE: Final = re.compile(r"<input>:(\d+)")
+_OUT_OF_TIME: Final = "InternalError: interrupted"
+"""What the engine throws at its time limit."""
 
 TaskHeader = tuple[int, str, str, int, int]  # no, name, type, priority, steps_total
 Ranges = list[tuple[int, int]]
@@ -229,124 +49,6 @@ _dependencies = msgspec.json.Decoder(list[tuple[int, Ranges]])
 _RANGE_BYTES = 11  # in msgpack: at most an array header and two numbers
 _MAX_ROW_OVERHEAD = 40  # in msgpack: at most the numbers and headers of a task or dependency entry
 _RANGES_PER_ENTRY = 4000
-
-
-class _Slice:
-    """A slice that is being filled."""
-
-    def __init__(self, limits: Limits) -> None:
-        self._limits = limits
-        self._bytes = _MAX_ROW_OVERHEAD
-        self.tasks: list[tuple[int, str, str, int, int, bytes]] = []
-        self.dependencies: list[tuple[int, Ranges]] = []
-
-    def reserve(self, size: int) -> bool:
-        """Count `size` more bytes, if they fit."""
-        if self._bytes + size > self._limits.slice_bytes:
-            return False
-        self._bytes += size
-        return True
-
-    def packed(self) -> bytes:
-        return msgspec.msgpack.encode((self.tasks, self.dependencies))
-
-
-def pack_slices(batches: Iterator[str], limits: Limits) -> Iterator[bytes]:
-    """Yield msgpack of [tasks, dependencies] within the limits' size.
-
-    The dependencies of a task are in its slice or in later ones, possibly in several entries.
-    """
-    current = _Slice(limits)
-    for batch in batches:
-        heads, dependencies, *commands = batch.encode().split(b"\n")
-        for head, command in zip(_heads.decode(heads), commands, strict=True):
-            size = len(command) + 4 * (len(head[1]) + len(head[2])) + _MAX_ROW_OVERHEAD
-            if len(current.tasks) == limits.slice_tasks or not current.reserve(size):
-                yield current.packed()
-                current = _Slice(limits)
-                current.reserve(size)
-            current.tasks.append((*head, command))
-        for entry in _split_dependencies(_dependencies.decode(dependencies)):
-            size = len(entry[1]) * _RANGE_BYTES + _MAX_ROW_OVERHEAD
-            if not current.reserve(size):
-                yield current.packed()
-                current = _Slice(limits)
-                current.reserve(size)
-            current.dependencies.append(entry)
-    if current.tasks or current.dependencies:
-        yield current.packed()
-
-
-def _split_dependencies(dependencies: list[tuple[int, Ranges]]) -> Iterator[tuple[int, Ranges]]:
-    for no, ranges in dependencies:
-        for start in range(0, len(ranges), _RANGES_PER_ENTRY):
-            yield no, ranges[start : start + _RANGES_PER_ENTRY]
-
-
-@contextmanager
-def switched_time_zone(name: str) -> Iterator[bool]:
-    """Switch this process to an IANA time zone; "" is that of this machine.
-
-    Yields False if the name is unknown, so that this machine's zone applies. Windows cannot switch;
-    there the engine puts only `job.created` into the zone.
-    """
-    if not name:
-        yield True
-        return
-    file = _zone_file(name)
-    if file is None or not hasattr(time, "tzset"):
-        yield file is not None
-        return
-    previous = os.environ.get("TZ")
-    _set_time_zone(f":{file}")
-    try:
-        yield True
-    finally:
-        _set_time_zone(previous)
-
-
-def _set_time_zone(value: str | None) -> None:
-    if value is None:
-        os.environ.pop("TZ", None)
-    else:
-        os.environ["TZ"] = value
-    if sys.platform != "win32":
-        time.tzset()
-
-
-def _zone_file(name: str) -> Path | None:
-    import zoneinfo
-
-    try:
-        zoneinfo.ZoneInfo(name)  # refuses names that lead out of the zone folders
-    except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
-        return None
-    places = (Path(folder, name) for folder in _zone_folders(zoneinfo.TZPATH))
-    return next((place for place in places if place.is_file()), None)
-
-
-def _zone_folders(of_the_system: Sequence[str]) -> Iterator[str]:
-    yield from of_the_system
-    from importlib.resources import files  # slow, and most systems have all zones
-
-    yield str(files("tzdata").joinpath("zoneinfo"))
-
-
-# --- Run one job-type script in a fresh QuickJS context with limits.
-# Create, use and drop an `Engine` in one thread whose stack is larger than `Limits.stack_mib`.
-
-_BEGIN_MARKER: Final = "__flamencoP2pScriptBegins__"
-_RUNTIME_FILES: Final = (  # each uses only what the ones before it define
-    "conversions", "frames", "shell_split", "path", "author", "require", "globals",  # for scripts
-    "job_type", "job_settings", "job", "dependencies", "task_batches", "requests",
-)  # fmt: skip
-_PLATFORMS: Final = {"win32": "windows", "cygwin": "windows"}  # others: sys.platform without digits
-_THROWN: Final = re.compile(
-    r"(?P<text>.*?)\n(?:undefined|(?P<stack>(?: +at [^\n]*\n?)+))\Z", re.DOTALL
-)
-_LINE: Final = re.compile(r"<input>:(\d+)")
-_OUT_OF_TIME: Final = "InternalError: interrupted"
-"""What the engine throws at its time limit."""
 
 
 class ScriptError(Exception):
@@ -363,15 +65,100 @@ class ScriptError(Exception):
         self.parsed = True
 
 
+class ScriptRunner:
+    """Answers requests. Holds at most one compiled job, until its pages have been fetched."""
+
+    def __init__(self, start_up: messages.StartUp) -> None:
+        self._folders = [Path(folder) for folder in start_up.folders]
+        self._limits = start_up.limits
+        self._pages: Iterator[bytes] = iter(())
+
+    def answer(self, question: messages.Question) -> bytes:
+        """Return the frame with the answer; empty for requests without one."""
+        try:
+            answer = self._answer(question)
+        except ScriptError as error:
+            answer = _failure(error)
+        except UnreadableScript as error:
+            answer = _failure(ScriptError(f"{error}."))
+        except MemoryError:
+            answer = _failure(
+                ScriptError("The script needed too much memory.", exceeded_limit=True)
+            )
+        return b"" if answer is None else messages.frame(answer)
+
+    def _answer(self, question: messages.Question) -> Answer | bytes | None:
+        match question:
+            case messages.NextPage():
+                return next(self._pages, None) or messages.NoMorePages()
+            case messages.DropJob():
+                self._pages = iter(())
+                return None
+            case messages.ListNames():
+                scripts = job_types.find_scripts(self._folders).items()
+                return messages.JobTypeNames(
+                    {name: job_types.fingerprint(paths, self._folders) for name, paths in scripts}
+                )
+            case messages.Describe(name):
+                loaded = self._load_script(name)
+                return messages.NoSuchType() if loaded is None else loaded[1]
+            case messages.Compile(request):
+                return self._compile(request)
+
+    def _compile(self, request: CompileRequest) -> Answer:
+        self._pages = iter(())
+        with switched_time_zone(request.time_zone) as in_zone:
+            loaded = self._load_script(request.type, request.job_id)
+            if loaded is None:
+                return messages.NoSuchType()
+            engine, job_type = loaded
+            if request.type_etag not in ("", job_type.etag):
+                return messages.EtagDiffers()
+            warnings = [*job_type.warnings]
+            if not in_zone:
+                warnings.append(
+                    f"Times are in this machine's time zone, not in {request.time_zone!r}."
+                )
+            try:
+                header = engine.compile(request)
+            except ScriptError as error:
+                return _failure(error, engine.printed())
+        self._pages = pack_pages(engine.task_texts(), self._limits)
+        return replace(header, warnings=(*warnings, *header.warnings), printed=engine.printed())
+
+    def _load_script(self, name: str, job_id: str = "") -> tuple[Engine, JobType] | None:
+        """Run the preferred script and read its JOB_TYPE; None if there is no such script.
+
+        If it cannot be parsed, use the next script of the same name.
+        """
+        warnings: list[str] = []
+        paths = job_types.find_scripts(self._folders).get(name, [])
+        for index, path in enumerate(paths):
+            try:
+                script = job_types.read_script(path)
+                modules = job_types.read_modules(self._folders) if script.uses_require else {}
+                engine = Engine(script, modules, self._limits, job_id=job_id)
+                return engine, replace(engine.describe(), warnings=tuple(warnings))
+            except (ScriptError, UnreadableScript) as error:
+                parsed = isinstance(error, ScriptError) and error.parsed
+                if parsed or index + 1 == len(paths):
+                    raise
+                warnings.append(f"{error}: {paths[index + 1]} is used instead.")
+        return None
+
+
 class Engine:
-    """A script whose top-level statements have run."""
+    """A script whose top-level statements have run, in a fresh QuickJS context with limits.
+
+    Create, use and drop it in one thread whose stack is larger than `Limits.stack_mib`.
+    """
 
     def __init__(
         self, script: Script, modules: Mapping[str, str], limits: Limits, *, job_id: str = ""
     ) -> None:
         """Run the script. Raises `ScriptError` if it cannot be parsed or fails."""
         self._limits = limits
-        self._name = job_type_name(script.file)
+        self._name = job_types.job_type_name(script.file)
         self._budget_s = limits.describe_time_s
         self._deadline_s = time.process_time() + self._budget_s
         self._context = quickjs.Context()
@@ -407,7 +194,7 @@ class Engine:
         raw = unsigned.replace(b'"etag":""', f'"etag":"{etag}"'.encode(), 1)
         return JobType(self._name, answer["label"], answer["description"], etag, raw)
 
-    def compile(self, request: CompileRequest) -> Compiled:
+    def compile(self, request: CompileRequest) -> messages.Compiled:
         """Call compileJob, wait for its promises, and check the result. Call `describe` first."""
         self._budget_s = self._limits.time_s
         self._deadline_s = time.process_time() + self._budget_s
@@ -426,12 +213,12 @@ class Engine:
             pass
         job = self._call("finish")
         texts = {key: job[key].encode() for key in ("settings", "conditions")}
-        return msgspec.convert(job | texts, Compiled)
+        return msgspec.convert(job | texts, messages.Compiled)
 
-    def task_batches(self) -> Iterator[str]:
-        """Yield batches of tasks: a line of heads, a line of dependencies, lines of commands."""
-        while batch := self._within_limits(lambda: self._request("batch")):
-            yield batch
+    def task_texts(self) -> Iterator[str]:
+        """Yield groups of tasks: a line of heads, a line of dependencies, lines of commands."""
+        while text := self._within_limits(lambda: self._request("batch")):
+            yield text
             self._deadline_s = time.process_time() + self._budget_s
 
     def printed(self) -> list[tuple[str, str]]:
@@ -512,6 +299,90 @@ class Engine:
         return ScriptError(f"{text} ({sources[0][1]})")
 
 
+def _failure(error: ScriptError, printed: list[tuple[str, str]] | None = None) -> messages.Failed:
+    return messages.Failed(error.problem, error.remedy, error.exceeded_limit, printed or [])
+
+
+def pack_pages(texts: Iterator[str], limits: Limits) -> Iterator[bytes]:
+    """Yield msgpack of [tasks, dependencies] within the limits' size.
+
+    The dependencies of a task are in its page or in later ones, possibly in several entries.
+    """
+    tasks: list[object] = []
+    dependencies: list[object] = []
+    used = _MAX_ROW_OVERHEAD
+    for is_task, row, size in _rows(texts):
+        if used + size > limits.page_bytes or (is_task and len(tasks) == limits.page_tasks):
+            yield msgspec.msgpack.encode((tasks, dependencies))
+            tasks, dependencies, used = [], [], _MAX_ROW_OVERHEAD
+        (tasks if is_task else dependencies).append(row)
+        used += size
+    if tasks or dependencies:
+        yield msgspec.msgpack.encode((tasks, dependencies))
+
+
+def _rows(texts: Iterator[str]) -> Iterator[tuple[bool, object, int]]:
+    """Yield tasks (True) and dependency entries (False), each with its largest size in msgpack."""
+    for text in texts:
+        heads, dependencies, *commands = text.encode().split(b"\n")
+        for head, command in zip(_heads.decode(heads), commands, strict=True):
+            size = len(command) + 4 * (len(head[1]) + len(head[2])) + _MAX_ROW_OVERHEAD
+            yield True, (*head, command), size
+        for no, ranges in _dependencies.decode(dependencies):
+            for start in range(0, len(ranges), _RANGES_PER_ENTRY):
+                part = ranges[start : start + _RANGES_PER_ENTRY]
+                yield False, (no, part), len(part) * _RANGE_BYTES + _MAX_ROW_OVERHEAD
+
+
+@contextmanager
+def switched_time_zone(name: str) -> Iterator[bool]:
+    """Switch this process to an IANA time zone; "" is that of this machine.
+
+    Yields False if the name is unknown, so that this machine's zone applies. Windows cannot switch;
+    there the engine puts only `job.created` into the zone.
+    """
+    if not name:
+        yield True
+        return
+    file = _zone_file(name)
+    if file is None or not hasattr(time, "tzset"):
+        yield file is not None
+        return
+    previous = os.environ.get("TZ")
+    _set_time_zone(f":{file}")
+    try:
+        yield True
+    finally:
+        _set_time_zone(previous)
+
+
+def _set_time_zone(value: str | None) -> None:
+    if value is None:
+        os.environ.pop("TZ", None)
+    else:
+        os.environ["TZ"] = value
+    if sys.platform != "win32":
+        time.tzset()
+
+
+def _zone_file(name: str) -> Path | None:
+    import zoneinfo
+
+    try:
+        zoneinfo.ZoneInfo(name)  # refuses names that lead out of the zone folders
+    except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
+        return None
+    places = (Path(folder, name) for folder in _zone_folders(zoneinfo.TZPATH))
+    return next((place for place in places if place.is_file()), None)
+
+
+def _zone_folders(of_the_system: Sequence[str]) -> Iterator[str]:
+    yield from of_the_system
+    from importlib.resources import files  # slow, and most systems have all zones
+
+    yield str(files("tzdata").joinpath("zoneinfo"))
+
+
 def _offset_minutes(request: CompileRequest) -> float | None:
     """Return how far the submitter's time zone was ahead of UTC; None if it is unknown."""
     import zoneinfo
@@ -531,12 +402,48 @@ def _runtime_sources() -> list[str]:
     """
     package = Path(__file__).parents[1]
     frames = (package / "rules" / "frames" / "frame_ranges.js").read_text("utf-8")
-    frames = frames.replace("export function", "function")  # the page imports it as a module
+    frames = frames.replace("export function", "function")
     folder = package / "compiler" / "runtime"
     return [
         f'(runtime) => {{ "use strict"; {frames}\nruntime.readFrames = readFrames; }}',
         *((folder / f"{name}.js").read_text("utf-8") for name in _RUNTIME_FILES),
     ]
+
+
+def main() -> None:
+    """Answer requests until stdin is closed."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and kills this process
+    start_up = msgspec.json.decode(sys.argv[1], type=messages.StartUp)
+    gc.disable()  # reference counts free all large objects; a collection takes up to a second
+    if sys.platform == "linux":
+        _set_limit("RLIMIT_AS", (start_up.limits.memory_mib + _ADDRESS_SPACE_FOR_PYTHON_MIB) << 20)
+    threading.stack_size((start_up.limits.stack_mib + 32) << 20)
+    worker = threading.Thread(target=_serve, args=(start_up,))
+    worker.start()
+    worker.join()
+
+
+def _serve(start_up: messages.StartUp) -> None:
+    questions, answers = sys.stdin.buffer, sys.stdout.buffer
+    child = ScriptRunner(start_up)
+    limits = start_up.limits
+    while len(head := questions.read(FRAME_HEADER.size)) == FRAME_HEADER.size:
+        payload = questions.read(FRAME_HEADER.unpack(head)[0])
+        # Ends this process if the engine fails to stop a script and the node is gone.
+        limit_s = limits.time_s + limits.describe_time_s + 2 * limits.grace_s
+        _set_limit("RLIMIT_CPU", int(time.process_time() + limit_s) + 1)
+        answers.write(child.answer(_questions.decode(payload)))
+        answers.flush()
+
+
+def _set_limit(name: str, amount: int) -> None:
+    if sys.platform != "win32":
+        import resource
+
+        kind = getattr(resource, name)
+        _, hard = resource.getrlimit(kind)
+        allowed = amount if hard == resource.RLIM_INFINITY else min(amount, hard)
+        resource.setrlimit(kind, (allowed, hard))
 
 
 if __name__ == "__main__":

@@ -35,7 +35,7 @@ async def patient(tmp_path: Path) -> AsyncIterator[JobCompiler]:
 
 async def tasks_of(job: CompiledJob) -> list[Task]:
     """Return the tasks in all slices."""
-    return decode_tasks([piece async for piece in job.slices])
+    return decode_tasks([piece async for piece in job.pages])
 
 
 async def names_of_tasks(compiler: JobCompiler, job_type: str, **fields: object) -> list[str]:

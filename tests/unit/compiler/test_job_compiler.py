@@ -152,9 +152,9 @@ async def test_slices_need_not_be_read_to_the_end(compiler: JobCompiler, tmp_pat
     loop = 'for (let i = 0; i < 1200; i++) job.addTask(author.Task("t" + i, "misc"));'
     (tmp_path / "many.js").write_text(SOUND + f"compileJob = (job) => {{ {loop} }};")
     async with compiler.compile(request({}, type="many")) as job:
-        first = await anext(job.slices)
+        first = await anext(job.pages)
         assert (len(msgspec.msgpack.decode(first)[0]), job.task_count) == (500, 1200)
-    assert [piece async for piece in job.slices] == []
+    assert [piece async for piece in job.pages] == []
     assert len(await names_of_tasks(compiler, "many")) == 1200
 
 
@@ -206,7 +206,7 @@ async def test_a_long_compilation_does_not_hold_up_a_short_one(
 async def test_a_large_job_arrives_in_small_slices(compiler: JobCompiler) -> None:
     settings = SAMPLE | {"frames": "1-3000", "chunk_size": 1}
     async with compiler.compile(request(settings, type="simple-blender-render")) as job:
-        slices = [piece async for piece in job.slices]
+        slices = [piece async for piece in job.pages]
     counts = [len(msgspec.msgpack.decode(piece)[0]) for piece in slices]
     assert sum(counts) == job.task_count == 3001
     assert max(counts) <= 500

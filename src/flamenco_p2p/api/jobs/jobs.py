@@ -329,7 +329,7 @@ async def try_job_type(
         time_zone="", shaman_checkout_id="", worker_tag="",
     )  # fmt: skip
     async with farm.compiler.compile(compile_request) as job:
-        first = [part async for part in job.slices][:1]
+        first = [part async for part in job.pages][:1]
         tasks = (await asyncio.to_thread(decode_tasks, first))[:MAX_SHOWN_TASKS]
         return job_types.Trial(
             total=job.task_count,

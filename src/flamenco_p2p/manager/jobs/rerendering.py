@@ -135,7 +135,7 @@ class Rerendering(ManagerPart):
                     f"These frames need {compiled.task_count:,} tasks, more than {MAX_TASKS:,}.",
                     remedy="Request them in several parts.",
                 )
-            slices = [each async for each in compiled.slices]
+            slices = [each async for each in compiled.pages]
         return await asyncio.to_thread(decode_tasks, slices)
 
     async def _extend(

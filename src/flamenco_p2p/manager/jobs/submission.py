@@ -66,7 +66,7 @@ class JobSubmitter(ManagerPart):
         )
         async with self._compiler.compile(request) as compiled:
             await self._checked_conditions(submission, compiled)
-            async for _ in compiled.slices:
+            async for _ in compiled.pages:
                 pass  # reading the slices finds tasks that cannot be stored
 
     async def submit(self, submission: Submission) -> Job:
@@ -138,7 +138,7 @@ class JobSubmitter(ManagerPart):
             async with asyncio.TaskGroup() as group:
                 writing: asyncio.Task[Applied] | None = None
                 number = 0
-                async for part in compiled.slices:
+                async for part in compiled.pages:
                     if writing is not None:
                         await writing  # reads only one slice ahead
                     number += 1

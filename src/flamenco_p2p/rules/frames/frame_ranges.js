@@ -1,7 +1,7 @@
 // @ts-check
 /**
  * Read frame ranges such as "1-10, 20, 30-60x3", with the grammar of rules/frames/frame_ranges.py.
- * Job types (compiler/runtime/frames.js) and the farm's page use this file.
+ * Job types (compiler/runtime/globals.js) use this file.
  */
 
 const PART = /^\+?([0-9]+)(?:\s*(?:-|:|\.{2,}|to)\s*\+?([0-9]+)(?:\s*(?:x|by|step|every)\s*([0-9]+))?)?$/i;

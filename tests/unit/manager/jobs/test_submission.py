@@ -41,10 +41,10 @@ class ScriptedCompiler:
         yield CompiledJob(
             name=f"{request.name} {self.times}", priority=50,
             settings=request.settings.replace(b"{timestamp}", second), metadata={},
-            task_count=TASKS, steps_total=TASKS, warnings=(), slices=self._slices(),
+            task_count=TASKS, steps_total=TASKS, warnings=(), pages=self._pages(),
         )  # fmt: skip
 
-    async def _slices(self) -> AsyncIterator[bytes]:
+    async def _pages(self) -> AsyncIterator[bytes]:
         for no in range(1, TASKS + 1):
             rows = [(no, f"task {no}", "misc", 50, 1, b"[]")]
             yield msgspec.msgpack.encode((rows, []))

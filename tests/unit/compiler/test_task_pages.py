@@ -7,10 +7,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from flamenco_p2p.compiler.messages import Limits
-from flamenco_p2p.compiler.script_runner import pack_slices
+from flamenco_p2p.compiler.script_runner import pack_pages
 from tests.jobtypes.in_this_process import decode_tasks
 
-LIMITS = Limits(slice_tasks=7, slice_bytes=200_000)
+LIMITS = Limits(page_tasks=7, page_bytes=200_000)
 RANGES = [(2 * i + 1, 2 * i + 1) for i in range(12_000)]
 TASKS = st.lists(
     st.tuples(st.text(max_size=20), st.integers(0, 60_000), st.integers(0, len(RANGES))),
@@ -20,7 +20,7 @@ TASKS = st.lists(
 
 @settings(max_examples=60, deadline=None)
 @given(tasks=TASKS, per_batch=st.integers(1, 30))
-def test_slices_are_complete_and_within_the_limits(
+def test_pages_are_complete_and_within_the_limits(
     tasks: list[tuple[str, int, int]], per_batch: int
 ) -> None:
     batches = []
@@ -32,13 +32,13 @@ def test_slices_are_complete_and_within_the_limits(
         lines = [msgspec.json.encode(heads), msgspec.json.encode(waits), *commands]
         batches.append(b"\n".join(lines).decode())
 
-    slices = list(pack_slices(iter(batches), LIMITS))
+    pages = list(pack_pages(iter(batches), LIMITS))
 
-    counts = [len(msgspec.msgpack.decode(payload)[0]) for payload in slices]
+    counts = [len(msgspec.msgpack.decode(payload)[0]) for payload in pages]
     assert all(count <= 7 for count in counts)
-    assert all(len(payload) <= 200_000 for payload in slices)
+    assert all(len(payload) <= 200_000 for payload in pages)
     assert sum(counts) == len(tasks)
-    decoded = decode_tasks(slices)
+    decoded = decode_tasks(pages)
     assert [(t.name, len(t.waits_for)) for t in decoded] == [
         (name, ranges) for name, _, ranges in tasks
     ]
