@@ -237,7 +237,7 @@ class _Node:
         self.software = software = SoftwareService(context)
         await software.updater.load()
         self.bus.subscribe(software.copies.on_event)
-        self.cluster.maintenance.may_raise_level = software.coordinator.may_raise_level
+        self.cluster.leader_duties.may_raise_level = software.coordinator.may_raise_level
 
     async def open_submissions(self) -> None:
         """Open what submits .blend files of this machine."""

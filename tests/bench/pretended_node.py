@@ -6,7 +6,7 @@ import asyncio
 import random
 import time
 
-from flamenco_p2p.cluster.network.connection import PeerInfo
+from flamenco_p2p.cluster.network.connection import Connection, MembershipPolicy, TransportListener
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.farm.ids import FarmId, NodeId
 from flamenco_p2p.farm.levels import FAIR_FAILURES
@@ -15,12 +15,12 @@ from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import NEVER_VOTES
-from flamenco_p2p.wire.cluster.peer_protocol import Greeting, StateHash
+from flamenco_p2p.wire.cluster.peer_protocol import Greeting
 
 TICK_S = 0.25
 
 
-class PretendedNode:
+class PretendedNode(TransportListener, MembershipPolicy):
     """Connects to all permanent nodes and follows the manager's log while `run` runs."""
 
     def __init__(self, name: str, node: NodeId, farm: FarmId, port: int) -> None:
@@ -66,21 +66,8 @@ class PretendedNode:
         if (envelope := m.decode(data)) is not None:
             self._step(e.Received(envelope))
 
-    def on_peer(self, peer: PeerInfo, *, up: bool) -> None:
+    def on_peer(self, peer: Connection, *, up: bool) -> None:
         self._step(e.ConnectionChanged(peer.node, connected=up))
 
     def greeting(self) -> Greeting:
         return self._greeting
-
-    # The rest of what the transport calls.
-
-    def rejection_reason(self, greeting: Greeting, address: str) -> str | None:
-        return None
-
-    def on_ephemeral_state(self, node: NodeId, data: bytes) -> None: ...
-    def on_state_hash(self, node: NodeId, hashed: StateHash) -> None: ...
-    def on_duplicate_id(self, node: NodeId) -> None: ...
-    def on_foreign_node(self, greeting: Greeting, url: str) -> None: ...
-    def on_join_refused(self, greeting: Greeting) -> None: ...
-    def on_incompatible_version(self, greeting: Greeting, url: str) -> None: ...
-    def on_connection_refused(self, node: NodeId) -> None: ...

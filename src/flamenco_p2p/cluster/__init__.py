@@ -2,7 +2,7 @@
 
 `service` builds the parts and connects them. `replication` drives the consensus core in `raft`,
 `persistence` writes its databases, and `snapshots` exchanges copies of the tables. `network` keeps
-the connections to other nodes, `discovery` finds their addresses, and `membership` knows who
+the connections to other nodes and finds their addresses, and `membership` knows who
 belongs to the farm. `manager_role` starts the manager on the node that leads.
 
 Each pair of nodes has one connection, on the node's HTTP port, so one firewall rule is enough.

@@ -9,9 +9,7 @@ from contextlib import suppress
 from typing import Protocol
 
 from flamenco_p2p import clock
-from flamenco_p2p.client.lines import lines_of
-from flamenco_p2p.cluster.membership import Membership, NodeIdentity
-from flamenco_p2p.cluster.replication.replica import Replica
+from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.farm.decisions import AddTrustedNetwork, AdmitNode, CreateFarm, RaiseLevel
 from flamenco_p2p.farm.errors import FarmError
@@ -23,6 +21,10 @@ log = logging.getLogger(__name__)
 
 INHERITED_JOBS_DELAY_VOTER_S, INHERITED_JOBS_DELAY_LEARNER_S = 60.0, 300.0
 
+INTERVAL_S = 2.0
+ONLINE_S = 5.0
+IGNORE_ABSENT_AFTER_S = 7 * 86_400.0  # members away for longer are not waited for
+
 
 class ManagerRole(Protocol):
     """The manager, as far as it is started and stopped."""
@@ -33,33 +35,28 @@ class ManagerRole(Protocol):
     def release_inherited_jobs(self) -> None:
         """Assign tasks of existing jobs now, because no other part of the farm does."""
 
-    async def stop_managing(self) -> None:
-        """Stop managing the farm."""
+    async def stop_managing(self) -> None: ...
 
     async def reload(self) -> None:
         """Read everything again, because this node's copy of the farm's data was replaced."""
 
 
-class ManagerRoleController:
-    """Runs the manager while this node leads. `found_farm` gives a new farm its id."""
+class LeaderDuties:
+    """Runs the manager while this node leads, and keeps the farm's id, members, level and log."""
 
-    def __init__(
-        self,
-        replica: Replica,
-        cluster_status: ClusterStatus,
-        *,
-        found_farm: Callable[[], Awaitable[None]],
-    ) -> None:
-        self._replica = replica
+    def __init__(self, membership: Membership, cluster_status: ClusterStatus) -> None:
+        self._membership, self._replica = membership, membership.replica
         self._cluster_status = cluster_status
-        self._found_farm = found_farm
         self._status_changed = asyncio.Event()
+        self._founding = asyncio.Lock()
+        self.maintenance_due = asyncio.Event()
+        self.may_raise_level: Callable[[], Awaitable[bool]] | None = None
 
     def notify_status(self) -> None:
-        """Check whether to start or stop the manager."""
+        self.maintenance_due.set()
         self._status_changed.set()
 
-    async def run(self, manager_role: ManagerRole) -> None:
+    async def run_manager(self, manager_role: ManagerRole) -> None:
         """Start and stop the manager, until cancelled."""
         while True:
             await self._status_changed.wait()
@@ -88,6 +85,66 @@ class ManagerRoleController:
         self._cluster_status.notify_changed()
         log.info("this node manages the farm now")
 
+    async def run(self) -> None:
+        """Maintain the farm while this node manages, until cancelled."""
+        while True:
+            await clock.aligned_wait(self.maintenance_due, INTERVAL_S)
+            self.maintenance_due.clear()
+            if self._replica.status.accepts_proposals:
+                try:
+                    await self._found_farm()
+                    await self._register_members()
+                    await self._raise_level()
+                except FarmError as error:
+                    log.info("%s", error)
+                needed = [m.match_index for m in self._replica.members() if m.silence_s < ONLINE_S]
+                self._replica.compaction.keep_from = min(needed, default=0)
+
+    async def _found_farm(self) -> None:
+        """Give a new farm its permanent id and its trusted networks. Raises `FarmError`."""
+        async with self._founding:  # the manager asks for this, too, when it starts
+            if self._membership.farms:
+                return
+            nearby = await self._membership.refresh_networks()
+            farm = FarmId(clock.fresh_request_id())
+            await self._replica.propose(CreateFarm(farm=farm, name=self._membership.config.farm))
+            for fingerprint in sorted(nearby.fingerprints()):
+                await self._replica.propose(AddTrustedNetwork(fingerprint=fingerprint))
+
+    async def _register_members(self) -> None:
+        membership = self._membership
+        staying = (node_id_of(one.member_id) for one in self._replica.members() if not one.leaving)
+        greetings = {membership.node: membership.greeting()} | {
+            one.node: one
+            for one in filter(None, map(membership.greetings.get, staying))
+            if not one.temporary and membership.lock.lines.admits(one.public_key)
+        }
+        for node, one in greetings.items():
+            if membership.nodes.get(node) != (one.name, one.public_key):
+                admission = AdmitNode(node=node, name=one.name, public_key=one.public_key)
+                await self._replica.propose(admission)
+
+    async def _raise_level(self) -> None:
+        """Raise the farm's tables to the newest level that all members support.
+
+        Members that are away count, too, if they were seen since this node started: an older
+        program could not take part any more.
+        """
+        known, now_s = self._membership.farm_level, clock.steady_s()
+        voters = {node_id_of(voter) for voter in self._replica.status.voters}
+        levels = {self._membership.node: self._membership.level} | {
+            node: greeting.feature
+            for node, greeting in self._membership.greetings.items()
+            if greeting.feature >= known  # older ones take no part already
+            and now_s - self._membership.last_seen_s.get(node, now_s) < IGNORE_ABSENT_AFTER_S
+        }
+        level = min(levels.values())
+        if level > known and voters <= levels.keys():
+            if self.may_raise_level is not None and not await self.may_raise_level():
+                return
+            await self._replica.propose(RaiseLevel(level=level))
+            log.info("the farm is at level %d now", level)
+
 
 def _inherited_jobs_delay_s(status: e.RaftStatus) -> float:
     """Return how long a minority of the farm leaves existing jobs alone.
@@ -101,92 +158,3 @@ def _inherited_jobs_delay_s(status: e.RaftStatus) -> float:
     return (
         INHERITED_JOBS_DELAY_VOTER_S if status.forked_by_voter else INHERITED_JOBS_DELAY_LEARNER_S
     )
-
-
-# --- Regular tasks of the manager for the farm itself: its id, its members, its level and its log.
-
-INTERVAL_S = 2.0
-ONLINE_S = 5.0
-IGNORE_ABSENT_AFTER_S = 7 * 86_400.0  # members away for longer are not waited for
-
-
-class ClusterMaintenance:
-    """Runs these tasks every two seconds while this node manages the farm."""
-
-    def __init__(self, identity: NodeIdentity, replica: Replica, membership: Membership) -> None:
-        self._identity = identity
-        self._replica = replica
-        self._membership = membership
-        self._lines = lines_of(identity.node)
-        self._wake = asyncio.Event()
-        self._founding = asyncio.Lock()
-        self.may_raise_level: Callable[[], Awaitable[bool]] | None = None
-
-    def wake(self) -> None:
-        """Run the tasks soon."""
-        self._wake.set()
-
-    async def run(self) -> None:
-        """Run the tasks while this node manages, until cancelled."""
-        while True:
-            await clock.aligned_wait(self._wake, INTERVAL_S)
-            self._wake.clear()
-            if self._replica.status.accepts_proposals:
-                try:
-                    await self.found_farm()
-                    await self._register_members()
-                    await self._raise_level()
-                except FarmError as error:
-                    log.info("%s", error)
-                self._replica.compaction.keep_from = self._oldest_needed_index()
-
-    async def found_farm(self) -> None:
-        """Give a new farm its permanent id and its trusted networks. Raises `FarmError`."""
-        async with self._founding:  # the manager asks for this, too, when it starts
-            if self._membership.farm_info.farms:
-                return
-            nearby = await self._membership.refresh_networks()
-            farm = FarmId(clock.fresh_request_id())
-            await self._replica.propose(CreateFarm(farm=farm, name=self._identity.farm_name))
-            for fingerprint in sorted(nearby.fingerprints()):
-                await self._replica.propose(AddTrustedNetwork(fingerprint=fingerprint))
-
-    async def _register_members(self) -> None:
-        identities = {self._identity.node: (self._identity.name, self._identity.public_key)}
-        for member in self._replica.members():
-            greeting = self._membership.greetings.get(node_id_of(member.member_id))
-            if (
-                greeting is not None
-                and not (member.leaving or greeting.temporary)
-                and self._lines.admits(greeting.public_key)
-            ):
-                identities[greeting.node] = (greeting.name, greeting.public_key)
-        for node, (name, key) in identities.items():
-            if self._membership.farm_info.nodes.get(node) != (name, key):
-                await self._replica.propose(AdmitNode(node=node, name=name, public_key=key))
-
-    async def _raise_level(self) -> None:
-        """Raise the farm's tables to the newest level that all members support.
-
-        Members that are away count, too, if they were seen since this node started: an older
-        program could not take part any more.
-        """
-        known, now_s = self._membership.farm_info.level, clock.steady_s()
-        voters = {node_id_of(voter) for voter in self._replica.status.voters}
-        levels = {self._identity.node: self._membership.level} | {
-            node: greeting.feature
-            for node, greeting in self._membership.greetings.items()
-            if greeting.feature >= known  # older ones take no part already
-            and now_s - self._membership.last_seen_s.get(node, now_s) < IGNORE_ABSENT_AFTER_S
-        }
-        level = min(levels.values())
-        if level > known and voters <= levels.keys():
-            if self.may_raise_level is not None and not await self.may_raise_level():
-                return
-            await self._replica.propose(RaiseLevel(level=level))
-            log.info("the farm is at level %d now", level)
-
-    def _oldest_needed_index(self) -> int:
-        """Return the index of the first log entry that a connected member still needs."""
-        matches = [m.match_index for m in self._replica.members() if m.silence_s < ONLINE_S]
-        return min(matches, default=0)

@@ -4,44 +4,31 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Set
-from collections.abc import Set as AbstractSet
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
-from msgspec import Struct, field, structs
+from msgspec import Struct, structs
 
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.cluster.network.addresses import AddressBook
-from flamenco_p2p.cluster.network.connection import PeerInfo
+from flamenco_p2p.cluster.network.connection import Connection
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.replication.replica import Replica
-from flamenco_p2p.config import DEFAULT_FARM_NAME
+from flamenco_p2p.config import DEFAULT_FARM_NAME, Config
+from flamenco_p2p.data_folder import Identity
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.decisions import is_removed
 from flamenco_p2p.farm.events import FarmIdAdded, LevelRaised, NodeChanged, TrustedNetworkAdded
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.farm.levels import FAIR_FAILURES
-from flamenco_p2p.features.lock.records import Access
-from flamenco_p2p.features.lock.rules import (
-    ended_by_others,
-    is_newcomer,
-    may_introduce,
-    presumed_record,
-    record_of,
-)
 from flamenco_p2p.features.lock.state import LockState
 from flamenco_p2p.raft import effects as e
-from flamenco_p2p.raft.messages import AccessRecord
-from flamenco_p2p.rules.cluster.members import (
-    FarmIdentityCard,
-    FarmRelation,
-    is_trusted_network,
-    relation_between,
-)
+from flamenco_p2p.rules.cluster import members
 from flamenco_p2p.store.database import newest_level
-from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.system import networks
-from flamenco_p2p.system import power as wake_on_lan
+from flamenco_p2p.system import networks, power
+from flamenco_p2p.system.disk import read_ids, write_ids
 from flamenco_p2p.system.networks import NearbyNetworks
 from flamenco_p2p.wire.cluster.announcements import DiscoveredNode
 from flamenco_p2p.wire.cluster.peer_protocol import MAX_CARDS, Address, Greeting
@@ -50,6 +37,9 @@ log = logging.getLogger(__name__)
 
 REFUSAL_VALID_S = 5.0
 TEMPORARY_KEPT_S = 10.0  # longer than a handshake
+
+LEFT_FARMS = "left-farms"
+FARMS_TO_REJOIN = "returns-to"  # written by version 0.1.0 before it deleted its data
 
 
 class ForeignNode(Struct, frozen=True):
@@ -60,39 +50,35 @@ class ForeignNode(Struct, frozen=True):
     seen_s: float
 
 
+@dataclass(eq=False)
 class Membership:
-    """What this node knows about the others, apart from consensus."""
+    """Who this node is, and what it knows about the others apart from consensus."""
 
-    def __init__(
-        self,
-        identity: NodeIdentity,
-        *,
-        replica: Replica,
-        reads: FarmReads,
-        address_book: AddressBook,
-        folder: Path,
-        port: Callable[[], int],
-        host: str,
-    ) -> None:
-        self._identity = identity
-        self._host = host
-        self._replica = replica
-        self._reads = reads
-        self._address_book = address_book
-        self.addresses = address_book.addresses
-        self._port = port
+    config: Config
+    identity: Identity
+    replica: Replica
+    folder: Path
+    port: Callable[[], int]
+
+    def __post_init__(self) -> None:
+        self.node = self.identity.node
+        # It has to have a farm of its own, whoever finds it.
+        self.founds_farm = self.config.solo or not (self.config.discovery or self.config.join)
+        self.address_book = AddressBook(self.folder, self.node)
+        self.lock = LockState(self.folder, self.node, self.replica.reads, lambda: self.farms)
         self._refused: dict[NodeId, float] = {}
         self._networks = NearbyNetworks(())
         self._cards: tuple[NetworkCard, ...] = ()
-        self._affiliation = FarmAffiliation(folder)
+        self._left = self._to_rejoin = frozenset[bytes]()
         self._requested_farm = ""  # the name of the farm that a person told this node to join
-        self._access = Access()
-        self._record: AccessRecord = ()
         self._manager_key = b""
-        self._locks: Set[str] = frozenset()
         self._warned_of: set[NodeId] = set()
         self.level = 0  # the newest one that this program supports
-        self.farm_info = FarmInfo()
+        # These four follow the tables.
+        self.farm_level = 0
+        self.farms: dict[FarmId, str] = {}  # oldest first, as ids contain the time
+        self.nodes: dict[NodeId, tuple[str, bytes]] = {}  # name and public key
+        self.trusted_networks: set[str] = set()
         self.greetings: dict[NodeId, Greeting] = {}
         self.last_seen_s: dict[NodeId, float] = {}  # when absent nodes were last connected
         self.foreign_nodes: dict[NodeId, ForeignNode] = {}
@@ -101,68 +87,50 @@ class Membership:
         self._invited_by: frozenset[FarmId] = frozenset()
         self.is_outside = False  # of a locked farm's network
         self.transport: Transport
-        self.on_node_gone: Callable[[], None]  # a machine is on, but its node does not run
         self.allows_caller: Callable[[str], bool] = lambda _: False  # by the farm's settings
-
-    # --- the farm's identity
 
     async def load(self) -> None:
         """Read the farm's identity from the tables, and this machine's network cards."""
-        self._cards = await asyncio.to_thread(wake_on_lan.own_cards, self._host)
-        farms, nodes, trusted_networks = await self._reads.identity()
-        self.farm_info = FarmInfo(
-            dict(sorted(farms)),
-            {node: (name, key) for node, name, key in nodes if not is_removed(key)},
-            set(trusted_networks),
-        )
+        self._cards = await asyncio.to_thread(power.own_cards, self.config.host)
+        farms, nodes, trusted_networks = await self.replica.reads.identity()
+        self.farms = dict(sorted(farms))
+        self.nodes = {node: (name, key) for node, name, key in nodes if not is_removed(key)}
+        self.trusted_networks = set(trusted_networks)
         removed = {node for node, _, key in nodes if is_removed(key)}
-        self._address_book.forget_absent(self.farm_info.nodes.keys(), removed)
-        self.farm_info.level = await self._reads.level()
+        self.address_book.forget_absent(self.nodes.keys(), removed)
+        self.farm_level = await self.replica.reads.level()
         self.level = await asyncio.to_thread(newest_level)
-        await asyncio.to_thread(self._affiliation.load)
+        self._left = await asyncio.to_thread(read_ids, self.folder / LEFT_FARMS)
+        self._to_rejoin = await asyncio.to_thread(read_ids, self.folder / FARMS_TO_REJOIN)
         self._report_farm_identity()
         self.transport.retry_rejected()  # they may belong to this farm now
 
     def record_farm_left(self) -> None:
         """Remember, over restarts, not to join this farm again unless asked. Blocks."""
-        self._affiliation.record_farm_left(self.farm_info.farms.keys())
+        write_ids(self.folder / LEFT_FARMS, self._left.union(self.farms))
 
-    async def record_removal(self, told_by: bytes) -> None:
-        """Keep away from members that have missed this node's removal: they merge all its rows."""
-        admitted = [one for ones in self._access.admissions.values() for one in ones]
-        locks = {one.lock for one in admitted if one.key == told_by}
-        locks -= ended_by_others(self._access, self._identity.public_key)
-        if locks and not all(self.has_missed_removal(told_by, [lock]) for lock in locks):
-            own = self._identity.public_key
-            members = {former_member(a.lock, a.key, own) for a in admitted if a.lock in locks}
-            await asyncio.to_thread(self._affiliation.record_removal, members)
-
-    def has_missed_removal(self, key: bytes, locks: Iterable[str]) -> bool:
-        """Return whether a member that lets this node in has a lock that has removed it."""
-        own = self._identity.public_key
-        ended = ended_by_others(self._access, own)
-        names = (former_member(lock, key, own) for lock in locks if lock not in ended)
-        return not self._affiliation.removed_by.isdisjoint(names)
-
-    def _farms_left(self) -> Set[FarmId]:
-        return self._affiliation.farms_to_avoid(self.farm_info.farms.keys())
+    def _farms_left(self) -> frozenset[bytes]:
+        """Return the farms that this node has left and was not asked to join again."""
+        return self._left.difference(self.farms)
 
     def _farms(self) -> tuple[FarmId, ...]:
-        """Return the ids of this node's farm, also of one whose data it has lost."""
-        lost = self._affiliation.farms_to_rejoin(self.farm_info.farms.keys())
-        return (*self.farm_info.farms, *sorted(lost | self._invited_by - {*self.farm_info.farms}))
+        """Return the ids of this node's farm, also of one whose data it has lost or awaits."""
+        absent = ((self._to_rejoin - self._left) | self._invited_by).difference(self.farms)
+        return (*self.farms, *map(FarmId, sorted(absent)))
 
-    def set_access(self, lock: LockState) -> None:
+    def on_access_changed(self) -> None:
         """Follow the lock. This node counts as a part of a farm that has admitted it."""
-        self._access, self._locks, self._invited_by = lock.access, lock.locks, lock.joining
-        self._record = record_of(lock.stored, self._identity.node)
+        self._invited_by = self.lock.joining
         self._report_farm_identity()
+
+    def is_member(self, node: NodeId) -> bool:
+        return node in self.nodes
 
     def would_join(self, node: NodeId, address: str) -> bool:
         """Return whether this node would connect with another one, if that farm were open."""
-        return node in self.farm_info.nodes or (
+        return node in self.nodes or (
             _farm_card(self.greeting()).may_change_farm
-            and not self._identity.founds_farm
+            and not self.founds_farm
             and not self._farms_left()
             and self._is_trusted(address)
         )
@@ -170,67 +138,59 @@ class Membership:
     def on_event(
         self, event: FarmIdAdded | NodeChanged | TrustedNetworkAdded | LevelRaised
     ) -> None:
-        """Update the farm's identity."""
         match event:
             case FarmIdAdded(farm=farm, name=name):
-                self.farm_info.farms = dict(sorted({**self.farm_info.farms, farm: name}.items()))
+                self.farms = dict(sorted({**self.farms, farm: name}.items()))
                 self._report_farm_identity()
                 self.transport.retry_rejected()  # they may belong to this farm now
             case NodeChanged(node=node, public_key=key) if is_removed(key):
-                self.farm_info.nodes.pop(node, None)
-                self._address_book.forget(node)
+                self.nodes.pop(node, None)
+                self.address_book.forget(node)
             case NodeChanged(node=node, name=name, public_key=key):
-                self.farm_info.nodes[node] = (name, key)
+                self.nodes[node] = (name, key)
             case TrustedNetworkAdded(fingerprint=fingerprint):
-                self.farm_info.trusted_networks.add(fingerprint)
+                self.trusted_networks.add(fingerprint)
             case LevelRaised(level=level):
-                self.farm_info.level = level
+                self.farm_level = level
 
     def _report_farm_identity(self) -> None:
         farms = tuple(sorted(self._farms()))
-        self._replica.step(e.FarmIdentity(farms, self.farm_name, self._record, self._is_newcomer))
-
-    def _is_newcomer(self, node: NodeId, record: AccessRecord) -> bool:
-        if record is None:
-            record = presumed_record(self._access, node, is_member=node in self.farm_info.nodes)
-        return is_newcomer(self._access, node, record)
+        is_newcomer = partial(self.lock.is_newcomer, self.is_member)
+        self.replica.step(e.FarmIdentity(farms, self.farm_name, self.lock.record, is_newcomer))
 
     @property
     def farm_name(self) -> str:
         """The farm's name; a new farm gets the one from this node's settings."""
-        if self._access.name:
-            return self._access.name
-        if self._requested_farm and self._replica.unused:
+        if self.lock.access.name:
+            return self.lock.access.name
+        if self._requested_farm and self.replica.unused:
             return self._requested_farm
-        return next(iter(self.farm_info.farms.values()), self._identity.farm_name)
-
-    # --- greetings
+        return next(iter(self.farms.values()), self.config.farm)
 
     def greeting(self) -> Greeting:
-        """Return the greeting that this node sends to others."""
         return Greeting(
-            node=self._identity.node,
-            name=self._identity.name,
+            node=self.node,
+            name=self.config.name,
             version=__version__,
             farm=self.farm_name,
             farms=self._farms(),
-            virgin=self._replica.unused and not self._identity.founds_farm,
-            guest=self._replica.status.role is e.MemberRole.NON_MEMBER,
-            port=self._port(),
+            virgin=self.replica.unused and not self.founds_farm,
+            guest=self.replica.status.role is e.MemberRole.NON_MEMBER,
+            port=self.port(),
             feature=self.level,
-            public_key=self._identity.public_key,
+            public_key=self.identity.public_key,
             cards=self._cards[:MAX_CARDS],
-            copied_from=self._identity.copied_from,
-            temporary=self._identity.temporary,
-            locks=tuple(self._locks),
+            copied_from=self.identity.copied_from,
+            temporary=self.config.temporary,
+            locks=tuple(self.lock.locks),
             manager_key=self._manager_key,
         )
 
     def introduce_manager(self) -> None:
         """Tell the members of a locked farm the key of a new manager."""
-        leader = self._replica.status.leader
+        leader = self.replica.status.leader
         key = self.greetings[leader].public_key if leader and leader in self.greetings else b""
-        key = key if may_introduce(self._access, key) else b""
+        key = key if self.lock.may_introduce(key) else b""
         if key != self._manager_key:
             self._manager_key = key
             self.transport.greet_again()
@@ -241,22 +201,22 @@ class Membership:
         return {one.public_key: one.manager_key for one in connected}
 
     def rejection_reason(self, greeting: Greeting, address: str) -> str | None:
-        """Return why a node is rejected; None if it is accepted."""
         avoided = self._farms_left() - self._invited_by
-        if not self._identity.returns and avoided & set(greeting.farms):
+        if not self.config.returns and avoided & set(greeting.farms):
             return "This node has left that farm."
-        if self.has_missed_removal(greeting.public_key, greeting.locks):
+        if self.lock.has_missed_removal(greeting.public_key, greeting.locks):
             return "That farm has removed this node."
         is_allowed = greeting.temporary and self.allows_caller(address)  # it has no farm to accept
         ours, theirs = _farm_card(self.greeting()), _farm_card(greeting)
-        if self._identity.founds_farm and not ours.farms:  # it will have one in a moment
-            ours = structs.replace(ours, farms=frozenset({self._identity.node}))
-        if relation_between(
+        if self.founds_farm and not ours.farms:  # it will have one in a moment
+            ours = structs.replace(ours, farms=frozenset({self.node}))
+        relation = members.relation_between(
             ours,
             theirs,
             on_trusted_network=is_allowed or self._is_trusted(address),
-            requested_by_person=self._identity.joins_named_nodes and ours.may_change_farm,
-        ) is (FarmRelation.FOREIGN):
+            requested_by_person=bool(self.config.join) and ours.may_change_farm,
+        )
+        if relation is members.FarmRelation.FOREIGN:
             return f"This is another farm, “{self.farm_name}”."
         self.greetings[greeting.node] = greeting
         if greeting.temporary:
@@ -265,48 +225,44 @@ class Membership:
         return None
 
     def never_votes(self, node: NodeId) -> bool:
-        """Return whether a node is temporary or outside."""
-        is_invited_outside = node == self._identity.node and self.is_outside
-        return is_invited_outside or self._access.is_outside(node) or self.is_temporary(node)
+        is_invited_outside = node == self.node and self.is_outside
+        return is_invited_outside or self.lock.access.is_outside(node) or self.is_temporary(node)
 
     def is_temporary(self, node: NodeId) -> bool:
         """Return whether a node is temporary, as far as this one has met it lately."""
-        if node == self._identity.node:
-            return self._identity.temporary
+        if node == self.node:
+            return self.config.temporary
         return node in self.greetings and self.greetings[node].temporary
 
     def can_merge_into(self, node: NodeId) -> bool:
         """Return whether a node's program can read the rows that this node would bring."""
         theirs = self.greetings.get(node)
-        if self._identity.temporary and theirs is not None and theirs.feature < FAIR_FAILURES:
+        if self.config.temporary and theirs is not None and theirs.feature < FAIR_FAILURES:
             return False  # an older leader would make it a voter
-        return theirs is None or theirs.feature >= self.farm_info.level or self._replica.unused
+        return theirs is None or theirs.feature >= self.farm_level or self.replica.unused
 
     def _is_trusted(self, address: str) -> bool:
         """Return whether new nodes may join from there; without a farm, from present networks."""
-        trusted = frozenset(self.farm_info.trusted_networks) or self._networks.fingerprints()
-        return is_trusted_network(self._networks.fingerprint_for(address), trusted)
+        trusted = frozenset(self.trusted_networks) or self._networks.fingerprints()
+        return members.is_trusted_network(self._networks.fingerprint_for(address), trusted)
 
-    # --- events of the transport
-
-    def on_peer(self, peer: PeerInfo, *, up: bool) -> None:
+    def on_peer(self, peer: Connection, *, up: bool) -> None:
         """Record where a node was reached, or since when it is away."""
         if not up:
             self.last_seen_s[peer.node] = clock.steady_s()
             if self.is_temporary(peer.node):
-                self._address_book.forget(peer.node)
+                self.address_book.forget(peer.node)
         else:
             self.last_seen_s.pop(peer.node, None)
             self._refused.pop(peer.node, None)
             self.incompatible_nodes.pop(peer.node, None)
             if peer.url and not self.is_temporary(peer.node):
                 self._record_address(peer)
-                self._address_book.record_cards(peer.node, self.greetings[peer.node].cards)
+                self.address_book.record_cards(peer.node, self.greetings[peer.node].cards)
 
-    def _record_address(self, peer: PeerInfo) -> None:
-        if peer.port:  # a router may forward another one than its greeting names
-            address = Address(peer.address, peer.port)
-            self._address_book.record_reached(peer.node, peer.name, address)
+    def _record_address(self, peer: Connection) -> None:
+        if peer.address.port:  # a router may forward another one than its greeting names
+            self.address_book.record_reached(peer.node, peer.name, peer.address)
 
     def on_whole_greeting(self, greeting: Greeting) -> None:
         """Record what a node tells only after it has found that this one is no stranger."""
@@ -314,10 +270,9 @@ class Membership:
             self.greetings[greeting.node] = structs.replace(first, manager_key=greeting.manager_key)
         if not greeting.temporary and (peer := self.transport.peer(greeting.node)) is not None:
             self._record_address(peer)  # it may be back from a new one before it was missed
-        self._address_book.record_cards(greeting.node, greeting.cards)
+        self.address_book.record_cards(greeting.node, greeting.cards)
 
     def on_foreign_node(self, greeting: Greeting, url: str) -> None:
-        """Record a node of another farm."""
         if greeting.temporary:  # it has no farm of its own, and says itself why it is alone
             return
         if greeting.node not in self.foreign_nodes:
@@ -338,8 +293,8 @@ class Membership:
         if self._farms_left() & set(greeting.farms):
             return
         if (
-            self._identity.farm_name == DEFAULT_FARM_NAME != greeting.farm != self.farm_name
-            and self._replica.unused
+            self.config.farm == DEFAULT_FARM_NAME != greeting.farm != self.farm_name
+            and self.replica.unused
         ):
             self._requested_farm = greeting.farm
             self._report_farm_identity()
@@ -354,7 +309,6 @@ class Membership:
             )  # fmt: skip
 
     def on_incompatible_version(self, greeting: Greeting, url: str) -> None:
-        """Record a node whose version cannot talk to this one."""
         if greeting.node not in self.incompatible_nodes:
             log.warning(
                 "“%s” at %s runs flamenco-p2p %s, this node %s: incompatible; update the older one",
@@ -364,12 +318,12 @@ class Membership:
 
     def cards_of(self, node: NodeId) -> tuple[NetworkCard, ...]:
         """Return a node's network cards, if its machine seems to be off or asleep."""
-        return () if self.refuses_connections(node) else self._address_book.cards(node)
+        return () if self.refuses_connections(node) else self.address_book.cards(node)
 
     def wake_machines(self, cards: tuple[NetworkCard, ...]) -> None:
         """Wake the machines with these cards, if they are on a network of this one."""
         sending = asyncio.get_running_loop().run_in_executor(
-            None, wake_on_lan.send_magic_packets, cards, self._host
+            None, power.send_magic_packets, cards, self.config.host
         )
         sending.add_done_callback(asyncio.Future.exception)
 
@@ -378,18 +332,13 @@ class Membership:
         return clock.steady_s() - self._refused.get(node, float("-inf")) < REFUSAL_VALID_S
 
     def on_connection_refused(self, node: NodeId) -> None:
-        """Record that the node's machine refused a connection."""
         self._refused[node] = clock.steady_s()
-        self.on_node_gone()
 
     def on_node_announced(self, sighting: DiscoveredNode) -> None:
-        """Record an address from discovery."""
-        self._address_book.record_announced(
+        self.address_book.record_announced(
             sighting.node, sighting.name, Address(sighting.host, sighting.port)
         )
         self.transport.add_address(sighting.node, sighting.host, sighting.port, heard=True)
-
-    # --- regular tasks
 
     def forget_temporary_nodes(self) -> None:
         """Forget the temporary nodes that have left."""
@@ -398,111 +347,19 @@ class Membership:
             if seen_s < before_s and node not in connected and self.is_temporary(node):
                 del self.last_seen_s[node], self.greetings[node]
                 self._refused.pop(node, None)
-                self._address_book.forget(node)
+                self.address_book.forget(node)
 
     async def refresh_networks(self) -> NearbyNetworks:
         """Return the networks that this machine is on now. Raises `OSError`."""
         self._networks = await asyncio.to_thread(networks.find_nearby_networks)
-        self._cards = await asyncio.to_thread(wake_on_lan.own_cards, self._host)
+        self._cards = await asyncio.to_thread(power.own_cards, self.config.host)
         return self._networks
 
 
-def _farm_card(greeting: Greeting) -> FarmIdentityCard:
-    return FarmIdentityCard(
+def _farm_card(greeting: Greeting) -> members.FarmIdentityCard:
+    return members.FarmIdentityCard(
         farms=frozenset(greeting.farms),
         name=greeting.farm,
         unused=greeting.virgin,
         is_non_member=greeting.guest,
     )
-
-
-# --- Who this node is, which farm it belongs to, and which farms it has left.
-
-
-class NodeIdentity(Struct, frozen=True):
-    """This node's identity.
-
-    `joins_named_nodes`: a person named other nodes to join. `returns`: just now, so that this also
-    counts for a farm that it has left. `founds_farm`: it has to have a farm of its own, whoever
-    finds it. `copied_from`: the node whose data folder this one has a copy of. `temporary`: it
-    never votes, and is forgotten when it has left.
-    """
-
-    node: NodeId
-    name: str
-    farm_name: str
-    public_key: bytes
-    joins_named_nodes: bool
-    returns: bool = False
-    founds_farm: bool = False
-    copied_from: NodeId | None = None
-    temporary: bool = False
-
-
-class FarmInfo(Struct):
-    """The farm as its tables describe it. `farms`: oldest first, as ids contain the time."""
-
-    farms: dict[FarmId, str] = field(default_factory=dict)
-    nodes: dict[NodeId, tuple[str, bytes]] = field(default_factory=dict)
-    trusted_networks: set[str] = field(default_factory=set)
-    level: int = 0
-
-
-# --- Remembers over restarts which farms this node has left, was removed from, or must rejoin.
-
-LEFT_FARMS = "left-farms"
-REMOVED_BY = "removed-by"
-FARMS_TO_REJOIN = "returns-to"  # written by version 0.1.0 before it deleted its data
-
-
-def former_member(lock: str, key: bytes, own_key: bytes) -> bytes:
-    """Name a member so that the name ends with its lock, and when this node gets a new key."""
-    return lock.encode() + key + own_key
-
-
-class FarmAffiliation:
-    """The farms that this node has left or must rejoin, kept in files of its data folder.
-
-    `known`: the ids of the farm in this node's tables, as of now. `removed_by`: the members of
-    locks that have removed this node, as `former_member` names them.
-    """
-
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self._left: frozenset[FarmId] = frozenset()
-        self._to_rejoin: frozenset[FarmId] = frozenset()
-        self.removed_by: frozenset[bytes] = frozenset()
-
-    def load(self) -> None:
-        """Read the files. Blocks."""
-        self._left = self._read(LEFT_FARMS)
-        self._to_rejoin = self._read(FARMS_TO_REJOIN)
-        self.removed_by = self._read(REMOVED_BY)
-
-    def farms_to_rejoin(self, known: AbstractSet[FarmId]) -> frozenset[FarmId]:
-        """Return the farms to join again, because this node has lost their data."""
-        return self._to_rejoin - self._left - known
-
-    def farms_to_avoid(self, known: AbstractSet[FarmId]) -> frozenset[FarmId]:
-        """Return the farms that this node has left and was not asked to join again."""
-        return self._left - known
-
-    def record_farm_left(self, known: AbstractSet[FarmId]) -> None:
-        """Remember not to join this farm again unless asked. Blocks."""
-        self._write(LEFT_FARMS, self._left | known)
-
-    def record_removal(self, by: AbstractSet[bytes]) -> None:
-        """Add to `removed_by`. Blocks."""
-        self.removed_by = self.removed_by.union(by)
-        self._write(REMOVED_BY, self.removed_by)
-
-    def _write(self, name: str, ids: AbstractSet[bytes]) -> None:
-        text = "".join(f"{one.hex()}\n" for one in sorted(ids))
-        (self._folder / name).write_text(text, encoding="ascii")
-
-    def _read(self, name: str) -> frozenset[FarmId]:
-        try:
-            peers = (self._folder / name).read_text(encoding="ascii").split()
-            return frozenset(FarmId(bytes.fromhex(line)) for line in peers)
-        except (OSError, ValueError):
-            return frozenset()

@@ -9,20 +9,14 @@ import secrets
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 
+from msgspec import structs
+
 from flamenco_p2p import __version__, clock
-from flamenco_p2p.client.lines import lines_of
-from flamenco_p2p.cluster.manager_role import ClusterMaintenance, ManagerRole, ManagerRoleController
-from flamenco_p2p.cluster.membership import Membership, NodeIdentity
-from flamenco_p2p.cluster.network.addresses import AddressBook
-from flamenco_p2p.cluster.network.connection import PeerInfo
+from flamenco_p2p.cluster.manager_role import LeaderDuties, ManagerRole
+from flamenco_p2p.cluster.membership import Membership
+from flamenco_p2p.cluster.network.connection import Connection
 from flamenco_p2p.cluster.network.transport import Transport
-from flamenco_p2p.cluster.persistence.recovery import (
-    LEFT_FARM_MARK,
-    SNAPSHOT_FOLDER,
-    DataLossNotice,
-    RecoveredState,
-    mark_untrusted,
-)
+from flamenco_p2p.cluster.persistence import recovery
 from flamenco_p2p.cluster.replication.consistency_check import ConsistencyCheck
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.cluster.snapshots import SnapshotSchedule, SnapshotServer, SnapshotStore
@@ -31,22 +25,16 @@ from flamenco_p2p.cluster.upkeep import LEAVE_TIMEOUT_S, Departure, Upkeep
 from flamenco_p2p.config import ALL_INTERFACES, Config, parse_host
 from flamenco_p2p.data_folder import DataFolder, Identity
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.errors import (
-    FarmError,
-    InternalError,
-    NodeRestarting,
-    ProgramTooOld,
-    how_to_report,
-)
+from flamenco_p2p.farm import errors
+from flamenco_p2p.farm.errors import FarmError, NodeRestarting
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.features.lock.applicant import Applicant
-from flamenco_p2p.features.lock.state import LockState
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import node_id_of
 from flamenco_p2p.store.database import ReaderLock, is_invalid_row
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.snapshots import DamagedDatabase
+from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.power import watch_power
 from flamenco_p2p.wire.cluster.announcements import LIFE_BYTES, Announcement
@@ -62,128 +50,80 @@ OLD_S, OLD_TAKEOVER_DELAY_S = 86_400.0, 60.0
 
 
 class ClusterService:
-    """One node's part in the farm."""
+    """One node's part in the farm; the `TransportListener` and the `ReplicaListener`."""
 
     def __init__(
         self,
         config: Config,
         data: DataFolder,
         own: Identity,
-        *,
         bus: EventBus,
         port: Callable[[], int],
     ) -> None:
-        self._config = config
+        self._config, self._data, self._node = config, data, own.node
         self._folder = folder = data.path
-        self._identity = identity = NodeIdentity(
-            node=own.node, name=config.name, farm_name=config.farm, public_key=own.public_key,
-            joins_named_nodes=bool(config.join), returns=config.returns,
-            founds_farm=config.solo or not (config.discovery or config.join),
-            copied_from=own.copied_from, temporary=config.temporary,
-        )  # fmt: skip
-        self._bus = bus
-        self._port = port
-        self._data = data
-        self._reader_lock = ReaderLock()
+        reader_lock = ReaderLock()
         self.reads = FarmReads(
-            folder / "farm.db", self._reader_lock,
+            folder / FARM_DB, reader_lock, on_invalid_data=self.on_unreadable_tables,
             repair=lambda damage: self.replica.rebuild_tables(damage),
-            on_invalid_data=self.on_unreadable_tables,
         )  # fmt: skip
-        self.replica = Replica(
-            folder, identity.node, bus=bus, reader_lock=self._reader_lock, reads=self.reads,
-            fetch=lambda source, gid, min_index: self._snapshot_schedule.fetch_snapshot(
-                source, gid, min_index
-            ),
-            machine=f"“{identity.name}”",
+        self.replica: Replica = Replica(
+            folder, own.node, bus, reader_lock, self.reads, machine=f"“{config.name}”",
+            fetch=lambda *wanted: self._snapshot_schedule.fetch_snapshot(*wanted),
         )  # fmt: skip
-        self._address_book = AddressBook(folder, identity.node)
-        self.membership = Membership(
-            identity,
-            replica=self.replica,
-            reads=self.reads,
-            address_book=self._address_book,
-            folder=folder,
-            port=port,
-            host=config.host,
-        )
-        self.maintenance = ClusterMaintenance(identity, self.replica, self.membership)
-        self.transport = Transport(
-            identity.node,
-            membership=self.membership,
-            listener=self,
-            rng=random.Random(secrets.randbits(64)),  # noqa: S311 -- pauses, not secrets
-            applied=lambda: self.replica.applied_index,
-            disk_full=lambda: self.replica.disk_full,
-        )
-        self.membership.transport = self.transport
-        self._upkeep = Upkeep(
-            identity, self.replica, self.membership, folder, self._address_book.nodes
-        )
-        self.membership.on_node_gone = self._upkeep.report_health
-        self.lock = LockState(
-            folder, lines_of(identity.node), self.reads, lambda: self.membership.farm_info.farms
-        )
+        self.membership = membership = Membership(config, own, self.replica, folder, port)
+        self.transport = membership.transport = Transport(
+            own.node, membership, self, random.Random(),  # noqa: S311 -- pauses, not secrets
+            applied=lambda: self.replica.applied_index, disk_full=lambda: self.replica.disk_full,
+        )  # fmt: skip
+        self.lock, self.applicant = membership.lock, Applicant(membership, self._renew_key)
         self.lock.listen(self._on_access_changed)
-        self.applicant = Applicant(
-            identity, self.membership, self.lock, self._renew_key, config.code
-        )
-        self.transport.dialler.on_locked_out = self.applicant.on_locked_out
-        self.transport.on_greeting = self._on_greeting
-        self.transport.admission.is_member = lambda node: node in self.membership.farm_info.nodes
-        self.departure = Departure(folder, self.replica, self.membership, self.fail)
-        self.consistency_check = ConsistencyCheck(
-            identity.node, self.replica, send=self.transport.send_hash,
-            connected=self.transport.connected, hand_over=self.departure.hand_over,
-            replace_tables=lambda index: self._snapshot_schedule.replace_tables(index),
-        )  # fmt: skip
-        self.status = ClusterStatus(identity.node, identity.name, self.replica, self.membership)
-        self.status.is_announced = config.discovery and not config.solo
-        self.status.why_locked_out = lambda: self.applicant.note
-        self._manager_role_controller = ManagerRoleController(
-            self.replica, self.status, found_farm=self.maintenance.found_farm
-        )
+        self.status = ClusterStatus(membership, lambda: self.applicant.note)
+        self._upkeep = Upkeep(membership)
+        self.departure = Departure(membership, self.fail)
+        self.leader_duties = LeaderDuties(membership, self.status)
+        store = SnapshotStore(folder / FARM_DB, folder / recovery.SNAPSHOT_FOLDER, reader_lock)
         self._snapshot_schedule: SnapshotSchedule = SnapshotSchedule(
-            identity.node, folder / "incoming", replica=self.replica, url_of=self.status.url_of,
-            store=SnapshotStore(folder / "farm.db", folder / SNAPSHOT_FOLDER, self._reader_lock),
-        )  # fmt: skip
+            own.node, folder / "incoming", store, self.replica, self.status.url_of
+        )
         self.snapshots = SnapshotServer(self._snapshot_schedule.find_snapshot)
+        self.consistency_check = ConsistencyCheck(
+            own.node, self.replica, self.transport.send_hash, self.transport.connected,
+            self.departure.hand_over, self._snapshot_schedule.replace_tables,
+        )  # fmt: skip
+        self.data_loss = recovery.DataLossNotice(folder)
+        # Events of the transport and the replica that concern only one part.
+        self.on_locked_out = self.applicant.on_locked_out
         self.on_state_hash = self.consistency_check.on_peer_hash
         self.on_own_state_hash = self.consistency_check.on_own_hash
         self.on_snapshot_due = self._snapshot_schedule.request_snapshot
-        self.data_loss = DataLossNotice(folder)
         self._started_empty = False  # without the data of any farm
-        self._life = secrets.token_bytes(LIFE_BYTES)
         self._manager_role: ManagerRole
         self._receive_ephemeral_state: Callable[[bytes], None]
         self.on_reconnected: Callable[[], None] = lambda: None  # with a node, or the farm's data
-        self.failure: asyncio.Future[FarmError]
-
-    # --- start and stop
+        self.failure: asyncio.Future[FarmError] = asyncio.get_running_loop().create_future()
 
     async def open(self) -> None:
         """Open the databases and load what earlier runs have saved."""
-        self.failure = asyncio.get_running_loop().create_future()
-        await self._address_book.load()
-        has_left = await asyncio.to_thread((self._folder / LEFT_FARM_MARK).exists)
+        await self.membership.address_book.load()
+        has_left = await asyncio.to_thread((self._folder / recovery.LEFT_FARM_MARK).exists)
         await asyncio.to_thread(self.lock.read_file, has_left=has_left)
         try:
             opened = await self.replica.open()
-        except ProgramTooOld as error:
-            self.replica.start_as_observer(error, self.transport, self)
+        except errors.ProgramTooOld as error:
+            self.replica.start(error, self.transport, self)
         else:
             await self._snapshot_schedule.load(opened.snapshot)
             self._started_empty = opened.hard_state is None
             self.replica.start(self._initial_state(opened), self.transport, self)
         await asyncio.to_thread(self.data_loss.load)
-        self._bus.subscribe(self.membership.on_event)
-        self._bus.subscribe(self.consistency_check.on_event)
-        self._bus.subscribe(self.lock.on_event)
+        self.replica.bus.subscribe(self.membership.on_event)
+        self.replica.bus.subscribe(self.consistency_check.on_event)
+        self.replica.bus.subscribe(self.lock.on_event)
         await self.membership.load()
         await self.lock.load()
 
     async def close(self) -> None:
-        """Close the databases."""
         await self.reads.close()
         await self.replica.close()
 
@@ -194,17 +134,17 @@ class ClusterService:
         """Take part while the context lasts, then leave in order. Serve the API before."""
         self._manager_role, self._receive_ephemeral_state = manager_role, receive_ephemeral_state
         host = "127.0.0.1" if self._config.host in ALL_INTERFACES else self._config.host
-        self.transport.relay.own_address = Address(host, self._port())
-        self.status.url = f"http://{host}:{self._port()}"
-        for node in self._address_book.nodes():
-            for address in reversed(self._address_book.addresses(node)):  # the last comes first
+        self.transport.relay.own_address = Address(host, self.membership.port())
+        self.status.url = f"http://{host}:{self.membership.port()}"
+        book = self.membership.address_book
+        for node in book.nodes():
+            for address in reversed(book.addresses(node)):  # the last comes first
                 self.transport.add_address(node, *address)
         parts = (
-            self.replica, self.transport, self._upkeep, self._address_book, self.lock,
-            self.applicant, self.maintenance, self._snapshot_schedule, self.consistency_check,
-            self.data_loss,
+            self.replica, self.transport, self._upkeep, book, self.lock, self.applicant,
+            self.leader_duties, self._snapshot_schedule, self.consistency_check, self.data_loss,
         )  # fmt: skip
-        role = self._manager_role_controller.run(manager_role)
+        role = self.leader_duties.run_manager(manager_role)
         async with background(*(part.run() for part in parts), role, *self._discovery_tasks()):
             yield
             await self.departure.leave(LEAVE_TIMEOUT_S)
@@ -217,7 +157,9 @@ class ClusterService:
             return []
         for named in config.join:
             self.transport.connect_to(*parse_host(named))
-        power = watch_power(departure.before_sleep, self._after_sleep, departure.before_shutdown)
+        power = watch_power(
+            departure.before_sleep, departure.after_sleep, departure.before_shutdown
+        )
         if not config.discovery:
             return [power]
         from flamenco_p2p.cluster.network.discovery import Discovery  # slow to import
@@ -225,17 +167,12 @@ class ClusterService:
         on_sighting = self.membership.on_node_announced
         return [power, Discovery(self._announcement(), on_sighting, host=config.host).run()]
 
-    async def _after_sleep(self, slept_s: float) -> None:
-        log.info("awake again after %.0f s", slept_s)
-        self.departure.cancel_leave()
-        self.transport.retry_rejected()
-
-    def _initial_state(self, opened: RecoveredState) -> InitialState:
+    def _initial_state(self, opened: recovery.RecoveredState) -> InitialState:
         """Return the state from disk, with the time to look for others if there may be any."""
         is_new = opened.hard_state is None
         voters = {node_id_of(voter) for voter in opened.snapshot.voters}
-        if self._identity.founds_farm or (
-            not is_new and voters == {self._identity.node} and not self._address_book.nodes()
+        if self.membership.founds_farm or (
+            not is_new and voters == {self._node} and not self.membership.address_book.nodes()
         ):
             listen_s = 0.0
         elif is_new:
@@ -246,44 +183,41 @@ class ClusterService:
         takeover_delay_s = 0.0
         if not is_new and len(voters) > 1 and age_s > STALE_S:
             takeover_delay_s = OLD_TAKEOVER_DELAY_S if age_s > OLD_S else STALE_TAKEOVER_DELAY_S
-        return InitialState(
-            hard_state=opened.hard_state, snapshot=opened.snapshot, entries=opened.entries,
-            first_index=opened.first_index,
-            may_found_farm=not self._identity.temporary,
+        return structs.replace(
+            opened, may_found_farm=not self._config.temporary,
             listen_s=listen_s, extra_takeover_delay_s=takeover_delay_s,
         )  # fmt: skip
 
     def _announcement(self) -> Announcement:
         """Return only where this node is: everybody on the network can read it."""
         return Announcement(
-            node=self._identity.node, life=self._life, name="", farm="",
-            version=__version__, port=self._port(),
+            node=self._node, life=secrets.token_bytes(LIFE_BYTES), name="", farm="",
+            version=__version__, port=self.membership.port(),
         )  # fmt: skip
 
-    # --- messages and connections
-
     def on_raft(self, node: NodeId, data: bytes) -> None:
-        """Handle a consensus message."""
         self.replica.receive(node, data, may_join=self.membership.can_merge_into(node))
 
     def on_ephemeral_state(self, node: NodeId, data: bytes) -> None:
-        """Handle ephemeral state, if it is from the manager."""
         if self.replica.status.leader == node:
             self._receive_ephemeral_state(data)
 
-    def on_peer(self, peer: PeerInfo, *, up: bool) -> None:
-        """Handle that a node is connected now, or no longer."""
+    def on_peer(self, peer: Connection, *, up: bool) -> None:
         log.info("%s %s", peer.name, "is connected" if up else "is disconnected")
         self.membership.on_peer(peer, up=up)
         self._follow_introductions()
         self._upkeep.report_health()
         self.replica.step(e.ConnectionChanged(peer.node, connected=up))
         if up:
-            self.maintenance.wake()
+            self.leader_duties.maintenance_due.set()
             self.on_reconnected()
         self.status.notify_changed()
 
-    def _on_greeting(self, greeting: Greeting) -> None:
+    def on_connection_refused(self, node: NodeId) -> None:
+        self.membership.on_connection_refused(node)
+        self._upkeep.report_health()
+
+    def on_greeting(self, greeting: Greeting) -> None:
         self.membership.on_whole_greeting(greeting)
         self._follow_introductions()
 
@@ -292,13 +226,12 @@ class ClusterService:
             self.lock.set_managers(self.membership.introductions())
 
     def on_duplicate_id(self, node: NodeId) -> None:
-        """Restart with a new identity, because another machine has this node's."""
         self._data.forget_identity()
         why = "Another machine uses this node's identity, because the data folder was copied."
         self.fail(NodeRestarting(why, remedy="This node restarts with a new identity."))
 
     def _on_access_changed(self) -> None:
-        self.membership.set_access(self.lock)
+        self.membership.on_access_changed()
         relay, was_outside = self.transport.relay, self.membership.is_outside
         relay.outside = self.lock.access.outside_nodes()
         relay.is_needed = self.membership.is_outside = self.lock.is_outside
@@ -312,10 +245,7 @@ class ClusterService:
         why = "The farm has removed this machine's key."
         self.fail(NodeRestarting(why, remedy="This node restarts with a new one."))
 
-    # --- events of the replica
-
     def on_status(self, status: e.RaftStatus) -> None:
-        """Log the new consensus status and update everything that depends on it."""
         log.info(
             "%s of generation %s (%d), term %d; leader %s; %d voters%s",
             status.role.value, status.generation_id.hex()[:6], status.depth,
@@ -324,18 +254,16 @@ class ClusterService:
             "; sealed" if status.sealed else "",
         )  # fmt: skip
         leader = status.leader
-        if self._started_empty and leader is not None and leader != self._identity.node:
+        if self._started_empty and leader is not None and leader != self._node:
             self.data_loss.resolve()
         self.departure.notify_status()
         self.membership.introduce_manager()
         self._upkeep.choose_connections()
-        self.maintenance.wake()
-        self._manager_role_controller.notify_status()
+        self.leader_duties.notify_status()
         self.status.notify_changed()
 
     async def on_snapshot_installed(self) -> None:
-        """Reload everything, because this node's copy of the farm's data was replaced."""
-        self._snapshot_schedule.reset()
+        self._snapshot_schedule.store.reset()
         self.consistency_check.reset()
         self.data_loss.resolve()
         await self.membership.load()
@@ -358,11 +286,11 @@ class ClusterService:
         if self.replica.too_old is not None and is_invalid_row(error):
             return None  # this old program may not understand newer rows
         log.critical("this node's tables cannot be read", exc_info=error)
-        if not await asyncio.to_thread(mark_untrusted, self._folder, error):
-            return InternalError(
+        if not await asyncio.to_thread(recovery.mark_untrusted, self._folder, error):
+            return errors.InternalError(
                 f"A row in this machine's database is invalid ({error}), and neither its snapshots "
                 "nor its log can repair it.",
-                remedy=f"{how_to_report()} If other machines have the "
+                remedy=f"{errors.how_to_report()} If other machines have the "
                 "farm's data, start this one with another data folder (--data-dir).",
             )
         restart = NodeRestarting(
@@ -374,6 +302,5 @@ class ClusterService:
         return restart
 
     def fail(self, error: FarmError) -> None:
-        """Stop this node because of an error."""
         if not self.failure.done():
             self.failure.set_result(error)

@@ -10,6 +10,9 @@ import shutil
 import sqlite3
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from functools import partial
+from http import HTTPStatus
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -27,8 +30,9 @@ from flamenco_p2p.raft.types import GenerationId, SnapshotMetadata
 from flamenco_p2p.store import snapshots
 from flamenco_p2p.store.database import ReaderLock
 from flamenco_p2p.store.snapshots import DamagedDatabase, Snapshot, check_snapshot, is_in_lineage
+from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import flush_open, replace
-from flamenco_p2p.wire.cluster.peer_protocol import INDEX_HEADER, NODE_HEADER, SHA256_HEADER
+from flamenco_p2p.wire.cluster import peer_protocol as protocol
 
 log = logging.getLogger(__name__)
 
@@ -38,51 +42,51 @@ BACKUP_INTERVAL_S = 10.0
 BACKUP_BYTES_PER_S = 50_000  # to limit the wear of the disk
 MAX_FINAL_BACKUP_BYTES = 32 * 1024 * 1024
 
+BYTES_PER_S: Final = 30_000_000
+MAX_CONCURRENT: Final = 2
+CHUNK_BYTES: Final = 256 * 1024
 
+DOWNLOAD_CHUNK_BYTES: Final = 512 * 1024
+STALL_TIMEOUT_S: Final = 60.0  # how long to try without progress
+RETRY_S: Final = 1.0
+READ_TIMEOUT_S: Final = 30.0  # the other node may have to make the snapshot first
+CONNECT_S: Final = 3.0
+
+
+@dataclass(eq=False)
 class SnapshotSchedule:
-    """Plans this node's snapshots. `url_of` returns a node's URL; empty if it is unknown."""
+    """Plans this node's snapshots, and fetches others' into `folder`. `url_of`: "" if unknown."""
 
-    def __init__(
-        self,
-        node: NodeId,
-        folder: Path,
-        *,
-        store: SnapshotStore,
-        replica: Replica,
-        url_of: Callable[[NodeId], str],
-    ) -> None:
-        """`folder`: for snapshots from other nodes."""
-        self._node = node
-        self._folder = folder
-        self._store = store
-        self._replica = replica
-        self._url_of = url_of
+    node: NodeId
+    folder: Path
+    store: SnapshotStore
+    replica: Replica
+    url_of: Callable[[NodeId], str]
+
+    def __post_init__(self) -> None:
         self._requested = asyncio.Event()
 
     async def load(self, metadata: SnapshotMetadata) -> None:
-        """Find the stored snapshots that belong to the present tables."""
-        await self._store.load(metadata)
-        self._replica.compaction.newest_snapshot = self._store.newest
+        await self.store.load(metadata)
+        self.replica.compaction.newest_snapshot = self.store.newest
 
     def request_snapshot(self) -> None:
-        """Make a snapshot soon."""
         self._requested.set()
-
-    def reset(self) -> None:
-        """Forget earlier snapshots, because the tables were replaced."""
-        self._store.reset()
 
     async def run(self) -> None:
         """Make snapshots when they are due, until cancelled."""
-        async with asyncio.TaskGroup() as group:
-            group.create_task(self._run_requested())
-            group.create_task(self._run_backups())
+        async with background(self._run_backups()):
+            while True:
+                await self._requested.wait()
+                await self.store.make()
+                self.replica.compaction.newest_snapshot = self.store.newest
+                await asyncio.sleep(MIN_INTERVAL_S)
+                self._requested.clear()
 
     async def _run_backups(self) -> None:
         while True:
-            await asyncio.sleep(
-                max(BACKUP_INTERVAL_S, self._store.newest_bytes / BACKUP_BYTES_PER_S)
-            )
+            pause_s = max(BACKUP_INTERVAL_S, self.store.newest_bytes / BACKUP_BYTES_PER_S)
+            await asyncio.sleep(pause_s)
             await self.make_backup()
 
     async def make_backup(self) -> None:
@@ -90,34 +94,23 @@ class SnapshotSchedule:
 
         The log is not compacted because of such a copy.
         """
-        replica, newest = self._replica, self._store.newest
+        replica, newest = self.replica, self.store.newest
         status = replica.status
         if status.role is not MemberRole.LEADER or len(status.voters) > 1 or replica.unused:
             return
         if newest is None or newest.index < replica.applied_index:
-            await self._store.make()
+            await self.store.make()
 
     async def make_final_backup(self) -> None:
         """Make a last backup when this node stops, if it does not take long."""
-        if self._store.newest_bytes < MAX_FINAL_BACKUP_BYTES:
+        if self.store.newest_bytes < MAX_FINAL_BACKUP_BYTES:
             await self.make_backup()
 
-    async def _run_requested(self) -> None:
-        while True:
-            await self._requested.wait()
-            await self._store.make()
-            self._replica.compaction.newest_snapshot = self._store.newest
-            await asyncio.sleep(MIN_INTERVAL_S)
-            self._requested.clear()
-
     async def find_snapshot(self, gid: bytes, min_index: int) -> ServedSnapshot:
-        """Return a snapshot of generation `gid` at or above an index.
-
-        Raises `TemporarilyUnavailable`.
-        """
-        await self._replica.wait_applied(min_index, APPLY_TIMEOUT_S)
-        snapshot = await self._store.get_or_make(gid, min_index)
-        self._replica.compaction.newest_snapshot = snapshot.base
+        """Wait briefly until an index is applied; then see `SnapshotStore.get_or_make`."""
+        await self.replica.wait_applied(min_index, APPLY_TIMEOUT_S)
+        snapshot = await self.store.get_or_make(gid, min_index)
+        self.replica.compaction.newest_snapshot = snapshot.base
         return ServedSnapshot(snapshot.path, snapshot.sha256, snapshot.base.index)
 
     async def replace_tables(self, min_index: int) -> None:
@@ -125,15 +118,15 @@ class SnapshotSchedule:
 
         `min_index`: where the manager's rows are known to be right. Raises `FarmError`.
         """
-        leader, generation_id = self._replica.status.leader, self._replica.status.generation_id
-        if leader in (None, self._node):
+        leader, generation_id = self.replica.status.leader, self.replica.status.generation_id
+        if leader in (None, self.node):
             raise TemporarilyUnavailable("No other machine manages the farm now.")
         metadata, path = await self.fetch_snapshot(leader, generation_id, min_index)
         if not await asyncio.to_thread(_has_room_for_copy, path):
             raise TemporarilyUnavailable("The disk has no room for another copy of the data.")
         if not (
-            await self._replica.wait_applied(metadata.index, APPLY_TIMEOUT_S)
-            and await self._replica.rebuild_tables("rows differ from the manager's", path)
+            await self.replica.wait_applied(metadata.index, APPLY_TIMEOUT_S)
+            and await self.replica.rebuild_tables("rows differ from the manager's", path)
         ):
             raise TemporarilyUnavailable("The log here does not continue the received copy.")
 
@@ -141,11 +134,11 @@ class SnapshotSchedule:
         self, source: NodeId, gid: GenerationId, min_index: int
     ) -> tuple[SnapshotMetadata, Path]:
         """Download and check a snapshot of another node. Raises `FarmError`."""
-        if not (url := self._url_of(source)):
+        if not (url := self.url_of(source)):
             raise TemporarilyUnavailable(
                 "The manager's address is unknown.", remedy="This machine tries again by itself."
             )
-        downloaded = await download_snapshot(url, self._node, self._folder, min_index, gid)
+        downloaded = await download_snapshot(url, self.node, self.folder, min_index, gid)
         try:
             metadata = await asyncio.to_thread(check_snapshot, downloaded.path, downloaded.sha256)
         except DamagedDatabase as error:
@@ -161,32 +154,29 @@ def _has_room_for_copy(path: Path) -> bool:
     return shutil.disk_usage(path).free > 2 * path.stat().st_size
 
 
-# --- Snapshots of this node's tables, for members that need one and to repair damaged tables.
-
-
+@dataclass(eq=False)
 class SnapshotStore:
-    """The snapshots in a folder."""
+    """This node's snapshots, for members that need one and to repair damaged tables."""
 
-    def __init__(self, farm_db: Path, folder: Path, reader_lock: ReaderLock) -> None:
-        self._farm_db = farm_db
-        self._folder = folder
-        self._reader_lock = reader_lock
+    farm_db: Path
+    folder: Path
+    reader_lock: ReaderLock
+
+    def __post_init__(self) -> None:
         self._make_lock = asyncio.Lock()
         self._newest: Snapshot | None = None
 
     @property
     def newest(self) -> SnapshotMetadata | None:
-        """Metadata of the newest snapshot; None if there is none."""
         return None if self._newest is None else self._newest.base
 
     @property
     def newest_bytes(self) -> int:
-        """Size of the newest snapshot."""
         return 0 if self._newest is None else self._newest.size
 
     async def load(self, metadata: SnapshotMetadata) -> None:
         """Find the newest stored snapshot that belongs to the present tables."""
-        stored = await asyncio.to_thread(snapshots.stored_snapshots, self._folder)
+        stored = await asyncio.to_thread(snapshots.stored_snapshots, self.folder)
         matching = (
             snapshot for snapshot in stored
             if snapshot.base.index <= metadata.index
@@ -199,19 +189,18 @@ class SnapshotStore:
         self._newest = None
 
     async def make(self) -> None:
-        """Make a snapshot of the present tables."""
         async with self._make_lock:
             await self._make()
 
     async def _make(self) -> None:
+        def make() -> Snapshot:
+            with self.reader_lock.reading():
+                return snapshots.make_snapshot(self.farm_db, self.folder)
+
         try:
-            self._newest = await asyncio.to_thread(self._make_snapshot)
+            self._newest = await asyncio.to_thread(make)
         except (DamagedDatabase, sqlite3.Error, OSError) as error:
             log.warning("could not make a snapshot: %s", error)
-
-    def _make_snapshot(self) -> Snapshot:
-        with self._reader_lock.reading():
-            return snapshots.make_snapshot(self._farm_db, self._folder)
 
     async def get_or_make(self, gid: bytes, min_index: int) -> Snapshot:
         """Return a snapshot of generation `gid` at or above an index.
@@ -239,13 +228,6 @@ class SnapshotStore:
         return newest if fits else None
 
 
-# --- Sends snapshots to other nodes: a few at a time, and not faster than the network can bear.
-
-BYTES_PER_S: Final = 30_000_000
-MAX_CONCURRENT: Final = 2
-CHUNK_BYTES: Final = 256 * 1024
-
-
 class ServedSnapshot(Struct, frozen=True):
     """A finished snapshot of the farm's database, whose file never changes. `sha256` in hex."""
 
@@ -254,56 +236,25 @@ class ServedSnapshot(Struct, frozen=True):
     index: int
 
 
-FindSnapshot = Callable[[bytes, int], Awaitable[ServedSnapshot | None]]
-
-
-class RateLimiter:
-    """Limits the bytes per second of all transfers together."""
-
-    def __init__(self, bytes_per_s: float) -> None:
-        self._bytes_per_s = bytes_per_s
-        self._free_s = 0.0
-
-    async def acquire(self, count: int) -> None:
-        """Wait until `count` more bytes may be sent."""
-        now_s = clock.steady_s()
-        begin_s = max(self._free_s, now_s)
-        self._free_s = begin_s + count / self._bytes_per_s
-        if begin_s > now_s:
-            await asyncio.sleep(begin_s - now_s)
-
-
 class SnapshotStream(Struct, frozen=True):
     """An open snapshot that is being sent."""
 
     snapshot: ServedSnapshot
     size: int
-    _file: BinaryIO
-    _rate_limiter: RateLimiter
-
-    async def chunks(self, start: int) -> AsyncIterator[bytes]:
-        """Yield the bytes from `start` on, as fast as allowed."""
-        await asyncio.to_thread(self._file.seek, start)
-        while chunk := await asyncio.to_thread(self._file.read, CHUNK_BYTES):
-            await self._rate_limiter.acquire(len(chunk))
-            yield chunk
+    chunks: Callable[[int], AsyncIterator[bytes]]  # from an offset on
 
 
+@dataclass(eq=False)
 class SnapshotServer:
-    """Serves the snapshots that `find(gid, min_index)` returns."""
+    """Sends snapshots to other nodes: a few at a time, and not faster than the network can bear."""
 
-    def __init__(self, find: FindSnapshot) -> None:
-        self._find = find
-        self._rate_limiter = RateLimiter(BYTES_PER_S)
-        self._active = 0
+    find: Callable[[bytes, int], Awaitable[ServedSnapshot | None]]  # by generation and least index
+    _active: int = 0
+    _free_s: float = 0.0  # when the next chunk of any transfer may be sent
 
     @asynccontextmanager
     async def serve(self, gid: bytes, min_index: int) -> AsyncIterator[SnapshotStream]:
-        """Open a snapshot.
-
-        Raises `TemporarilyUnavailable` while too many are being sent, and `Unknown` if there is
-        none.
-        """
+        """Open a snapshot. Raises `TemporarilyUnavailable` while busy, `Unknown` without one."""
         if self._active >= MAX_CONCURRENT:
             raise TemporarilyUnavailable(
                 "This machine is already sending the farm's data to other machines.",
@@ -311,27 +262,25 @@ class SnapshotServer:
             )
         self._active += 1
         try:
-            snapshot = await self._find(gid, min_index)
+            snapshot = await self.find(gid, min_index)
             if snapshot is None:
                 raise Unknown("This machine has no such copy of the farm's data.")
             file = await asyncio.to_thread(snapshot.path.open, "rb")
             try:
                 size = await asyncio.to_thread(os.fstat, file.fileno())
-                yield SnapshotStream(snapshot, size.st_size, file, self._rate_limiter)
+                yield SnapshotStream(snapshot, size.st_size, partial(self._chunks, file))
             finally:
                 await asyncio.to_thread(file.close)
         finally:
             self._active -= 1
 
-
-# --- Downloads a snapshot from another node, and resumes the download after interruptions.
-
-DOWNLOAD_CHUNK_BYTES: Final = 512 * 1024
-STALL_TIMEOUT_S: Final = 60.0
-RETRY_S: Final = 1.0
-READ_TIMEOUT_S: Final = 30.0  # the other node may have to make the snapshot first
-CONNECT_S: Final = 3.0
-OK, PARTIAL, BAD_RANGE, BUSY = 200, 206, 416, 503
+    async def _chunks(self, file: BinaryIO, start: int) -> AsyncIterator[bytes]:
+        await asyncio.to_thread(file.seek, start)
+        while chunk := await asyncio.to_thread(file.read, CHUNK_BYTES):
+            begin_s = max(self._free_s, clock.steady_s())
+            self._free_s = begin_s + len(chunk) / BYTES_PER_S
+            await asyncio.sleep(begin_s - clock.steady_s())
+            yield chunk
 
 
 class DownloadFailed(TemporarilyUnavailable):
@@ -339,21 +288,19 @@ class DownloadFailed(TemporarilyUnavailable):
 
 
 async def download_snapshot(
-    url: str,
-    node: NodeId,
-    folder: Path,
-    min_index: int,
-    gid: bytes,
-    *,
-    stall_timeout_s: float = STALL_TIMEOUT_S,
+    url: str, node: NodeId, folder: Path, min_index: int, gid: bytes
 ) -> ServedSnapshot:
     """Download a snapshot of generation `gid` at or above `min_index` into a folder.
 
     `url`: of the API of the node that has it. `node`: this one, which must be connected with it.
-    `stall_timeout_s`: how long to try without progress. Other unfinished downloads in `folder` are
-    deleted. Raises `DownloadFailed`.
+    Resumes after interruptions, and deletes other downloads in `folder`. Raises `DownloadFailed`.
     """
-    download = _Download(f"{url}{routes.SERVE_SNAPSHOT.path}", node, folder, min_index, gid)
+    download = _Download(
+        f"{url}{routes.SERVE_SNAPSHOT.path}",
+        node,
+        folder,
+        {"gid": gid.hex(), "least": str(min_index)},
+    )
     timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_S, sock_read=READ_TIMEOUT_S)
     progress_s = clock.steady_s()
     try:
@@ -367,7 +314,7 @@ async def download_snapshot(
                 log.info("the download of the farm's data was interrupted: %s", problem)
                 if download.received > before:
                     progress_s = clock.steady_s()
-                elif clock.steady_s() - progress_s > stall_timeout_s:
+                elif clock.steady_s() - progress_s > STALL_TIMEOUT_S:
                     raise DownloadFailed(f"The farm's data cannot be downloaded: {problem}.")
                 await asyncio.sleep(RETRY_S)
     except OSError as error:
@@ -379,25 +326,24 @@ async def download_snapshot(
         await asyncio.to_thread(download.close)
 
 
+@dataclass(eq=False)
 class _Download:
     """A download and its partial file, `<sha256>.part`. Methods that are not `async` block."""
 
-    def __init__(self, url: str, node: NodeId, folder: Path, min_index: int, gid: bytes) -> None:
-        self._url = url
-        self._query = {"gid": gid.hex(), "least": str(min_index)}
-        self._node = format_id(node)
-        self._lines = lines_of(node)
-        self._folder = folder
-        self._part: _PartialFile | None = None
-        self._index = 0
-        self.received = 0
+    url: str
+    node: NodeId
+    folder: Path
+    query: dict[str, str]
+    received: int = 0
+    _part: _PartialFile | None = None
+    _index: int = 0
 
     def find_partial_file(self) -> None:
         """Find the partial file of an earlier try; delete all others."""
-        self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        for complete_file in self._folder.glob("*.db"):
+        self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        for complete_file in self.folder.glob("*.db"):
             complete_file.unlink()  # downloaded, but never used
-        for path in self._folder.glob("*.part"):
+        for path in self.folder.glob("*.part"):
             if self._part is None:
                 self._part = _PartialFile(path)
             else:
@@ -405,13 +351,13 @@ class _Download:
 
     async def continue_download(self, session: aiohttp.ClientSession) -> str | None:
         """Download the rest; return what interrupted it, if anything. Raises `DownloadFailed`."""
-        headers = {NODE_HEADER: self._node}
+        headers = {protocol.NODE_HEADER: format_id(self.node)}
         if self._part is not None:
             headers["Range"] = f"bytes={self._part.file.tell()}-"
             headers["If-Range"] = f'"{self._part.sha256}"'
         try:
-            async with self._lines.request(
-                session, "GET", self._url, params=self._query, headers=headers
+            async with lines_of(self.node).request(
+                session, "GET", self.url, params=self.query, headers=headers
             ) as response:
                 return await self._receive(response)
         except TimeoutError:
@@ -420,21 +366,21 @@ class _Download:
             return f"the connection broke ({str(error) or type(error).__name__})"
 
     async def _receive(self, response: aiohttp.ClientResponse) -> str | None:
-        if response.status == BUSY:
+        if response.status == HTTPStatus.SERVICE_UNAVAILABLE:
             return "the other machine is busy with other nodes"
-        if response.status == BAD_RANGE:
+        if response.status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
             await asyncio.to_thread(self._restart, "")
             return "the other machine has a newer snapshot"
-        if response.status not in (OK, PARTIAL):
+        if response.status not in (HTTPStatus.OK, HTTPStatus.PARTIAL_CONTENT):
             raise DownloadFailed(
                 f"The other machine refused to send the farm's data (status {response.status})."
             )
-        sha256 = response.headers.get(SHA256_HEADER, "")
-        index = response.headers.get(INDEX_HEADER, "")
+        sha256 = response.headers.get(protocol.SHA256_HEADER, "")
+        index = response.headers.get(protocol.INDEX_HEADER, "")
         if len(sha256) != 64 or not sha256.isalnum() or not index.isdecimal():
             raise DownloadFailed("The other machine did not send a copy of the farm's data.")
         self._index = int(index)
-        if response.status == OK:
+        if response.status == HTTPStatus.OK:
             await asyncio.to_thread(self._restart, sha256)
         part = self._part
         if part is None or part.sha256 != sha256:
@@ -458,7 +404,7 @@ class _Download:
     def _restart(self, sha256: str) -> None:
         if self._part is not None:
             self._part.delete()
-        self._part = _PartialFile(self._folder / f"{sha256}.part") if sha256 else None
+        self._part = _PartialFile(self.folder / f"{sha256}.part") if sha256 else None
 
     def finish(self) -> ServedSnapshot:
         """Check the complete file and make it durable. Raises `DownloadFailed`."""
@@ -468,7 +414,11 @@ class _Download:
         if part.digest.hexdigest() != part.sha256:
             part.delete()
             raise DownloadFailed("The farm's data was damaged during the download.")
-        return ServedSnapshot(part.finalize(), part.sha256, self._index)
+        part.file.flush()
+        flush_open(part.file.fileno())
+        part.file.close()
+        replace(part.path, complete := part.path.with_suffix(".db"))
+        return ServedSnapshot(complete, part.sha256, self._index)
 
     def close(self) -> None:
         """Close the file; it stays for the next try."""
@@ -487,20 +437,9 @@ class _PartialFile:
         self.digest = hashlib.file_digest(self.file, "sha256")
 
     def write(self, chunk: bytes) -> None:
-        """Append a chunk."""
         self.file.write(chunk)
         self.digest.update(chunk)
 
     def delete(self) -> None:
-        """Delete the file."""
         self.file.close()
         self.path.unlink(missing_ok=True)
-
-    def finalize(self) -> Path:
-        """Make the complete file durable under its final name; return its path."""
-        self.file.flush()
-        flush_open(self.file.fileno())
-        self.file.close()
-        complete_file = self.path.with_suffix(".db")
-        replace(self.path, complete_file)
-        return complete_file

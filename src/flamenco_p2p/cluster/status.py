@@ -7,11 +7,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 
 from flamenco_p2p import __version__, clock
-from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.network.addresses import url_of
-from flamenco_p2p.cluster.network.connection import PeerInfo
-from flamenco_p2p.cluster.replication.replica import Replica
+from flamenco_p2p.cluster.network.connection import Connection
 from flamenco_p2p.farm.cluster import (
     ClusterView,
     Contact,
@@ -25,6 +23,7 @@ from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.raft.effects import Member, MemberRole
 from flamenco_p2p.raft.types import node_id_of
 from flamenco_p2p.rules.cluster.members import wrong_clocks
+from flamenco_p2p.wire.cluster.peer_protocol import Greeting
 
 MAX_LEADER_SILENCE_S = 0.3
 OFFLINE_AFTER_S = 1.5
@@ -41,22 +40,17 @@ COPIED_FOLDER_WAIT_S = 15.0  # after the folder was copied, its original node ma
 class ClusterStatus:
     """The cluster as this node sees it. `url`: of this node's own API."""
 
-    def __init__(self, node: NodeId, name: str, replica: Replica, membership: Membership) -> None:
-        self._node = node
-        self._name = name
-        self._lines = lines_of(node)
-        self.replica = replica
+    def __init__(self, membership: Membership, why_locked_out: Callable[[], str]) -> None:
+        self._node, self.replica = membership.node, membership.replica
         self._membership = membership
+        self.why_locked_out = why_locked_out
         self._changed = asyncio.Event()
         self._started = asyncio.Event()
         self._began_s = clock.steady_s()
         self.is_manager = False
         self.url = ""
-        self.is_announced = True
-        self.why_locked_out: Callable[[], str] = str
 
     def notify_changed(self) -> None:
-        """Wake all who wait for a change."""
         leads = self.replica.status.role is MemberRole.LEADER
         if self.is_manager or (self.replica.status.leader is not None and not leads):
             self._started.set()
@@ -72,8 +66,10 @@ class ClusterStatus:
         if self._started.is_set():
             return
         within_s = RECOVERY_WAIT_S if self.replica.tables.is_replaying_log else START_WAIT_S
-        if not await clock.wait_for(self._started, within_s) and self._is_too_incomplete():
-            raise _still_recovering()
+        if not await clock.wait_for(self._started, within_s):
+            is_new = clock.steady_s() - self._began_s < COPIED_FOLDER_WAIT_S
+            if self.replica.tables.is_replaying_log and (is_new or not self.replica.applied_index):
+                raise _still_recovering()  # the data is soon complete, or empty
         self._started.set()
 
     async def wait_own_tables(self) -> None:
@@ -88,13 +84,6 @@ class ClusterStatus:
                     await self._wait_for_change()
         except TimeoutError:
             raise _still_recovering() from None
-
-    def _is_too_incomplete(self) -> bool:
-        """Return whether this node's data is too incomplete to show: empty, or soon complete."""
-        is_new = clock.steady_s() - self._began_s < COPIED_FOLDER_WAIT_S
-        return self.replica.tables.is_replaying_log and (is_new or not self.replica.applied_index)
-
-    # --- the manager
 
     def manager(self) -> Manager | None:
         """Return the manager if it can be reached, else None."""
@@ -115,7 +104,7 @@ class ClusterStatus:
         peer = self._membership.transport.peer(node)
         if peer is not None and peer.url:
             return peer.url
-        addresses = self._membership.addresses(node)
+        addresses = self._membership.address_book.addresses(node)
         return url_of(addresses[0]) if addresses else ""
 
     async def wait_for_manager(
@@ -144,14 +133,11 @@ class ClusterStatus:
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 while self.manager() == manager:
-                    await self._wait_for_change(self._manager_certain_for_s(manager))
-
-    def _manager_certain_for_s(self, manager: Manager | None) -> float:
-        """Return the time until the manager, if it stays silent, may no longer be the manager."""
-        if manager is None:
-            return LOOK_AGAIN_S
-        silent_s = 0.0 if manager.here else self.replica.leader_silence_s()
-        return max(OFFLINE_AFTER_S - silent_s, LOOK_AGAIN_S)
+                    # Until then a silent manager still counts as the manager.
+                    certain_s = 0.0 if manager is None else OFFLINE_AFTER_S
+                    if manager is not None and not manager.here:
+                        certain_s -= self.replica.leader_silence_s()
+                    await self._wait_for_change(max(certain_s, LOOK_AGAIN_S))
 
     async def _wait_for_change(self, within_s: float = LOOK_AGAIN_S) -> None:
         """Wait for a change, but not long, because silence causes no event."""
@@ -161,8 +147,6 @@ class ClusterStatus:
         """Return whether a connected member of the farm has this IP address."""
         transport = self._membership.transport
         return any(transport.is_peer(node, address) for node in transport.connected())
-
-    # --- this node's copy of the data
 
     def is_fresh(self) -> bool:
         """Return whether this node's data is at most 200 ms old, or there is no manager."""
@@ -177,12 +161,9 @@ class ClusterStatus:
             and self.replica.has_own_generation
         )
 
-    # --- the whole cluster
-
     def view(self) -> ClusterView:
-        """Return the state of the farm."""
         status = self.replica.status
-        farm_info = self._membership.farm_info
+        config = self._membership.config
         manager = self.manager()
         has_data = (
             status.leader is not None
@@ -190,11 +171,11 @@ class ClusterStatus:
             or self.replica.applied_index > 0
         )
         nodes = self.nodes()
-        sentences = self._membership.transport.refusals.sentences.values()
+        sentences = self._membership.transport.dialler.refusals.values()
         refusals = tuple(filter(None, (self.why_locked_out(), *sentences)))
         return ClusterView(
             farm=self._membership.farm_name,
-            farm_id=next(iter(farm_info.farms), None),
+            farm_id=next(iter(self._membership.farms), None),
             generation=status.generation_id or bytes(16),
             depth=status.depth,
             term=status.term,
@@ -207,7 +188,7 @@ class ClusterStatus:
             strangers=tuple(self._strangers()),
             notes=(*refusals, *self._notes(nodes)),
             refusals=refusals,
-            announced=self.is_announced,
+            announced=config.discovery and not config.solo,
         )
 
     def _is_provisional(self, nodes: Sequence[NodeView]) -> bool:
@@ -219,7 +200,7 @@ class ClusterStatus:
         return status.incomplete and (status.role is MemberRole.LEADER or some_are_off)
 
     def _missing_voters(self) -> list[NodeId]:
-        known = self._membership.farm_info.nodes
+        known = self._membership.nodes
         missing = map(node_id_of, self.replica.status.missing_voters)
         return [voter for voter in missing if voter in known]
 
@@ -233,7 +214,6 @@ class ClusterStatus:
         return frozenset(filter(membership.is_temporary, (self._node, *membership.greetings)))
 
     def other_nodes(self) -> list[NodeView]:
-        """Return the other nodes."""
         return [node for node in self._nodes() if node.id != self._node]
 
     def _nodes(self) -> Iterator[NodeView]:
@@ -242,8 +222,8 @@ class ClusterStatus:
         newest = max((m.match_index for m in members.values()), default=self.replica.applied_index)
         learners = [n for n, m in members.items() if not m.voter and m.silence_s < OFFLINE_AFTER_S]
         standbys = set(sorted(n for n in learners if not membership.never_votes(n))[:STANDBYS])
-        known = membership.farm_info.nodes.items()  # a newcomer has those of its former farm
-        admitted = (node for node, (_, key) in known if self._lines.admits(key))
+        known = membership.nodes.items()  # a newcomer has those of its former farm
+        admitted = (node for node, (_, key) in known if self._membership.lock.lines.admits(key))
         nodes = {self._node, *admitted, *membership.transport.connected()}
         for node in sorted(nodes):
             member = members.get(node)
@@ -256,16 +236,16 @@ class ClusterStatus:
                 role=self._role_of(node, online=online, standby=node in standbys),
                 online=online, applied=applied,
                 lag=max(0, newest - applied) if online and member is not None else 0,
-                seen_s=self._seen_s(node, member), why=why,
+                seen_s=0.0 if own or peer else member.silence_s if member else None, why=why,
                 version="" if greeting is None else greeting.version,
                 copied_from=None if greeting is None else greeting.copied_from,
                 clock_ahead_s=None if peer is None else peer.clock_ahead_s,
-                temporary=membership.is_temporary(node), relayed=peer is not None and peer.relayed,
+                temporary=membership.is_temporary(node), relayed=bool(peer and peer.relay_url),
                 public_key=b"" if greeting is None else greeting.public_key,
                 contact=self._contact(node, peer),
             )  # fmt: skip
 
-    def _contact(self, node: NodeId, peer: PeerInfo | None) -> Contact:
+    def _contact(self, node: NodeId, peer: Connection | None) -> Contact:
         now_s, membership = clock.steady_s(), self._membership
         if node == self._node or (peer is not None and now_s - peer.heard_s < SILENT_AFTER_S):
             return Contact.RESPONDS
@@ -287,7 +267,7 @@ class ClusterStatus:
             return member.match_index, True, why
         if peer is not None:
             return (peer.applied if member is None else member.match_index), True, ""
-        addresses = self._membership.addresses(node)
+        addresses = self._membership.address_book.addresses(node)
         if not addresses:
             return 0, False, "its address is unknown; start it, or name it with --join"
         places = ", ".join(f"{address.host}:{address.port}" for address in addresses[:3])
@@ -307,21 +287,16 @@ class ClusterStatus:
             if node == self._node
             else (online and greeting is not None and greeting.guest and not standby)
         )
-        if is_non_member and node not in self._membership.farm_info.nodes:
+        if is_non_member and node not in self._membership.nodes:
             return "guest"
         return "standby" if standby else "observer"
 
     def _name_of(self, node: NodeId) -> str:
         if node == self._node:
-            return self._name
-        identity = self._membership.farm_info.nodes.get(node)
+            return self._membership.config.name
+        identity = self._membership.nodes.get(node)
         greeting = self._membership.greetings.get(node)
         return identity[0] if identity else greeting.name if greeting else format_id(node)[:8]
-
-    def _seen_s(self, node: NodeId, member: Member | None) -> float | None:
-        if node == self._node or node in self._membership.transport.connected():
-            return 0.0
-        return None if member is None else member.silence_s
 
     def _strangers(self) -> Iterator[ForeignFarmView]:
         now_s = clock.steady_s()
@@ -335,15 +310,17 @@ class ClusterStatus:
                 )  # fmt: skip
 
     def _notes(self, nodes: Sequence[NodeView]) -> Iterator[str]:
-        status = self.replica.status
+        status, membership = self.replica.status, self._membership
+        peers = sorted(membership.transport.peers.best_connections(), key=lambda one: one.node)
+        cannot_vote = membership.is_outside or bool(self.why_locked_out())
         if (why := self.replica.too_old) is not None:
             yield f"{why} Until then this node only passes requests on to the farm's manager."
         elif self.replica.disk_full:
-            yield _disk_full_note(self._name)
+            yield _disk_full_note(self._membership.config.name)
         elif status.role is MemberRole.NON_MEMBER:
             end = "leaves" if self._membership.is_temporary(self._node) else "starts a new one"
             yield f"This machine is looking for a farm. If it finds none, it {end}."
-        elif self.manager() is None and self._is_cut_off():
+        elif self.manager() is None and membership.lock.lines.locked and cannot_vote and not peers:
             if not self.why_locked_out():
                 yield "This machine cannot reach the farm. It keeps trying; check its connection."
         elif self.manager() is None:
@@ -356,21 +333,14 @@ class ClusterStatus:
                 "Changes that only they have will appear when they are back; nothing is lost."
             )
         copies = sum(one.responds and not one.temporary for one in nodes)
-        if len(status.voters) == 1 and copies <= 1 and len(self._membership.farm_info.nodes) > 1:
+        if len(status.voters) == 1 and copies <= 1 and len(self._membership.nodes) > 1:
             yield "Until another machine is back, new jobs and changes are saved on only one."
-        transport = self._membership.transport
-        peers = [*filter(None, map(transport.peer, sorted(transport.connected())))]
         yield from (_disk_full_note(peer.name) for peer in peers if peer.disk_full)
         known = {peer.name: peer.clock_ahead_s for peer in peers if peer.clock_ahead_s is not None}
-        yield from wrong_clocks({self._name: 0.0, **known})
-        yield from self._version_notes(peers)
+        yield from wrong_clocks({self._membership.config.name: 0.0, **known})
+        yield from self._version_notes([peer.peer_greeting for peer in peers])
 
-    def _is_cut_off(self) -> bool:
-        """Return whether no election can help, because this machine has no say in it."""
-        has_no_say = self._membership.is_outside or bool(self.why_locked_out())
-        return self._lines.locked and has_no_say and not self._membership.transport.connected()
-
-    def _version_notes(self, peers: Sequence[PeerInfo]) -> Iterator[str]:
+    def _version_notes(self, peers: Sequence[Greeting]) -> Iterator[str]:
         """Report nodes with an older or incompatible program."""
         membership = self._membership
         for peer in peers:
@@ -378,7 +348,7 @@ class ClusterStatus:
                 continue
             effect = (
                 "can no longer take part in this farm"
-                if peer.feature < membership.farm_info.level
+                if peer.feature < membership.farm_level
                 else "keeps this farm from using new features"
             )
             yield (

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from pathlib import Path
 
 from flamenco_p2p import clock
-from flamenco_p2p.cluster.membership import Membership, NodeIdentity
+from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
-from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.farm.errors import FarmError, NodeRestarting, TemporarilyUnavailable
-from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import NEVER_VOTES, node_id_of
 from flamenco_p2p.rules.cluster.members import MachineTraits, voter_weight
@@ -28,24 +25,17 @@ FULL_MESH_BELOW_NODES = 32
 LATE_LOOP_S = 0.2
 TEMPORARY_NEIGHBOURS = 8
 
+LEAVE_TIMEOUT_S = 2.0
+SLEEP_LEAVE_TIMEOUT_S = 4.0
+SHUTDOWN_CANCELLED_AFTER_S = 60.0
+
 
 class Upkeep:
     """Keeps the consensus core and the transport up to date with this node's situation."""
 
-    def __init__(
-        self,
-        identity: NodeIdentity,
-        replica: Replica,
-        membership: Membership,
-        folder: Path,
-        known_nodes: Callable[[], Sequence[NodeId]],
-    ) -> None:
-        self._identity = identity
-        self._replica = replica
+    def __init__(self, membership: Membership) -> None:
         self._membership = membership
-        self._transport = membership.transport
-        self._folder = folder
-        self._known_nodes = known_nodes
+        self._replica, self._transport = membership.replica, membership.transport
         self._machine = MachineTraits()
 
     async def run(self) -> None:
@@ -54,7 +44,9 @@ class Upkeep:
             with suppress(OSError):  # keep the last known values
                 await self._membership.refresh_networks()
                 interfaces = await asyncio.to_thread(networks.interfaces)
-                self._machine = await asyncio.to_thread(machine_facts, self._folder, interfaces)
+                self._machine = await asyncio.to_thread(
+                    machine_facts, self._membership.folder, interfaces
+                )
             self._membership.forget_temporary_nodes()
             for _ in range(ROUNDS_PER_LOOK):
                 self.report_health()
@@ -63,84 +55,49 @@ class Upkeep:
 
     def report_health(self) -> None:
         """Tell the consensus core how fit this node is."""
-        self._replica.step(
-            e.Health(
-                weight=NEVER_VOTES
-                if self._membership.never_votes(self._identity.node)
-                else voter_weight(self._machine),
-                wired=bool(self._machine.wired),
-                slow_disk=self._replica.disk_is_slow,
-                slow_event_loop=self._replica.ticker.event_loop_delay_s > LATE_LOOP_S,
-                fast_failover=self._machine.wired is not False or self._other_voter_is_gone(),
-                rtt_s=self._max_rtt_s(),
-                isolated=not self._transport.connected(),
-            )
+        membership, replica, machine = self._membership, self._replica, self._machine
+        never_votes = membership.never_votes(membership.node)
+        others = {*map(node_id_of, replica.status.voters)} - {membership.node}
+        others_are_gone = bool(others) and all(map(membership.refuses_connections, others))
+        peers, outside = self._transport.peers.best_connections(), self._transport.relay.outside
+        near = [p for p in peers if p.node not in outside and not membership.is_temporary(p.node)]
+        health = e.Health(
+            weight=NEVER_VOTES if never_votes else voter_weight(machine),
+            wired=bool(machine.wired),
+            slow_disk=replica.disk_is_slow,
+            slow_event_loop=replica.ticker.event_loop_delay_s > LATE_LOOP_S,
+            fast_failover=machine.wired is not False or others_are_gone,
+            rtt_s=max((peer.rtt_s or 0.0 for peer in near), default=0.0),
+            isolated=not peers,
         )
-
-    def _other_voter_is_gone(self) -> bool:
-        """Return whether no node runs on the machine of the other of two voters."""
-        nodes = {node_id_of(v) for v in self._replica.status.voters} - {self._identity.node}
-        return bool(nodes) and all(self._membership.refuses_connections(node) for node in nodes)
-
-    def _max_rtt_s(self) -> float:
-        near = self._transport.connected() - self._transport.relay.outside
-        permanent = (node for node in near if not self._membership.is_temporary(node))
-        peers = map(self._transport.peer, permanent)
-        return max((peer.rtt_s or 0.0 for peer in peers if peer is not None), default=0.0)
+        replica.step(health)
 
     def choose_connections(self) -> None:
         """Connect with all nodes; in a large farm, most members need only voters and the leader."""
-        status = self._replica.status
-        known = self._known_nodes()  # has temporary nodes if discovery has found them
-        ignored = 0 if self._identity.temporary else sum(map(self._membership.is_temporary, known))
-        is_small = len(known) - ignored < FULL_MESH_BELOW_NODES
-        if (
-            is_small
-            or status.leader is None
-            or status.role in (e.MemberRole.LEADER, e.MemberRole.NON_MEMBER)
-        ):
-            self._transport.set_wanted_peers(None)
-        elif self._identity.temporary:  # any member may have to fetch its results
-            neighbours = [
-                *filter(self._membership.is_temporary, sorted(self._transport.connected()))
-            ]
-            wanted = {
-                *self._membership.farm_info.nodes,
-                status.leader,
-                *neighbours[:TEMPORARY_NEIGHBOURS],
-            }
-            self._transport.set_wanted_peers(frozenset(wanted))
+        status, membership = self._replica.status, self._membership
+        known = membership.address_book.nodes()  # has temporary nodes if discovery has found them
+        ignored = 0 if membership.config.temporary else sum(map(membership.is_temporary, known))
+        needs_all = status.role in (e.MemberRole.LEADER, e.MemberRole.NON_MEMBER)
+        if len(known) - ignored < FULL_MESH_BELOW_NODES or status.leader is None or needs_all:
+            wanted = None
+        elif membership.config.temporary:  # any member may have to fetch its results
+            alike = sorted(filter(membership.is_temporary, self._transport.connected()))
+            wanted = frozenset((*membership.nodes, status.leader, *alike[:TEMPORARY_NEIGHBOURS]))
         else:
-            voters = {node_id_of(voter) for voter in status.voters}
-            self._transport.set_wanted_peers(frozenset(voters | {status.leader}))
+            wanted = frozenset((*map(node_id_of, status.voters), status.leader))
+        self._transport.set_wanted_peers(wanted)
         self._transport.set_urgent(urgent=status.leader is None)
-
-
-# --- Leaving the farm: for good, or while the machine sleeps or is off.
-
-LEAVE_TIMEOUT_S = 2.0
-SLEEP_LEAVE_TIMEOUT_S = 4.0
-SHUTDOWN_CANCELLED_AFTER_S = 60.0
 
 
 class Departure:
     """Lets this node leave the farm. `fail` restarts the node with the given reason."""
 
-    def __init__(
-        self,
-        folder: Path,
-        replica: Replica,
-        membership: Membership,
-        fail: Callable[[FarmError], None],
-    ) -> None:
-        self._folder = folder
-        self._replica = replica
-        self._membership = membership
+    def __init__(self, membership: Membership, fail: Callable[[FarmError], None]) -> None:
+        self._membership, self._replica = membership, membership.replica
         self._fail = fail
         self._status_changed = asyncio.Event()
 
     def notify_status(self) -> None:
-        """Check whether the farm has let this node go."""
         self._status_changed.set()
 
     async def leave(self, within_s: float) -> None:
@@ -158,8 +115,6 @@ class Departure:
         """Be a full member again, because this node stays or is back."""
         self._replica.step(e.LeaveCancelled())
 
-    # --- for good
-
     async def leave_farm(self, say_goodbye: Callable[[], Awaitable[None]]) -> None:
         """Leave the farm for good and restart as a new farm; the old data goes to quarantine.
 
@@ -168,7 +123,7 @@ class Departure:
         `TemporarilyUnavailable` if only this node has some changes and the others cannot take them
         over now; then it stays.
         """
-        alone = len(self._membership.farm_info.nodes) <= 1
+        alone = len(self._membership.nodes) <= 1
         try:
             await self.leave(LEAVE_TIMEOUT_S)
             if not alone and not self._replica.status.has_left:
@@ -178,7 +133,7 @@ class Departure:
                     "`flamenco-p2p forget NAME`.",
                 )
             await asyncio.to_thread(self._membership.record_farm_left)
-            await asyncio.to_thread((self._folder / LEFT_FARM_MARK).touch)
+            await asyncio.to_thread((self._membership.folder / LEFT_FARM_MARK).touch)
             if not alone:
                 await say_goodbye()
         except BaseException:
@@ -188,17 +143,19 @@ class Departure:
             NodeRestarting("This node has left the farm.", remedy="It is now a farm of its own.")
         )
 
-    # --- for a while
-
     async def hand_over(self) -> None:
         """Let another node manage the farm; stay a member."""
         await self.leave(LEAVE_TIMEOUT_S)
         self.cancel_leave()
 
     async def before_sleep(self) -> None:
-        """Leave for a while, because the machine is about to sleep."""
         log.info("this machine is about to sleep: the farm goes on without it")
         await self.leave(SLEEP_LEAVE_TIMEOUT_S)
+
+    async def after_sleep(self, slept_s: float) -> None:
+        log.info("awake again after %.0f s", slept_s)
+        self.cancel_leave()
+        self._membership.transport.retry_rejected()
 
     async def before_shutdown(self) -> None:
         """Leave before the machine shuts down; come back if it does not."""

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from concurrent.futures import Executor
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, contextmanager
+from dataclasses import dataclass
 from typing import TypeVar
 
 from flamenco_p2p import clock
 
 log = logging.getLogger(__name__)
+
+T = TypeVar("T")
 
 
 @asynccontextmanager
@@ -41,16 +44,13 @@ async def repeat(work: Callable[[], Awaitable[None]], pause_s: float, what: str)
         await clock.aligned_sleep(pause_s)
 
 
-# --- Run long blocking work in a thread, and end it when it is no longer needed.
-# Short work belongs in `asyncio.to_thread`, which has few threads for the whole node.
-
-T = TypeVar("T")
-
-
 async def run_cancellable(
     threads: Executor, act: Callable[[], T], give_up: Callable[[], None]
 ) -> T:
-    """Run `act` in a thread. If cancelled, call `give_up`, which must make `act` end soon."""
+    """Run `act` in a thread. If cancelled, call `give_up`, which must make `act` end soon.
+
+    Short work belongs in `asyncio.to_thread`, which has few threads for the whole node.
+    """
     try:
         return await asyncio.get_running_loop().run_in_executor(threads, act)
     except asyncio.CancelledError:
@@ -58,26 +58,30 @@ async def run_cancellable(
         raise
 
 
-# --- A log for problems that repeat: one line when a problem starts, changes or ends.
-
-
+@dataclass(eq=False)
 class ProblemLog:
-    """Logs one thing that may fail again and again, such as a network."""
+    """Logs a recurring problem only when it starts, changes or ends."""
 
-    def __init__(self, log: logging.Logger, problem: str) -> None:
-        """`problem`: the beginning of the line; the reason is added to it."""
-        self._log = log
-        self._problem = problem
-        self._reported: str | None = None
+    log: logging.Logger
+    problem: str  # the reason is added to this text
+    _reported: str | None = None
 
     def report(self, reason: object) -> None:
-        """Log a problem, unless the same one was logged last."""
         if (text := str(reason)) != self._reported:
             self._reported = text
-            self._log.warning("%s: %s; retrying.", self._problem, text)
+            self.log.warning("%s: %s; retrying.", self.problem, text)
 
     def resolve(self) -> None:
-        """Log that it works again, if there was a problem."""
         if self._reported is not None:
             self._reported = None
-            self._log.info("%s: works again.", self._problem)
+            self.log.info("%s: works again.", self.problem)
+
+    @contextmanager
+    def catching(self) -> Iterator[None]:
+        """Report an `OSError` of this block; without one, the problem is resolved."""
+        try:
+            yield
+        except OSError as error:
+            self.report(error.strerror or error)
+        else:
+            self.resolve()

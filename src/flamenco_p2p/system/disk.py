@@ -13,7 +13,7 @@ import os
 import stat
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -329,6 +329,18 @@ def read_json(path: Path, kind: type[T], *, warns: bool = False) -> T | None:
         if warns and not isinstance(error, FileNotFoundError):
             log.warning("%s is ignored: %s", path, error)
         return None
+
+
+def read_ids(path: Path) -> frozenset[bytes]:
+    """Return what `write_ids` has written; nothing if the file is missing or damaged."""
+    try:
+        return frozenset(map(bytes.fromhex, path.read_text(encoding="ascii").split()))
+    except (OSError, ValueError):
+        return frozenset()
+
+
+def write_ids(path: Path, ids: Iterable[bytes]) -> None:
+    path.write_text("".join(f"{one.hex()}\n" for one in sorted(ids)), encoding="ascii")
 
 
 # --- locks

@@ -139,7 +139,7 @@ class Studio:
 
     def _recorded(self, name: str) -> set[NodeId]:
         """Return the nodes in a node's tables."""
-        return set(self.nodes[name].cluster._membership.farm_info.nodes)
+        return set(self.nodes[name].cluster._membership.nodes)
 
     async def together(self, *names: str) -> None:
         """Wait until these nodes are one farm with a manager, and no others are connected."""

@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager
 from aiohttp import web
 
 from flamenco_p2p import routes
-from flamenco_p2p.cluster.network.connection import PeerInfo
+from flamenco_p2p.cluster.network.connection import Connection, MembershipPolicy, TransportListener
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.farm.ids import FarmId, NodeId
 from flamenco_p2p.wire.cluster.peer_protocol import MAX_FRAME_BYTES, Greeting, StateHash
@@ -25,7 +25,7 @@ def node_id(number: int) -> NodeId:
     return NodeId(bytes(15) + bytes((number,)))
 
 
-class Node:
+class Node(TransportListener, MembershipPolicy):
     """A transport with a server, which records all calls of its listener."""
 
     def __init__(self, number: int, *, farm: FarmId = FARM) -> None:
@@ -78,7 +78,7 @@ class Node:
         self.ephemeral_states.append((node, data))
         self._changed.set()
 
-    def on_peer(self, peer: PeerInfo, *, up: bool) -> None:
+    def on_peer(self, peer: Connection, *, up: bool) -> None:
         """Record the call."""
         self.peers.append((peer.node, up))
         self._changed.set()

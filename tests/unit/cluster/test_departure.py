@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from flamenco_p2p.cluster import upkeep as departure_module
-from flamenco_p2p.cluster.membership import (
-    FARMS_TO_REJOIN,
-    LEFT_FARMS,
-    FarmAffiliation,
-    Membership,
-    NodeIdentity,
-)
-from flamenco_p2p.cluster.network.addresses import AddressBook
+from flamenco_p2p.cluster.membership import FARMS_TO_REJOIN, LEFT_FARMS, Membership
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
 from flamenco_p2p.cluster.upkeep import Departure
+from flamenco_p2p.config import Config
+from flamenco_p2p.data_folder import Identity
 from flamenco_p2p.farm.errors import FarmError, NodeRestarting, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.raft import voter_selection
@@ -39,17 +35,16 @@ class LeavingMember:
         self.errors: list[FarmError] = []
         self.goodbyes = 0
         self.folder = folder
-        membership = Membership(
-            NodeIdentity(member.id, "anna", "Paper", b"", joins_named_nodes=False),
-            replica=member.replica, reads=member.reads, folder=folder,
-            address_book=AddressBook(folder, member.id), port=lambda: 0, host="127.0.0.1",
-        )  # fmt: skip
-        membership.farm_info.farms = {FARM: "Paper"}
-        membership.farm_info.nodes = {node_id(number): ("", b"") for number in (1, 2)}
-        membership.transport = SimpleNamespace(
-            connected=lambda: member.network.members.keys() - {member.id}
+        self.membership = membership = Membership(
+            Config(host="127.0.0.1"), Identity(member.id, b""), member.replica, folder, lambda: 0
         )
-        self.departure = Departure(folder, member.replica, membership, self.errors.append)
+        membership.farms = {FARM: "Paper"}
+        membership.nodes = {node_id(number): ("", b"") for number in (1, 2)}
+        membership.transport = SimpleNamespace(
+            connected=lambda: member.network.members.keys() - {member.id},
+            retry_rejected=lambda: None,
+        )
+        self.departure = Departure(membership, self.errors.append)
         member.on_status_changed = self.departure.notify_status
 
     async def say_goodbye(self) -> None:
@@ -155,11 +150,15 @@ async def test_the_node_rejoins_after_sleep(
             await leaving_member.departure.leave_farm(leaving_member.say_goodbye)
 
 
-def test_a_node_that_lost_its_data_still_belongs_to_its_farm(folder: Path) -> None:
+async def test_a_node_that_lost_its_data_still_belongs_to_its_farm(
+    tmp_path: Path, folder: Path
+) -> None:
     (folder / FARMS_TO_REJOIN).write_text(f"{FARM.hex()}\n")
-    affiliation = FarmAffiliation(folder)
-    affiliation.load()
-    assert affiliation.farms_to_rejoin(known=set()) == {FARM}
-    affiliation.record_farm_left({FARM})
-    affiliation.load()
-    assert affiliation.farms_to_rejoin(known=set()) == set()
+    async with alone(tmp_path / "a") as member:
+        membership = LeavingMember(member, folder).membership
+        await membership.load()
+        assert membership.greeting().farms == (FARM,)
+        membership.farms = {FARM: "Paper"}
+        await asyncio.to_thread(membership.record_farm_left)
+        await membership.load()
+        assert membership.greeting().farms == ()

@@ -27,7 +27,8 @@ def new_status(is_replaying_log: bool = False, **replica: Any) -> ClusterStatus:
     fake_replica = SimpleNamespace(
         status=raft_status, tables=SimpleNamespace(is_replaying_log=is_replaying_log), **replica
     )
-    return ClusterStatus(NodeId(b"anna"), "anna", cast(Any, fake_replica), cast(Any, None))
+    membership = SimpleNamespace(node=NodeId(b"anna"), replica=fake_replica)
+    return ClusterStatus(cast(Any, membership), str)
 
 
 async def test_tables_are_unavailable_while_the_log_is_replayed() -> None:

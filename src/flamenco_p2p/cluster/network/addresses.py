@@ -1,6 +1,6 @@
-"""The addresses of other nodes, remembered over a restart in a file of the data folder.
+"""The addresses of other nodes: as text, and in a book that outlasts a restart.
 
-Nodes find each other with them where the network blocks multicast and broadcasts. The book also has
+Nodes find each other with the book where the network blocks multicast and broadcasts. It also has
 the nodes' network cards, by which their machines can be woken.
 """
 
@@ -13,10 +13,10 @@ import logging
 import socket
 from collections.abc import Set
 from pathlib import Path
-from typing import Annotated, Final, Literal, NamedTuple
+from typing import Annotated, Final, Literal
 
 import msgspec
-from msgspec import Struct, field
+from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.config import PEERS_FILE
@@ -28,72 +28,58 @@ from flamenco_p2p.wire.cluster.peer_protocol import Address
 
 log = logging.getLogger(__name__)
 
-FILE_NAME: Final = PEERS_FILE
 MAX_NODES: Final = 1000
 MAX_ADDRESSES: Final = 8
 _WRITE_DELAY_S: Final = 2.0
 _TIME_RESOLUTION_MS: Final = 60_000  # smaller changes of a time are not saved
 _STRANGERS_FOR_MS: Final = 30 * 86_400_000
 _MAX_NAME: Final = 100
-_FORMAT: Final = 1
+
+RESOLVE_S: Final = 3.0
 
 
-class _LastContact(NamedTuple):
+class _Contact(Struct, frozen=True):
     """When an address last worked and was last seen, in ms since 1970; 0: never."""
 
-    reached_ms: int = 0
-    seen_ms: int = 0
-
-
-class _StoredAddress(Struct, frozen=True):
     host: str
     port: int
     worked_ms: int
     seen_ms: int
 
 
-class _StoredPeer(Struct, frozen=True):
+class _Peer(Struct):
     node: Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{32}\Z")]
     name: str
-    addresses: tuple[_StoredAddress, ...]
+    addresses: list[_Contact]  # the likeliest first
     cards: tuple[NetworkCard, ...] = ()
 
 
-class _StoredAddressBook(Struct, frozen=True):
+class _File(Struct, frozen=True):
     format: Literal[1]
-    peers: tuple[_StoredPeer, ...]
+    peers: list[_Peer]
 
 
-class _Entry(Struct):
-    name: str = ""
-    addresses: dict[Address, _LastContact] = field(default_factory=dict)
-    cards: tuple[NetworkCard, ...] = ()
-
-    def likeliest_first(self) -> list[Address]:
-        return sorted(self.addresses, key=lambda each: self.addresses[each], reverse=True)
-
-    def latest_contact(self) -> _LastContact:
-        return max(self.addresses.values(), default=_LastContact())
+def _recency(contact: _Contact) -> tuple[int, int]:
+    return contact.worked_ms, contact.seen_ms
 
 
 class AddressBook:
     """One node's address book. All methods except `load`, `run` and `write` return at once."""
 
     def __init__(self, folder: Path, own_id: NodeId) -> None:
-        self._path = folder / FILE_NAME
+        self._path = folder / PEERS_FILE
         self._own_id = own_id
-        self._entries: dict[NodeId, _Entry] = {}
+        self._entries: dict[NodeId, _Peer] = {}
         self._unsaved = asyncio.Event()
         self._problem_log = ProblemLog(log, f"Cannot write {self._path}")
 
     async def load(self) -> None:
         """Read the file; ignore a damaged one."""
-        file = await asyncio.to_thread(read_json, self._path, _StoredAddressBook, warns=True)
+        file = await asyncio.to_thread(read_json, self._path, _File, warns=True)
         for peer in file.peers if file else ():
             node = NodeId(bytes.fromhex(peer.node))
-            for stored in reversed(peer.addresses):
-                times = _LastContact(stored.worked_ms, stored.seen_ms)
-                self._record(node, peer.name, Address(stored.host, stored.port), times)
+            for contact in reversed(peer.addresses):
+                self._record(node, peer.name, contact)
             self.record_cards(node, peer.cards)
         self._unsaved.clear()
 
@@ -108,27 +94,20 @@ class AddressBook:
             await self.write()
 
     async def write(self) -> None:
-        """Save new addresses."""
         if not self._unsaved.is_set():
             return
         self._unsaved.clear()
-        peers = tuple(map(self._stored_peer, self.nodes()))
-        content = msgspec.json.encode(_StoredAddressBook(_FORMAT, peers))
-        try:
+        content = msgspec.json.encode(_File(1, [*map(self._entry, self.nodes())]))
+        with self._problem_log.catching():
             await asyncio.to_thread(write_quickly, self._path, content, private=True)
-            self._problem_log.resolve()
-        except OSError as error:
-            self._problem_log.report(error.strerror)
 
     def record_announced(self, node: NodeId, name: str, address: Address) -> None:
-        """Record an address at which a node was seen."""
-        worked_ms = self._last_contact(node, address).reached_ms
-        self._record(node, name, address, _LastContact(worked_ms, clock.now_ms()))
+        worked_ms = self._contact(node, *address).worked_ms
+        self._record(node, name, _Contact(*address, worked_ms, clock.now_ms()))
 
     def record_reached(self, node: NodeId, name: str, address: Address) -> None:
-        """Record an address at which a node was reached."""
         now_ms = clock.now_ms()
-        self._record(node, name, address, _LastContact(now_ms, now_ms))
+        self._record(node, name, _Contact(*address, now_ms, now_ms))
 
     def record_cards(self, node: NodeId, cards: tuple[NetworkCard, ...]) -> None:
         """Record the network cards of a known node; older versions do not tell theirs."""
@@ -138,7 +117,6 @@ class AddressBook:
             self._unsaved.set()
 
     def forget(self, node: NodeId) -> None:
-        """Remove a node that no longer belongs to the farm."""
         if self._entries.pop(node, None) is not None:
             self._unsaved.set()
 
@@ -149,63 +127,47 @@ class AddressBook:
         """
         before_ms = clock.now_ms() - _STRANGERS_FOR_MS
         for node, entry in [*self._entries.items()]:
-            seen_ms = max((times.seen_ms for times in entry.addresses.values()), default=0)
+            seen_ms = max((times.seen_ms for times in entry.addresses), default=0)
             if node in removed or (members and node not in members and seen_ms < before_ms):
                 self.forget(node)
 
     def nodes(self) -> tuple[NodeId, ...]:
         """Return all known nodes, the last reached first."""
-        entries = self._entries
-        return tuple(sorted(entries, key=lambda node: entries[node].latest_contact(), reverse=True))
+        latest = {node: _recency(entry.addresses[0]) for node, entry in self._entries.items()}
+        return tuple(sorted(latest, key=latest.__getitem__, reverse=True))
 
     def addresses(self, node: NodeId) -> tuple[Address, ...]:
         """Return a node's addresses, the likeliest first; empty if it is unknown."""
-        return tuple(self._entry(node).likeliest_first())
+        return tuple(Address(one.host, one.port) for one in self._entry(node).addresses)
 
     def cards(self, node: NodeId) -> tuple[NetworkCard, ...]:
-        """Return a node's network cards; empty if they are unknown."""
         return self._entry(node).cards
 
     def name(self, node: NodeId) -> str:
-        """Return a node's name; empty if it is unknown."""
         return self._entry(node).name
 
-    def _entry(self, node: NodeId) -> _Entry:
-        return self._entries.get(node) or _Entry()
+    def _entry(self, node: NodeId) -> _Peer:
+        return self._entries.get(node) or _Peer(node.hex(), "", [])
 
-    def _last_contact(self, node: NodeId, address: Address) -> _LastContact:
-        return self._entry(node).addresses.get(address, _LastContact())
+    def _contact(self, node: NodeId, host: str, port: int) -> _Contact:
+        known = (one for one in self._entry(node).addresses if (one.host, one.port) == (host, port))
+        return next(known, _Contact(host, port, 0, 0))
 
-    def _record(self, node: NodeId, name: str, address: Address, times: _LastContact) -> None:
+    def _record(self, node: NodeId, name: str, contact: _Contact) -> None:
         if node == self._own_id:
             return
-        before = self._last_contact(node, address)
-        entry = self._entries.get(node)
-        if entry is None:
-            if len(self._entries) >= MAX_NODES:
-                del self._entries[self.nodes()[-1]]
-            entry = self._entries[node] = _Entry()
-        if address not in entry.addresses and len(entry.addresses) >= MAX_ADDRESSES:
-            del entry.addresses[entry.likeliest_first()[-1]]
-        entry.addresses[address] = times
-        if (
-            times.reached_ms - before.reached_ms > _TIME_RESOLUTION_MS
-            or times.seen_ms - before.seen_ms > _TIME_RESOLUTION_MS
-        ):
+        if node not in self._entries and len(self._entries) >= MAX_NODES:
+            del self._entries[self.nodes()[-1]]
+        before = self._contact(node, contact.host, contact.port)
+        entry = self._entries[node] = self._entry(node)
+        others = [one for one in entry.addresses if one != before][: MAX_ADDRESSES - 1]
+        entry.addresses = sorted([*others, contact], key=_recency, reverse=True)
+        newer_ms = max(contact.worked_ms - before.worked_ms, contact.seen_ms - before.seen_ms)
+        if newer_ms > _TIME_RESOLUTION_MS:
             self._unsaved.set()
         if name and name[:_MAX_NAME] != entry.name:
             entry.name = name[:_MAX_NAME]
             self._unsaved.set()
-
-    def _stored_peer(self, node: NodeId) -> _StoredPeer:
-        entry = self._entries[node]
-        addresses = (_StoredAddress(*one, *entry.addresses[one]) for one in entry.likeliest_first())
-        return _StoredPeer(node.hex(), entry.name, tuple(addresses), entry.cards)
-
-
-# --- IP addresses as text: normalize, check, resolve and show them.
-
-RESOLVE_S: Final = 3.0
 
 
 def normalize_ip(text: str) -> str | None:

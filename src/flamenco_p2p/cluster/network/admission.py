@@ -1,4 +1,8 @@
-"""Admission of new connections: same farm, compatible version, and only one node for each id."""
+"""The handshake on a new connection: same farm, compatible version, one node for each id.
+
+Each node sends a greeting, the dialling one first. Then it admits the peer with a heartbeat, or
+rejects it by closing the connection with a code and a reason.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +11,7 @@ import logging
 import secrets
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
 import aiohttp
@@ -25,16 +30,12 @@ from flamenco_p2p.cluster.network.connection import (
     receive,
 )
 from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.wire.cluster import peer_protocol as protocol
 from flamenco_p2p.wire.cluster.peer_protocol import (
     Address,
     CloseCode,
-    FrameKind,
     Greeting,
-    Heartbeat,
     KnownNode,
-    decode_greeting,
-    encode_greeting,
-    encode_heartbeat,
     is_compatible,
 )
 
@@ -44,23 +45,17 @@ HANDSHAKE_TIMEOUT_S: Final = 3.0
 DUPLICATE_PROBE_S: Final = 1.5
 
 
+@dataclass(eq=False)
 class PeerAdmission:
     """Exchanges greetings on new connections and decides which ones stay."""
 
-    def __init__(
-        self,
-        own: NodeId,
-        membership: MembershipPolicy,
-        listener: TransportListener,
-        peers: PeerConnections,
-        gossip_sample: Callable[[list[KnownNode]], tuple[KnownNode, ...]],
-    ) -> None:
-        self._own = own
-        self._membership = membership
-        self._listener = listener
-        self._peers = peers
-        self._gossip_sample = gossip_sample
-        self.is_member: Callable[[NodeId], bool] = lambda _: False
+    own: NodeId
+    membership: MembershipPolicy
+    listener: TransportListener
+    peers: PeerConnections
+    gossip_sample: Callable[[list[KnownNode]], tuple[KnownNode, ...]]
+
+    def __post_init__(self) -> None:
         self._run_id = secrets.token_bytes(8)
         self._started_s = clock.steady_s()
 
@@ -96,19 +91,16 @@ class PeerAdmission:
         *,
         dialled: bool,
     ) -> Greeting:
-        """Return the peer's greeting once both nodes have admitted each other.
-
-        Raises `HandshakeFailed`.
-        """
+        """Return the peer's greeting once both have admitted each other, or raise."""
         own_greeting = self.greeting()
         try:
             async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
                 if dialled:
-                    is_known = expected is not None and self.is_member(expected)
-                    await send_greeting(
-                        websocket, own_greeting if is_known else _for_strangers(own_greeting)
-                    )
-                peer_greeting = await receive_greeting(websocket)
+                    is_known = expected is not None and self.membership.is_member(expected)
+                    first = own_greeting if is_known else _for_strangers(own_greeting)
+                    await _send(websocket, protocol.encode_greeting(first))
+                if (peer_greeting := protocol.decode_greeting(await _receive(websocket))) is None:
+                    raise HandshakeFailed(CloseCode.PROTOCOL_ERROR, "The peer sent no greeting.")
                 if key not in (b"", peer_greeting.public_key):
                     raise HandshakeFailed(CloseCode.PROTOCOL_ERROR, "The greeting has another key.")
                 try:
@@ -118,44 +110,50 @@ class PeerAdmission:
                     raise
                 finally:
                     if not dialled:
-                        await send_greeting(websocket, own_greeting)
-                for other in self._peers.connections_to(peer_greeting.node):
-                    if other.peer_greeting.boot != peer_greeting.boot:
-                        await self._check_duplicate_id(other, peer_greeting)
-                await confirm_admission(websocket, peer_greeting, clock.steady_s())
+                        await _send(websocket, protocol.encode_greeting(own_greeting))
+                await self._confirm(websocket, peer_greeting)
         except TimeoutError:
             raise HandshakeFailed(CloseCode.PROTOCOL_ERROR, "The greeting took too long.") from None
         return peer_greeting
 
-    def _report_failure(self, failure: HandshakeFailed, host: str, port: int | None = None) -> None:
-        """Report a failed handshake. `port`: the dialled one, if any."""
+    async def _confirm(self, websocket: WebSocket, peer: Greeting) -> None:
+        """Admit the peer, and wait until it admits this node."""
+        for other in self.peers.connections_to(peer.node):
+            if other.peer_greeting.boot != peer.boot:
+                await self._check_duplicate_id(other, peer)
+        await _send(websocket, protocol.encode_heartbeat(protocol.Heartbeat(clock.steady_s())))
+        if (await _receive(websocket, peer))[:1] != bytes((protocol.FrameKind.HEARTBEAT,)):
+            why = "The peer did not answer the greeting."
+            raise HandshakeFailed(CloseCode.PROTOCOL_ERROR, why, peer)
+
+    def _report_failure(self, failure: HandshakeFailed, host: str, port: int | None) -> None:
         peer_greeting = failure.peer_greeting
-        if peer_greeting is None or peer_greeting.node == self._own:
+        if peer_greeting is None or peer_greeting.node == self.own:
             return
         log.debug("not connected with %s at %s: %s", peer_greeting.name, host, failure.reason)
         url = url_of(Address(host, peer_greeting.port if port is None else port))
         if failure.code == CloseCode.OTHER_FARM:
-            self._membership.on_foreign_node(peer_greeting, url)
+            self.membership.on_foreign_node(peer_greeting, url)
         elif failure.code == CloseCode.INCOMPATIBLE_VERSION:
-            self._membership.on_incompatible_version(peer_greeting, url)
+            self.membership.on_incompatible_version(peer_greeting, url)
         elif failure.code == CloseCode.DUPLICATE_NODE and failure.by_peer:
-            self._listener.on_duplicate_id(self._own)
+            self.listener.on_duplicate_id(self.own)
 
     def greeting(self) -> Greeting:
         """Return this node's whole greeting."""
         return structs.replace(
-            self._membership.greeting(),
+            self.membership.greeting(),
             boot=self._run_id,
             age_ms=int((clock.steady_s() - self._started_s) * 1000),
-            gossip=self._gossip_sample(self._peers.reachable_nodes()),
+            gossip=self.gossip_sample(self.peers.reachable_nodes()),
         )
 
     def _check_peer(self, own: Greeting, peer: Greeting, remote: str) -> None:
-        if peer.node == self._own:
+        if peer.node == self.own:
             if peer.boot == self._run_id:
                 raise HandshakeFailed(CloseCode.SELF_CONNECTION, "This is the same node.", peer)
             if (own.age_ms, own.boot) < (peer.age_ms, peer.boot):
-                self._listener.on_duplicate_id(self._own)
+                self.listener.on_duplicate_id(self.own)
             raise HandshakeFailed(CloseCode.DUPLICATE_NODE, "Two nodes have the same id.", peer)
         if not is_compatible(own, peer):
             newer, older = ("this", "that") if own.oldest > peer.protocol else ("that", "this")
@@ -163,7 +161,7 @@ class PeerAdmission:
             raise HandshakeFailed(
                 CloseCode.INCOMPATIBLE_VERSION, f"{why}; update the older one.", peer
             )
-        if (rejection := self._membership.rejection_reason(peer, remote)) is not None:
+        if (rejection := self.membership.rejection_reason(peer, remote)) is not None:
             raise HandshakeFailed(CloseCode.OTHER_FARM, rejection, peer)
 
     async def _check_duplicate_id(self, other: Connection, peer_greeting: Greeting) -> None:
@@ -176,7 +174,7 @@ class PeerAdmission:
             other.close(CloseCode.DUPLICATE_NODE, why)
         else:
             other.abort()
-        self._peers.remove(other)
+        self.peers.remove(other)
 
 
 def _for_strangers(greeting: Greeting) -> Greeting:
@@ -184,56 +182,22 @@ def _for_strangers(greeting: Greeting) -> Greeting:
     return structs.replace(greeting, gossip=(), cards=())
 
 
-# --- The handshake on a new connection: each node sends a greeting, then admits or rejects the
-# other.
-# A heartbeat admits the peer. To reject it, a node closes the connection with a code and a reason.
-
-
+@dataclass(eq=False)
 class HandshakeFailed(Exception):
     """The nodes did not connect. `peer_greeting`: if known; `by_peer`: the peer decided it."""
 
-    def __init__(
-        self,
-        code: int,
-        reason: str,
-        peer_greeting: Greeting | None = None,
-        *,
-        by_peer: bool = False,
-    ) -> None:
-        super().__init__(reason)
-        self.code = code
-        self.reason = reason
-        self.peer_greeting = peer_greeting
-        self.by_peer = by_peer
-
-
-async def send_greeting(websocket: WebSocket, greeting: Greeting) -> None:
-    """Send the own greeting; the dialling node does so first."""
-    await _send(websocket, encode_greeting(greeting))
-
-
-async def receive_greeting(websocket: WebSocket) -> Greeting:
-    """Return the peer's greeting. Raises `HandshakeFailed`."""
-    frame = await receive(websocket)
-    if isinstance(frame, CloseReason):
-        raise HandshakeFailed(frame.code, frame.reason, by_peer=True)
-    if (peer_greeting := decode_greeting(frame)) is None:
-        raise HandshakeFailed(CloseCode.PROTOCOL_ERROR, "The peer sent no greeting.")
-    return peer_greeting
-
-
-async def confirm_admission(websocket: WebSocket, peer_greeting: Greeting, now_s: float) -> None:
-    """Admit the peer and wait until it admits this node. Raises `HandshakeFailed`."""
-    await _send(websocket, encode_heartbeat(Heartbeat(now_s)))
-    frame = await receive(websocket)
-    if isinstance(frame, CloseReason):
-        raise HandshakeFailed(frame.code, frame.reason, peer_greeting, by_peer=True)
-    if frame[:1] != bytes((FrameKind.HEARTBEAT,)):
-        raise HandshakeFailed(
-            CloseCode.PROTOCOL_ERROR, "The peer did not answer the greeting.", peer_greeting
-        )
+    code: int
+    reason: str
+    peer_greeting: Greeting | None = None
+    by_peer: bool = False
 
 
 async def _send(websocket: WebSocket, frame: bytes) -> None:
     with suppress(ConnectionError, aiohttp.ClientError, RuntimeError):  # receiving fails then, too
         await websocket.send_bytes(frame)
+
+
+async def _receive(websocket: WebSocket, peer: Greeting | None = None) -> bytes:
+    if isinstance(frame := await receive(websocket), CloseReason):
+        raise HandshakeFailed(frame.code, frame.reason, peer, by_peer=True)
+    return frame

@@ -1,4 +1,8 @@
-"""Dial one node: each of its addresses, and then through a member if this machine is outside."""
+"""Dial other nodes: which ones, at which addresses, and when to try again.
+
+An address is only a hint: any machine may get it at any time, this one too. So what was found at an
+address never keeps a node from being dialled there once it is heard there again.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +13,7 @@ import random
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from http import HTTPStatus
+from itertools import chain
 from typing import Final
 
 import aiohttp
@@ -20,49 +25,42 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.client.lines import LockedOut, NotAMember, lines_of
 from flamenco_p2p.cluster.network.addresses import resolve, url_of
 from flamenco_p2p.cluster.network.admission import HANDSHAKE_TIMEOUT_S, PeerAdmission
-from flamenco_p2p.cluster.network.connection import (
-    Connection,
-    MembershipPolicy,
-    PeerConnections,
-    WebSocket,
-)
+from flamenco_p2p.cluster.network.connection import Connection, WebSocket
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.wire.cluster.peer_protocol import (
-    MAX_FRAME_BYTES,
-    MAX_GOSSIP,
-    Address,
-    CloseCode,
-    Greeting,
-    KnownNode,
-)
+from flamenco_p2p.wire.cluster import peer_protocol as protocol
+from flamenco_p2p.wire.cluster.peer_protocol import Address, CloseCode, Greeting, KnownNode
+from flamenco_p2p.wire.farm_info import Error
 
 log = logging.getLogger(__name__)
 
 _ERRORS = (aiohttp.ClientError, OSError, ValueError)
 _REJECTIONS = (CloseCode.OTHER_FARM, CloseCode.INCOMPATIBLE_VERSION)
 
+MAX_ANSWER_BYTES: Final = 2000
+
+MAX_NODES: Final = 4096
+MAX_ADDRESSES: Final = 8
+FIRST_RETRY_S: Final = 0.3
+URGENT_RETRY_S: Final = 2.0
+NORMAL_RETRY_S: Final = 10.0
+REJECTED_RETRY_S: Final = 30.0
+UNREACHABLE_RETRY_S: Final = 60.0  # it dials this node when it is back
+UNREACHABLE_AFTER_FAILURES: Final = 30
+
 
 class Dialler:
-    """`on_locked_out` learns of locked nodes that do not know this one, by id if that is known."""
+    """Tries each address of a node, and then a relay if this machine is outside.
 
-    def __init__(
-        self,
-        node: NodeId,
-        membership: MembershipPolicy,
-        admission: PeerAdmission,
-        targets: DialTargets,
-        peers: PeerConnections,
-        relay: Relay,
-    ) -> None:
-        self._lines = lines_of(node)
-        self._membership = membership
+    `refusals`: why nodes that a person has named (`--join`) refuse this machine, with the remedy.
+    """
+
+    def __init__(self, admission: PeerAdmission, targets: DialTargets, relay: Relay) -> None:
+        self._lines = lines_of(admission.own)
         self._admission = admission
         self._targets = targets
-        self._peers = peers
         self._relay = relay
-        self.refusals = Refusals()
-        self.on_locked_out: Callable[[NodeId | None, Address], None] = lambda *_: None
+        self.refusals: dict[Address, str] = {}
 
     async def dial(self, session: aiohttp.ClientSession, target: DialTarget) -> Connection | None:
         """Return a connection whose handshake is done; None if no address worked."""
@@ -79,11 +77,11 @@ class Dialler:
                     refuses = isinstance(error, NotAMember if self._lines.locked else LockedOut)
                     rejected |= is_likeliest and refuses
                     continue
-                self.refusals.forget(at)
+                self.refusals.pop(at, None)
                 result = await self._admission.admit(websocket, key, *at, target.node)
                 if isinstance(result, Greeting):
                     self._targets.on_connected(target, result.node, address, at, clock.steady_s())
-                    return _connection(websocket, result, at, key)
+                    return Connection(websocket, result, at, key, dialled=True)
                 if result.code == CloseCode.SELF_CONNECTION:
                     self._targets.on_own_address(target, address, at)
                 rejected |= is_likeliest and result.code in _REJECTIONS
@@ -95,7 +93,7 @@ class Dialler:
             rejected = False  # on its own network, another machine may have that address
         self._targets.on_failed(target, clock.steady_s(), rejected=rejected)
         if refused_by is not None:
-            self._membership.on_join_refused(refused_by)
+            self._admission.membership.on_join_refused(refused_by)
         return None
 
     async def _dial_by_relay(
@@ -108,8 +106,8 @@ class Dialler:
             websocket, key = await self._open_socket(session, at, 3 * HANDSHAKE_TIMEOUT_S)
             result = await self._admission.admit(websocket, key, *at, node)
             if isinstance(result, Greeting):
-                connection = _connection(websocket, result, Address(at.host, 0), key)
-                connection.relayed, connection.url = True, url_of(at)
+                connection = Connection(websocket, result, Address(at.host, 0), key, dialled=True)
+                connection.relayed, connection.relay_url = True, url_of(at)
                 return connection
         return None
 
@@ -118,87 +116,36 @@ class Dialler:
     ) -> tuple[WebSocket, bytes]:
         async with asyncio.timeout(limit_s):
             return await self._lines.connect(
-                session, _url(at), autoping=False, compress=0, max_msg_size=MAX_FRAME_BYTES
+                session, _url(at), autoping=False, compress=0, max_msg_size=protocol.MAX_FRAME_BYTES
             )
 
     async def _note_failure(
         self, session: aiohttp.ClientSession, target: DialTarget, at: Address, error: Exception
     ) -> None:
         log.debug("%s:%d does not answer: %s", *at, error)
-        node = target.node
+        node, listener = target.node, self._admission.listener
+        cause = error.os_error if isinstance(error, aiohttp.ClientConnectorError) else error
         if isinstance(error, LockedOut):
-            self.on_locked_out(node, at)
-        if node is None:
-            await self.refusals.on_failed(session, _url(at), at, error)
-        # At any other address, a firewall or another machine may refuse.
-        elif _is_connection_refused(error) and node not in self._peers and at == target.reached:
-            self._membership.on_connection_refused(node)
+            listener.on_locked_out(node, at)
+        if node is not None:
+            # At any other address, a firewall or another machine may refuse.
+            is_refused = isinstance(cause, ConnectionRefusedError) and at == target.reached
+            if is_refused and node not in self._admission.peers:
+                listener.on_connection_refused(node)
+        elif getattr(error, "status", None) != HTTPStatus.FORBIDDEN:
+            self.refusals.pop(at, None)
+        elif at not in self.refusals:  # ask for the reason, which the error of a WebSocket lacks
+            with suppress(aiohttp.ClientError, OSError, msgspec.MsgspecError, UnicodeError):
+                asking = session.get(_url(at).with_scheme("http"), allow_redirects=False)
+                async with asyncio.timeout(HANDSHAKE_TIMEOUT_S), asking as response:
+                    body = await response.content.read(MAX_ANSWER_BYTES)
+                why = msgspec.json.decode(body, type=Error).message
+                self.refusals[at] = f"The farm at {at.host} refuses this machine: {why}"
+                log.warning("%s", self.refusals[at])
 
 
 def _url(at: Address) -> URL:
     return URL.build(scheme="ws", host=at.host, port=at.port, path=routes.CONNECT_PEER.path)
-
-
-def _connection(websocket: WebSocket, greeting: Greeting, at: Address, key: bytes) -> Connection:
-    connection = Connection(websocket, greeting, dialled=True, address=at, now_s=clock.steady_s())
-    connection.key = key
-    return connection
-
-
-def _is_connection_refused(error: Exception) -> bool:
-    cause = error.os_error if isinstance(error, aiohttp.ClientConnectorError) else error
-    return isinstance(cause, ConnectionRefusedError)
-
-
-# --- Why nodes that a person has named (`--join`) do not let this machine in.
-
-MAX_ANSWER_BYTES: Final = 2000
-
-
-class _Answer(msgspec.Struct):
-    message: str
-
-
-class Refusals:
-    """`sentences`: for each address that refuses, its reason and remedy."""
-
-    def __init__(self) -> None:
-        self.sentences: dict[Address, str] = {}
-
-    async def on_failed(
-        self, session: aiohttp.ClientSession, url: URL, at: Address, error: Exception
-    ) -> None:
-        """Ask for the reason of a refusal, as the error of a WebSocket does not have it."""
-        if getattr(error, "status", None) != HTTPStatus.FORBIDDEN:
-            self.forget(at)
-            return
-        if at in self.sentences:
-            return
-        with suppress(aiohttp.ClientError, OSError, msgspec.MsgspecError, UnicodeError):
-            asking = session.get(url.with_scheme("http"), allow_redirects=False)
-            async with asyncio.timeout(HANDSHAKE_TIMEOUT_S), asking as response:
-                body = await response.content.read(MAX_ANSWER_BYTES)
-            why = msgspec.json.decode(body, type=_Answer).message
-            self.sentences[at] = f"The farm at {at.host} refuses this machine: {why}"
-            log.warning("%s", self.sentences[at])
-
-    def forget(self, at: Address) -> None:
-        """Record that an address does not refuse any more."""
-        self.sentences.pop(at, None)
-
-
-# --- Which nodes to dial, at which addresses, and when to try again.
-# An address is only a hint: any machine may get it at any time, this one too. So what was found at
-# an address never keeps a node from being dialled there once it is heard there again.
-
-MAX_NODES: Final = 4096
-MAX_ADDRESSES: Final = 8
-FIRST_RETRY_S: Final = 0.3
-URGENT_RETRY_S: Final = 2.0
-NORMAL_RETRY_S: Final = 10.0
-REJECTED_RETRY_S: Final = 30.0
-UNREACHABLE_RETRY_S: Final = 60.0  # it dials this node when it is back
-UNREACHABLE_AFTER_FAILURES: Final = 30
 
 
 class DialTarget(Struct):
@@ -233,8 +180,6 @@ class DialTarget(Struct):
 
 
 class DialTargets:
-    """All dial targets of the node `own`."""
-
     def __init__(self, own: NodeId, rng: random.Random) -> None:
         self._own = own
         self._rng = rng
@@ -258,7 +203,6 @@ class DialTargets:
         return True
 
     def has(self, node: NodeId, address: Address) -> bool:
-        """Return whether a node may be at an address."""
         return node in self._nodes and address in self._nodes[node].addresses
 
     def on_heard(self, node: NodeId, address: Address, now_s: float) -> None:
@@ -280,7 +224,6 @@ class DialTargets:
         self._unidentified.setdefault(address, DialTarget(None, {address: 0.0}))
 
     def forget(self, node: NodeId) -> None:
-        """Do not dial a node any more."""
         self._nodes.pop(node, None)
 
     def set_urgent(self, *, urgent: bool) -> None:
@@ -377,8 +320,7 @@ class DialTargets:
             if target.node is not None and target.reached is not None:
                 chosen.setdefault(target.node, KnownNode(target.node, *target.reached))
         everybody = list(chosen.values())
-        return tuple(self._rng.sample(everybody, min(len(everybody), MAX_GOSSIP)))
+        return tuple(self._rng.sample(everybody, min(len(everybody), protocol.MAX_GOSSIP)))
 
     def _all_targets(self) -> Iterator[DialTarget]:
-        yield from self._nodes.values()
-        yield from self._unidentified.values()
+        return chain(self._nodes.values(), self._unidentified.values())

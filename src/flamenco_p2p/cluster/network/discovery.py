@@ -12,6 +12,7 @@ import logging
 import socket
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
 from zeroconf import Error, IPVersion, ServiceStateChange, Zeroconf
@@ -22,79 +23,13 @@ from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_inte
 from flamenco_p2p.system import networks
 from flamenco_p2p.system.background import ProblemLog, background
 from flamenco_p2p.system.sockets import Address, RateLimit, listen, udp_socket
-from flamenco_p2p.wire.cluster.announcements import (
-    LARGEST_DATAGRAM,
-    Announcement,
-    DiscoveredNode,
-    discovered_node,
-    from_datagram,
-    from_txt_record,
-    to_datagram,
-    to_txt_record,
-)
+from flamenco_p2p.wire.cluster import announcements as wire
+from flamenco_p2p.wire.cluster.announcements import Announcement, DiscoveredNode
 
 log = logging.getLogger(__name__)
 
 UDP_PORT: Final = 8079
 INTERFACE_POLL_S: Final = 3.0
-
-
-class Discovery:
-    """Announces this node on its networks and reports others."""
-
-    def __init__(
-        self,
-        announcement: Announcement,
-        on_sighting: Callable[[DiscoveredNode], None],
-        *,
-        host: str = "",
-        port: int = UDP_PORT,
-    ) -> None:
-        """`host`: the address that the node serves on (“” or 0.0.0.0: all). `port`: for broadcasts.
-
-        `on_sighting` is called on the event loop, often, once for each address of a node and also
-        for known nodes. It must return at once and raise nothing. A sighting with this node's own
-        id is another node that runs with a copy of its data folder.
-        """
-
-        self._announcement = announcement
-        self._host = host
-        self.interfaces: tuple[Interface, ...] = ()  # on which it looks for other nodes
-        self._methods: tuple[MdnsDiscovery, BroadcastDiscovery] = (
-            MdnsDiscovery(on_sighting),
-            BroadcastDiscovery(on_sighting, port),
-        )
-        self._problem_log = ProblemLog(log, "Cannot read this machine's networks")
-
-    async def run(self) -> None:
-        """Announce and listen until cancelled, also while there is no network.
-
-        Then say goodbye, which takes a quarter of a second.
-        """
-        async with background(*(method.run() for method in self._methods)):
-            while True:
-                await self._refresh_interfaces()
-                await clock.aligned_sleep(INTERFACE_POLL_S)
-
-    async def _refresh_interfaces(self) -> None:
-        try:
-            interfaces = await asyncio.to_thread(networks.interfaces)
-        except OSError as error:
-            self._problem_log.report(error)
-            return
-        self._problem_log.resolve()
-        if (selected := select_interfaces(interfaces, self._host)) != self.interfaces:
-            names = ", ".join(f"{each.name} {each.address}" for each in selected)
-            log.info("looking for other nodes on %s", names or "no network")
-            self.interfaces = selected
-            for method in self._methods:
-                method.announce(self._announcement, selected)
-
-
-# --- Discovery by UDP broadcast, for networks that block multicast.
-# All nodes of a machine listen on one port. A broadcast reaches them all, but an answer to that
-# port would reach only one of them. So each node sends from a port of its own and gets answers
-# there.
 
 FIRST_PAUSE_S: Final = 5.0
 LATER_PAUSE_S: Final = 30.0
@@ -103,17 +38,70 @@ ASKING_ROUNDS: Final = 3  # the first of those ask for an answer
 MAX_RECEIVED_PER_S: Final = 200
 MAX_ANSWERED_PER_S: Final = 20
 
+SERVICE: Final = "_flamenco-p2p._tcp.local."
+MDNS_REFRESH_S: Final = 45.0
+MDNS_RETRY_S: Final = 10.0
+MAX_QUEUED_NAMES: Final = 1000  # names that wait to be resolved
+NAME_RESOLVERS: Final = 4
+_RESOLVE_MS: Final = 3000
 
-class BroadcastDiscovery:
-    """Announces this node and reports others until `run` is cancelled."""
 
-    def __init__(self, on_sighting: Callable[[DiscoveredNode], None], port: int) -> None:
-        """`port`: the one that all nodes listen on."""
+@dataclass(eq=False)
+class Discovery:
+    """Announces this node on its networks and reports others.
+
+    `on_sighting` is called on the event loop, often, once for each address of a node and also for
+    known nodes. It must return at once and raise nothing. A sighting with this node's own id is
+    another node that runs with a copy of its data folder.
+    """
+
+    announcement: Announcement
+    on_sighting: Callable[[DiscoveredNode], None]
+    host: str = ""  # the address that the node serves on; "" or 0.0.0.0: all
+    port: int = UDP_PORT
+    interfaces: tuple[Interface, ...] = ()  # on which it looks for other nodes
+
+    async def run(self) -> None:
+        """Run until cancelled, also without a network. The goodbye takes a quarter of a second."""
+        methods = MdnsDiscovery(self.on_sighting), BroadcastDiscovery(self.on_sighting, self.port)
+        problem_log = ProblemLog(log, "Cannot read this machine's networks")
+        async with background(*(method.run() for method in methods)):
+            while True:
+                with problem_log.catching():
+                    found = await asyncio.to_thread(networks.interfaces)
+                    if (selected := select_interfaces(found, self.host)) != self.interfaces:
+                        names = ", ".join(f"{each.name} {each.address}" for each in selected)
+                        log.info("looking for other nodes on %s", names or "no network")
+                        self.interfaces = selected
+                        for method in methods:
+                            method.announce(self.announcement, selected)
+                await clock.aligned_sleep(INTERFACE_POLL_S)
+
+
+class _Method:
+    """Announces this node and reports others while `run` runs. Problems are logged and retried."""
+
+    def __init__(self, on_sighting: Callable[[DiscoveredNode], None]) -> None:
         self._on_sighting = on_sighting
-        self._port = port
         self._announcement: Announcement | None = None
         self._interfaces: tuple[Interface, ...] = ()
         self._changed = asyncio.Event()
+
+    def announce(self, announcement: Announcement, interfaces: tuple[Interface, ...]) -> None:
+        self._announcement, self._interfaces = announcement, interfaces
+        self._changed.set()
+
+
+class BroadcastDiscovery(_Method):
+    """For networks that block multicast.
+
+    All nodes of a machine listen on `port`. A broadcast reaches them all, but an answer to that
+    port would reach only one. So each node sends from a port of its own and gets answers there.
+    """
+
+    def __init__(self, on_sighting: Callable[[DiscoveredNode], None], port: int) -> None:
+        super().__init__(on_sighting)
+        self._port = port
         self._sent = 0
         self._listener: asyncio.DatagramTransport | None = None
         self._sender: asyncio.DatagramTransport | None = None
@@ -122,14 +110,11 @@ class BroadcastDiscovery:
         self._problem_log = ProblemLog(log, "Broadcasts do not work")
 
     def announce(self, announcement: Announcement, interfaces: tuple[Interface, ...]) -> None:
-        """Send this announcement from now on, on these interfaces."""
         if interfaces != self._interfaces:
             self._sent = 0
-        self._announcement, self._interfaces = announcement, interfaces
-        self._changed.set()
+        super().announce(announcement, interfaces)
 
     async def run(self) -> None:
-        """Send and receive until cancelled. A problem is logged once and retried."""
         try:
             while True:
                 self._changed.clear()
@@ -165,73 +150,52 @@ class BroadcastDiscovery:
     def _broadcast(self, announcement: Announcement) -> None:
         if self._sender is None:
             return
-        data = to_datagram(announcement, asks=self._sent < ASKING_ROUNDS)
+        data = wire.to_datagram(announcement, asks=self._sent < ASKING_ROUNDS)
         for address in sorted({each.broadcast for each in self._interfaces if each.broadcast}):
             self._sender.sendto(data, (address, self._port))
         self._sent += 1
 
     def _on_datagram(self, data: bytes, address: Address) -> None:
         own, host = self._announcement, address[0]
-        if own is None or len(data) > LARGEST_DATAGRAM or not self._receive_limit.allows():
+        if own is None or len(data) > wire.LARGEST_DATAGRAM or not self._receive_limit.allows():
             return
         if not any(ipaddress.ip_address(host) in each.network for each in self._interfaces):
             return
-        decoded = from_datagram(data)
+        decoded = wire.from_datagram(data)
         if decoded is None or decoded[0].life == own.life:
             return
         announcement, asks = decoded
-        self._on_sighting(discovered_node(announcement, host, "broadcast"))
+        self._on_sighting(wire.discovered_node(announcement, host, "broadcast"))
         if asks and self._sender is not None and self._answer_limit.allows():
-            self._sender.sendto(to_datagram(own, asks=False), address)
+            self._sender.sendto(wire.to_datagram(own, asks=False), address)
 
 
-# --- Discovery by multicast DNS.
-# A record outlives a killed node by an hour, so it does not show that a node is alive. Browsers ask
-# ever more rarely, and no record is announced again by itself. So that nodes find each other soon
-# after a network failure, each node announces itself and asks anew every `REFRESH_S` seconds.
+class MdnsDiscovery(_Method):
+    """Multicast DNS. A record outlives a killed node by an hour, so it is no sign of life.
 
-SERVICE: Final = "_flamenco-p2p._tcp.local."
-REFRESH_S: Final = 45.0
-RETRY_S: Final = 10.0
-MAX_QUEUED_NAMES: Final = 1000  # names that wait to be resolved
-NAME_RESOLVERS: Final = 4
-_RESOLVE_MS: Final = 3000
-
-
-class MdnsDiscovery:
-    """Announces this node and reports others until `run` is cancelled."""
+    Browsers ask ever more rarely, and no record is announced again by itself. So that nodes find
+    each other soon after a network failure, each node regularly announces itself and asks anew.
+    """
 
     def __init__(self, on_sighting: Callable[[DiscoveredNode], None]) -> None:
-        self._on_sighting = on_sighting
-        self._announcement: Announcement | None = None
-        self._interfaces: tuple[Interface, ...] = ()
-        self._changed = asyncio.Event()
+        super().__init__(on_sighting)
         self._names: asyncio.Queue[tuple[Zeroconf, str]] = asyncio.Queue(MAX_QUEUED_NAMES)
         self._problem_log = ProblemLog(log, "mDNS does not work")
 
-    def announce(self, announcement: Announcement, interfaces: tuple[Interface, ...]) -> None:
-        """Send this announcement from now on, on these interfaces."""
-        self._announcement, self._interfaces = announcement, interfaces
-        self._changed.set()
-
     async def run(self) -> None:
-        """Announce and browse until cancelled, then say goodbye; that takes a quarter of a second.
-
-        A problem is logged once and retried.
-        """
         logging.getLogger("zeroconf").setLevel(logging.ERROR)  # it logs every lost packet
         async with asyncio.TaskGroup() as group:
             for _ in range(NAME_RESOLVERS):
                 group.create_task(self._resolve_names())
             while True:
                 if self._announcement is None or not self._interfaces:
-                    await self._wait(RETRY_S)
+                    await self._wait(MDNS_RETRY_S)
                     continue
                 try:
                     await self._serve(self._interfaces)
                 except (OSError, Error, TimeoutError) as error:
                     self._problem_log.report(error)
-                    await self._wait(RETRY_S)
+                    await self._wait(MDNS_RETRY_S)
 
     async def _serve(self, interfaces: tuple[Interface, ...]) -> None:
         """Announce and browse until the interfaces change."""
@@ -255,7 +219,7 @@ class MdnsDiscovery:
                 browser = AsyncServiceBrowser(mdns.zeroconf, SERVICE, handlers=[self._on_change])
                 await announced
                 self._problem_log.resolve()
-                await self._wait(REFRESH_S)
+                await self._wait(MDNS_REFRESH_S)
         finally:
             if browser is not None:
                 await browser.async_cancel()
@@ -280,21 +244,14 @@ class MdnsDiscovery:
                 resolved = await info.async_request(zeroconf, _RESOLVE_MS)
             except (OSError, Error):  # it was closed meanwhile
                 continue
-            if resolved:
-                self._report(info, name.removesuffix(f".{SERVICE}"))
-
-    def _report(self, info: AsyncServiceInfo, instance: str) -> None:
-        announcement = from_txt_record(instance, info.port, info.properties)
-        if (
-            announcement is None
-            or self._announcement is None
-            or announcement.life == self._announcement.life
-        ):
-            return
-        at_loopback = any(each.loopback for each in self._interfaces)
-        for address in info.parsed_addresses(_ip_version(self._interfaces)):
-            if at_loopback or not ipaddress.ip_address(address).is_loopback:
-                self._on_sighting(discovered_node(announcement, address, "mdns"))
+            instance, own = name.removesuffix(f".{SERVICE}"), self._announcement
+            other = wire.from_txt_record(instance, info.port, info.properties) if resolved else None
+            if other is None or own is None or other.life == own.life:
+                continue
+            at_loopback = any(each.loopback for each in self._interfaces)
+            for address in info.parsed_addresses(_ip_version(self._interfaces)):
+                if at_loopback or not ipaddress.ip_address(address).is_loopback:
+                    self._on_sighting(wire.discovered_node(other, address, "mdns"))
 
 
 def _ip_version(interfaces: tuple[Interface, ...]) -> IPVersion:
@@ -307,6 +264,6 @@ def _record(announcement: Announcement, interfaces: tuple[Interface, ...]) -> As
         f"{announcement.node.hex()}.{SERVICE}",
         addresses=[ipaddress.ip_address(each.address).packed for each in interfaces],
         port=announcement.port,
-        properties=to_txt_record(announcement),
+        properties=wire.to_txt_record(announcement),
         server=f"{announcement.node.hex()}.local.",
     )

@@ -1,4 +1,4 @@
-"""Lines to and from machines outside the network, which nobody can dial.
+"""Connections to and from machines outside the network, which nobody can dial.
 
 For such a node, or for one that an outside node cannot reach, this node has a port on its loopback
 interface. A connection to that port makes the other node call back: here, or at a member that both
@@ -10,8 +10,8 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -34,7 +34,7 @@ from flamenco_p2p.wire.cluster.peer_protocol import Address, CloseCode, FrameKin
 log = logging.getLogger(__name__)
 
 CALL_BACK_S: Final = 10.0
-SILENCE_S: Final = 120.0  # a broken line says nothing
+SILENCE_S: Final = 120.0  # a broken connection only falls silent
 _PIECE_BYTES: Final = 64 * 1024
 _LOOPBACK: Final = "127.0.0.1"
 _TLS_HANDSHAKE: Final = b"\x16"
@@ -119,14 +119,11 @@ class Relay:
             if self._is_direct(node):
                 await self._call(node, end)
             elif (relay := self.relay_to(node)) is not None:
-                websocket = await self._connect(relay, routes.RELAY_LINE.url(format_id(node)))
-                try:
-                    await _pipe(end, _websocket_end(websocket))
-                finally:
-                    await close_socket(websocket, (CloseCode.GOING_AWAY, ""))
+                async with self._connect(relay, routes.RELAY_LINE.url(format_id(node))) as far:
+                    await _pipe(end, far)
 
     async def serve(self, node: NodeId, websocket: WebSocket) -> None:
-        """Carry a member's line to another node, until it ends."""
+        """Carry a member's connection to another node, until it ends."""
         if self._is_direct(node):
             await _without_errors(lambda: self._call(node, _websocket_end(websocket)))
 
@@ -155,9 +152,7 @@ class Relay:
             self._work.put_nowait(partial(self._call_back, caller, call.decode()))
 
     async def _call_back(self, caller: NodeId, call: str) -> None:
-        websocket = await self._connect(caller, routes.TAKE_CALL.url(call))
-        try:
-            remote = _websocket_end(websocket)
+        async with self._connect(caller, routes.TAKE_CALL.url(call)) as remote:
             async with asyncio.timeout(CALL_BACK_S):
                 first = await remote.read()
             if not first.startswith(_TLS_HANDSHAKE):  # plain HTTP would pass for this node's user
@@ -171,25 +166,28 @@ class Relay:
                     await _pipe(remote, own)
             finally:
                 self._piped_from.pop(port, None)
-        finally:
-            await close_socket(websocket, (CloseCode.GOING_AWAY, ""))
 
-    async def _connect(self, node: NodeId, path: str) -> WebSocket:
+    @asynccontextmanager
+    async def _connect(self, node: NodeId, path: str) -> AsyncIterator[_End]:
         known = [one.address for one in self._peers.connections_to(node) if one.address.port]
         if not known:
             raise ConnectionError("the member is no longer connected")
         async with asyncio.timeout(CALL_BACK_S):
             url = URL(url_of(known[0]) + path)
-            return (await self._lines.connect(self._session, url, compress=0))[0]
+            websocket, _ = await self._lines.connect(self._session, url, compress=0)
+        try:
+            yield _websocket_end(websocket)
+        finally:
+            await close_socket(websocket, (CloseCode.GOING_AWAY, ""))
 
 
 async def _without_errors(work: Callable[[], Awaitable[None]]) -> None:
     try:
         await work()
     except (aiohttp.ClientError, OSError) as error:
-        log.debug("a relayed line has ended: %s", error)
-    except Exception:  # one line must not end the others
-        log.exception("a relayed line has failed")
+        log.debug("a relayed connection has ended: %s", error)
+    except Exception:  # one connection must not end the others
+        log.exception("a relayed connection has failed")
 
 
 @contextmanager

@@ -7,6 +7,7 @@ import logging
 import math
 import random
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import cache
 from typing import Final
 
@@ -30,22 +31,8 @@ from flamenco_p2p.cluster.network.dialler import Dialler, DialTarget, DialTarget
 from flamenco_p2p.cluster.network.relay import Relay
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
-from flamenco_p2p.wire.cluster.peer_protocol import (
-    MAX_GOSSIP,
-    Address,
-    CloseCode,
-    FrameKind,
-    Greeting,
-    KnownNode,
-    StateHash,
-    decode_gossip,
-    decode_greeting,
-    decode_state_hash,
-    encode_gossip,
-    encode_greeting,
-    encode_state_hash,
-    frame,
-)
+from flamenco_p2p.wire.cluster import peer_protocol as protocol
+from flamenco_p2p.wire.cluster.peer_protocol import Address, CloseCode, FrameKind, Greeting, frame
 
 log = logging.getLogger(__name__)
 
@@ -56,9 +43,10 @@ PEER_TIMEOUT_S: Final = 5.0
 CHECK_INTERVAL_S: Final = 1.0
 MIN_STABLE_CONNECTION_S: Final = 1.0
 MAX_CONCURRENT_DIALS: Final = 16
-PLAIN_LINES_END_S: Final = 3.0  # after the lock, unless an encrypted one replaces them sooner
+PLAINTEXT_GRACE_S: Final = 3.0  # after the lock, unless an encrypted one replaces them sooner
 
 
+@dataclass(eq=False)
 class Transport:
     """Exchanges messages with other nodes while `run` runs; a message may be lost.
 
@@ -66,69 +54,51 @@ class Transport:
     which other nodes are told.
     """
 
-    def __init__(
-        self,
-        node: NodeId,
-        *,
-        membership: MembershipPolicy,
-        listener: TransportListener,
-        rng: random.Random,
-        applied: Callable[[], int] = lambda: 0,
-        disk_full: Callable[[], bool] = lambda: False,
-    ) -> None:
-        self._node = node
-        self._applied = applied
-        self._disk_full = disk_full
-        self._listener = listener
-        self._targets = DialTargets(node, rng)
-        self._peers = PeerConnections(node, listener)
-        self.connected, self.peer = self._peers.nodes, self._peers.info
+    node: NodeId
+    membership: MembershipPolicy
+    listener: TransportListener
+    rng: random.Random
+    applied: Callable[[], int] = lambda: 0
+    disk_full: Callable[[], bool] = lambda: False
+
+    def __post_init__(self) -> None:
+        self._targets = DialTargets(self.node, self.rng)
+        self.peers = PeerConnections(self.node, self.listener)
+        self.connected, self.peer = self.peers.nodes, self.peers.get
         self.admission = PeerAdmission(
-            node, membership, listener, self._peers, self._targets.gossip_sample
+            self.node, self.membership, self.listener, self.peers, self._targets.gossip_sample
         )
         self._wanted: frozenset[NodeId] | None = None
-        self._new_addresses: dict[NodeId, KnownNode] = {}
+        self._new_addresses: dict[NodeId, protocol.KnownNode] = {}
         self._wake = asyncio.Event()
-        self.relay = Relay(node, self._peers)
-        self.dialler = Dialler(
-            node, membership, self.admission, self._targets, self._peers, self.relay
-        )
-        self.refusals = self.dialler.refusals
+        self.relay = Relay(self.node, self.peers)
+        self.dialler = Dialler(self.admission, self._targets, self.relay)
         self._dials = 0
         self._running = False
-        self._lines = lines_of(node)
+        self._lines = lines_of(self.node)
         self._locked_s = math.inf
-        self.on_greeting: Callable[[Greeting], None] = lambda _: None
-
-    # --- sending and connecting
 
     def send(self, node: NodeId, data: bytes, *, droppable: bool) -> None:
         """Send a consensus message. Without a connection it is dropped."""
-        self._peers.send(node, frame(FrameKind.RAFT, data), droppable=droppable)
+        self.peers.send(node, frame(FrameKind.RAFT, data), droppable=droppable)
 
     def broadcast(self, data: bytes, but: frozenset[NodeId] = frozenset()) -> None:
-        """Send a consensus message to all other connected nodes; it may be dropped."""
-        self._peers.send_to_all(frame(FrameKind.RAFT, data), but)
+        self.peers.send_to_all(frame(FrameKind.RAFT, data), but)
 
     def broadcast_ephemeral_state(self, data: bytes) -> None:
-        """Send ephemeral state to all connected nodes; it may be dropped."""
-        self._peers.send_to_all(frame(FrameKind.EPHEMERAL, data))
+        self.peers.send_to_all(frame(FrameKind.EPHEMERAL, data))
 
-    def send_hash(self, node: NodeId, hashed: StateHash) -> None:
-        """Send a node the hash of this node's rows; it may be dropped."""
-        self._peers.send(node, encode_state_hash(hashed), droppable=True)
+    def send_hash(self, node: NodeId, hashed: protocol.StateHash) -> None:
+        self.peers.send(node, protocol.encode_state_hash(hashed), droppable=True)
 
     def greet_again(self) -> None:
         """Tell all connected nodes that this one's greeting has changed."""
-        greeting = encode_greeting(self.admission.greeting())
-        for connection in self._peers.all_connections():
+        greeting = protocol.encode_greeting(self.admission.greeting())
+        for connection in self.peers.all_connections():
             connection.enqueue(greeting, droppable=False)
 
     def set_wanted_peers(self, nodes: frozenset[NodeId] | None) -> None:
-        """Set which nodes to stay connected with; None: all known ones.
-
-        A connection that neither side wants is closed.
-        """
+        """Stay connected with these nodes, and with those that want it. None: with all."""
         self._wanted = nodes
         self._wake.set()
 
@@ -137,8 +107,8 @@ class Transport:
         if not 0 < port < 65536 or (ip := normalize_ip(host)) is None:
             return
         if self._targets.add_address(node, Address(ip, port)):
-            if node != self._node:
-                self._new_addresses[node] = KnownNode(node, ip, port)
+            if node != self.node:
+                self._new_addresses[node] = protocol.KnownNode(node, ip, port)
             self._wake.set()
         if heard:
             self._targets.on_heard(node, Address(ip, port), clock.steady_s())
@@ -156,32 +126,27 @@ class Transport:
         self._wake.set()
 
     def retry_rejected(self) -> None:
-        """Dial rejected nodes again."""
         self._targets.retry_rejected()
         self._wake.set()
 
     def on_access_changed(self) -> None:
-        """Cut the lines of nodes that are not admitted, and dial those that are."""
+        """Disconnect nodes that are not admitted, and dial those that are."""
         self._locked_s = min(self._locked_s, clock.steady_s()) if self._lines.locked else math.inf
-        for connection in self._peers.all_connections():
+        for connection in self.peers.all_connections():
             self._check_key(connection)
         self.retry_rejected()
 
     def _check_key(self, connection: Connection) -> None:
-        is_in_grace = clock.steady_s() - self._locked_s < PLAIN_LINES_END_S
+        is_in_grace = clock.steady_s() - self._locked_s < PLAINTEXT_GRACE_S
         claimed = connection.peer_greeting.public_key if is_in_grace else b""
         if not self._lines.admits(connection.key or claimed):
             connection.abort()
 
-    # --- peers
-
     def is_peer(self, node: NodeId, address: str) -> bool:
         """Return whether a node is connected and this IP address is its own, or loopback."""
-        ends = {connection.address.host for connection in self._peers.connections_to(node)}
+        ends = {connection.address.host for connection in self.peers.connections_to(node)}
         ip = normalize_ip(address)
         return bool(ends) and ip is not None and (ip in ends or parse_ip(ip).is_loopback)
-
-    # --- running
 
     async def run(self) -> None:
         """Dial, watch and gossip until cancelled."""
@@ -193,7 +158,7 @@ class Transport:
                 await self._maintain_connections(session, group)
             finally:
                 self._running = False
-                for connection in self._peers.all_connections():
+                for connection in self.peers.all_connections():
                     connection.close(CloseCode.GOING_AWAY)
 
     async def accept(
@@ -212,12 +177,9 @@ class Transport:
         relayed = self.relay.came_by_relay(greeting.node, Address(remote, port))
         address = Address(remote, 0 if relayed else greeting.port)
         self.add_address(greeting.node, *address)
-        connection = Connection(
-            websocket, greeting, dialled=False, address=address, now_s=clock.steady_s()
-        )
-        connection.key, connection.relayed = key, relayed
+        connection = Connection(websocket, greeting, address, key, dialled=False, relayed=relayed)
         if relayed or greeting.node in self.relay.outside:
-            connection.url = url_of(await self.relay.address_of(greeting.node))
+            connection.relay_url = url_of(await self.relay.address_of(greeting.node))
         self._lines.forget(URL(url_of(address)))  # another member may have had it
         await self._serve(connection)
 
@@ -228,15 +190,14 @@ class Transport:
         while True:
             now_s = clock.steady_s()
             late_s = max(now_s - due_s, 0.0)
-            for connection in self._peers.all_connections():
+            for connection in self.peers.all_connections():
                 self._check_connection(connection, now_s, late_s)
             if now_s >= tick_s:
                 tick_s = clock.aligned_end_s(CHECK_INTERVAL_S)
                 self._check_own_addresses()
                 self._gossip_new_addresses()
-            for target in self._targets.due(now_s, self._should_dial)[
-                : MAX_CONCURRENT_DIALS - self._dials
-            ]:
+            due = self._targets.due(now_s, self._should_dial)
+            for target in due[: MAX_CONCURRENT_DIALS - self._dials]:
                 self._dials += 1
                 target.dialling = True
                 group.create_task(self._dial(session, target))
@@ -248,7 +209,7 @@ class Transport:
         """Return when there is something to do, unless this node is woken before."""
         can_dial = self._dials < MAX_CONCURRENT_DIALS
         dial_s = self._targets.next_due_s(self._should_dial) if can_dial else math.inf
-        return min(dial_s, clock.aligned_end_s(CHECK_INTERVAL_S)) if self._peers.nodes() else dial_s
+        return min(dial_s, clock.aligned_end_s(CHECK_INTERVAL_S)) if self.peers.nodes() else dial_s
 
     def _check_connection(self, connection: Connection, now_s: float, late_s: float) -> None:
         self._check_key(connection)
@@ -262,7 +223,7 @@ class Transport:
 
     def _check_own_addresses(self) -> None:
         """End connections from an address that this machine has lost; Linux keeps them open."""
-        connections, is_lost_now = self._peers.all_connections(), cache(is_lost)
+        connections, is_lost_now = self.peers.all_connections(), cache(is_lost)
         self._lines.cut_from(is_lost_now)  # their peer's connection may have been replaced already
         for lost in filter(is_lost_now, {connection.own_host for connection in connections}):
             self._targets.on_own_address_lost(Address(lost, self.relay.own_address.port))
@@ -273,12 +234,12 @@ class Transport:
     def _abandon(self, connection: Connection) -> None:
         """End a connection that leads nowhere, and the requests that take the same way."""
         connection.abort()
-        self._lines.cut(URL(connection.url or url_of(connection.address)))
+        self._lines.cut(URL(connection.url))
 
     def _send_heartbeat(self, connection: Connection, now_s: float) -> None:
         connection.send_heartbeat(
-            now_s, wanted=self.is_wanted(connection.peer_greeting.node),
-            applied=self._applied(), disk_full=self._disk_full(),
+            now_s, wanted=self.is_wanted(connection.node),
+            applied=self.applied(), disk_full=self.disk_full(),
         )  # fmt: skip
 
     def _gossip_new_addresses(self) -> None:
@@ -288,22 +249,21 @@ class Transport:
             one for one in new if self._targets.has(one.node, Address(one.host, one.port))
         )
         self._new_addresses.clear()
-        for start in range(0, len(known), MAX_GOSSIP):
-            self._peers.send_to_all(encode_gossip(known[start : start + MAX_GOSSIP]))
+        for start in range(0, len(known), protocol.MAX_GOSSIP):
+            self.peers.send_to_all(
+                protocol.encode_gossip(known[start : start + protocol.MAX_GOSSIP])
+            )
 
     def is_wanted(self, node: NodeId) -> bool:
-        """Return whether this node keeps a connection with another."""
         return self._wanted is None or node in self._wanted
 
     def _should_dial(self, node: NodeId) -> bool:
         if node in self.relay.outside and not self.relay.is_needed:
             return False  # it dials
         # This node's id at an unknown address may be a node with a copy of its data folder.
-        if node == self._node or node not in self._peers:
-            return node == self._node or self.is_wanted(node)
-        return self._lines.locked and not any(one.key for one in self._peers.connections_to(node))
-
-    # --- dialling
+        if node == self.node or node not in self.peers:
+            return node == self.node or self.is_wanted(node)
+        return self._lines.locked and not any(one.key for one in self.peers.connections_to(node))
 
     async def _dial(self, session: aiohttp.ClientSession, target: DialTarget) -> None:
         """Dial a target's addresses, and serve the connection until it ends."""
@@ -320,8 +280,6 @@ class Transport:
         if connected is not None:
             await self._serve(connected)
 
-    # --- connected
-
     async def _serve(self, connection: Connection) -> None:
         peer_greeting, address = connection.peer_greeting, connection.address
         if not self._running:  # stopped during the handshake
@@ -329,17 +287,21 @@ class Transport:
             await connection.close_socket()
             return
         try:
-            self._peers.add(connection)
+            self.peers.add(connection)
             self._check_key(connection)  # it may have been removed during the handshake
-            for other in self._peers.connections_to(peer_greeting.node):
+            for other in self.peers.connections_to(peer_greeting.node):
                 if self._lines.locked and connection.key and not other.key:
                     other.close(CloseCode.DUPLICATE_CONNECTION)
             if connection.dialled:  # the first greeting may have left out what is not for strangers
-                connection.enqueue(encode_greeting(self.admission.greeting()), droppable=False)
+                connection.enqueue(
+                    protocol.encode_greeting(self.admission.greeting()), droppable=False
+                )
             if peer_greeting.temporary:  # it dials those that it needs
                 self._new_addresses.pop(peer_greeting.node, None)
             elif address.port:  # others that are connected may not know it yet
-                self._new_addresses[peer_greeting.node] = KnownNode(peer_greeting.node, *address)
+                self._new_addresses[peer_greeting.node] = protocol.KnownNode(
+                    peer_greeting.node, *address
+                )
             self._wake.set()  # it is checked from now on
             self._on_gossip(peer_greeting, peer_greeting.gossip)
             await connection.run(self._on_frame)
@@ -352,51 +314,52 @@ class Transport:
     def _on_disconnected(self, connection: Connection) -> None:
         now_s = clock.steady_s()
         if (reason := connection.close_reason) and reason.code == CloseCode.DUPLICATE_NODE:
-            self._listener.on_duplicate_id(self._node)
-        if self._peers.remove(connection):
+            self.listener.on_duplicate_id(self.node)
+        if self.peers.remove(connection):
             lasted = now_s - connection.since_s > MIN_STABLE_CONNECTION_S
             self._targets.on_disconnected(
-                connection.peer_greeting.node, connection.address, connection.heard_s, now_s,
-                at_once=lasted,
-            )  # fmt: skip
+                connection.node, connection.address, connection.heard_s, now_s, at_once=lasted
+            )
             if connection.peer_greeting.temporary:
-                self._targets.forget(connection.peer_greeting.node)
+                self._targets.forget(connection.node)
         self._wake.set()
 
     def _on_frame(self, connection: Connection, data: bytes) -> None:
-        node = connection.peer_greeting.node
+        node = connection.node
         match data[0] if data else -1:
             case FrameKind.RAFT:
-                self._listener.on_raft(node, data[1:])
+                self.listener.on_raft(node, data[1:])
             case FrameKind.EPHEMERAL:
-                self._listener.on_ephemeral_state(node, data[1:])
+                self.listener.on_ephemeral_state(node, data[1:])
             case FrameKind.STATE_HASH:
-                if (hashed := decode_state_hash(data[1:])) is not None:
-                    self._listener.on_state_hash(node, hashed)
+                if (hashed := protocol.decode_state_hash(data[1:])) is not None:
+                    self.listener.on_state_hash(node, hashed)
             case FrameKind.HEARTBEAT:
                 self._on_heartbeat(connection, data[1:])
             case FrameKind.GOSSIP:
-                self._on_gossip(connection.peer_greeting, decode_gossip(data[1:]))
+                self._on_gossip(connection.peer_greeting, protocol.decode_gossip(data[1:]))
             case FrameKind.CALL_BACK:
                 self.relay.on_call(node, data[1:])
             case FrameKind.GREETING:
-                if (greeting := decode_greeting(data)) is not None and greeting.node == node:
+                if (
+                    greeting := protocol.decode_greeting(data)
+                ) is not None and greeting.node == node:
                     self._on_gossip(greeting, greeting.gossip)
-                    self.on_greeting(greeting)
+                    self.listener.on_greeting(greeting)
             case _:
                 pass  # from a newer version
-        self._peers.close_surplus(connection)
+        self.peers.close_surplus(connection)
 
     def _on_heartbeat(self, connection: Connection, content: bytes) -> None:
         if (heartbeat := connection.on_heartbeat(content)) is None:
             return
         if heartbeat.answer:
             self._send_heartbeat(connection, connection.heard_s)
-        if not self.is_wanted(connection.peer_greeting.node) and not heartbeat.wanted:
+        if not self.is_wanted(connection.node) and not heartbeat.wanted:
             connection.close(CloseCode.NOT_NEEDED)
 
-    def _on_gossip(self, sender: Greeting, known: tuple[KnownNode, ...]) -> None:
-        if sender.temporary and len(self._peers.nodes()) > 1:
+    def _on_gossip(self, sender: Greeting, known: tuple[protocol.KnownNode, ...]) -> None:
+        if sender.temporary and len(self.peers.nodes()) > 1:
             return  # it would spread the addresses of its neighbours, which are soon gone
         for each in known:
             self.add_address(each.node, each.host, each.port)

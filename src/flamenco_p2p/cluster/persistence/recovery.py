@@ -22,50 +22,19 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
-from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.data_folder import WRITE_FAILED_MARK
 from flamenco_p2p.raft.effects import Persist
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
-from flamenco_p2p.raft.types import (
-    Entry,
-    EntryKind,
-    HardState,
-    MemberId,
-    SnapshotMetadata,
-    node_id_of,
-)
-from flamenco_p2p.store.database import (
-    closed_on_error,
-    damage_in_pages,
-    damage_in_text,
-    is_damage,
-    is_invalid_row,
-    require_damage,
-)
+from flamenco_p2p.raft.initial_state import InitialState
+from flamenco_p2p.raft.types import EntryKind, HardState, MemberId, node_id_of
+from flamenco_p2p.store import database, snapshots
 from flamenco_p2p.store.farm_state import FarmState
 from flamenco_p2p.store.quarantine import DAYS_KEPT, QUARANTINE_FOLDER, move_to_quarantine
 from flamenco_p2p.store.raft_log import DamagedLog, LoadedLog, RaftLog, recover_entries
-from flamenco_p2p.store.snapshots import (
-    FARM_DB,
-    INCOMING,
-    DamagedDatabase,
-    Snapshot,
-    adopt_snapshot,
-    check_snapshot,
-    finish_pending_swap,
-    is_in_lineage,
-    stored_snapshots,
-)
-from flamenco_p2p.system.disk import (
-    copy,
-    flush,
-    rename_durably,
-    replace,
-    sqlite_side_files,
-    write_atomically,
-)
+from flamenco_p2p.store.snapshots import FARM_DB, INCOMING, DamagedDatabase, Snapshot
+from flamenco_p2p.system import disk
 from flamenco_p2p.wire.cluster.decisions import decode_batch
 
 log = logging.getLogger(__name__)
@@ -77,20 +46,16 @@ REBUILT_MARK = "built-anew-for"
 LEFT_FARM_MARK = "left-the-farm"
 INCONSISTENT_MARK = "differs-from-the-farm"  # written by version 0.1.0
 
+NOTICE_FILE: Final = "data-was-lost.txt"
+POLL_S = 2.0
 
-class RecoveredState(Struct, frozen=True):
-    """The opened databases and their content; see `raft.initial_state.InitialState`.
 
-    `from_snapshot_only`: neither database was readable, so a snapshot of the tables is in use.
-    """
+class RecoveredState(InitialState, frozen=True, kw_only=True):
+    """The opened databases and their content."""
 
     files: tuple[RaftLog, FarmState]
-    hard_state: HardState | None
-    snapshot: SnapshotMetadata
-    entries: tuple[Entry, ...]
-    first_index: int
     last_hlc: int
-    from_snapshot_only: bool = False
+    from_snapshot_only: bool  # neither database was readable
 
 
 def mark_untrusted(folder: Path, error: Exception | None = None) -> bool:
@@ -99,12 +64,12 @@ def mark_untrusted(folder: Path, error: Exception | None = None) -> bool:
     `error`: the cause. It cannot help if the last start has already rebuilt the tables because of
     the same invalid row. Blocks; raises `OSError`.
     """
-    row_error = ascii(error) if error is not None and is_invalid_row(error) else ""
+    row_error = ascii(error) if error is not None and database.is_invalid_row(error) else ""
     if row_error and row_error == _read_mark(folder / REBUILT_MARK):
         return False
     with (folder / WRITE_FAILED_MARK).open("w" if row_error else "a", encoding="ascii") as mark:
         mark.write(row_error)
-    flush(folder)
+    disk.flush(folder)
     return True
 
 
@@ -121,7 +86,9 @@ def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
     """
     for mark in (LEFT_FARM_MARK, INCONSISTENT_MARK):
         if (folder / mark).exists():
-            _quarantine_databases(folder)
+            for name in (RAFT_DB, FARM_DB):
+                move_to_quarantine(folder / name)
+            shutil.rmtree(folder / SNAPSHOT_FOLDER, ignore_errors=True)
             (folder / mark).unlink()
     distrust_reason = _read_mark(folder / WRITE_FAILED_MARK)
     quarantined_before = _quarantined(folder)
@@ -133,13 +100,13 @@ def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
     try:
         opened = _open_databases(folder, member_id, distrust_reason)
     except sqlite3.DatabaseError as error:
-        damage = require_damage(error)
+        damage = database.require_damage(error)
     if opened is None:  # outside `except`, as the error keeps the file open
         # The damage showed only on use, and the error does not say where it is.
         moved = [_quarantine_if_damaged(folder / name) for name in (RAFT_DB, FARM_DB)]
         opened = _open_databases(folder, member_id, distrust_reason if any(moved) else damage)
     if distrust_reason:
-        replace(folder / WRITE_FAILED_MARK, folder / REBUILT_MARK)
+        disk.replace(folder / WRITE_FAILED_MARK, folder / REBUILT_MARK)
     (folder / WRITE_FAILED_MARK).unlink(missing_ok=True)
     quarantined_now = _quarantined(folder) - quarantined_before
     damaged = {name.rpartition(".")[0] for name in quarantined_now}
@@ -160,24 +127,14 @@ def _newest_decision_ms(opened: RecoveredState) -> int:
 def _is_empty(path: Path) -> bool:
     """Return whether a database exists but is empty, as some disks leave it after a crash."""
     return path.exists() and not any(
-        file.stat().st_size for file in (path, *sqlite_side_files(path))
+        file.stat().st_size for file in (path, *disk.sqlite_side_files(path))
     )
 
 
 def _quarantined(folder: Path) -> set[str]:
     """Return the names of the databases in quarantine."""
-    return {
-        path.name
-        for path in (folder / QUARANTINE_FOLDER).glob("*.db.*")
-        if path.suffix[1:].isdecimal()
-    }
-
-
-def _quarantine_databases(folder: Path) -> None:
-    """Move both databases to quarantine, because the node has left its farm."""
-    for name in (RAFT_DB, FARM_DB):
-        move_to_quarantine(folder / name)
-    shutil.rmtree(folder / SNAPSHOT_FOLDER, ignore_errors=True)
+    found = (folder / QUARANTINE_FOLDER).glob("*.db.*")
+    return {path.name for path in found if path.suffix[1:].isdecimal()}
 
 
 def _open_databases(
@@ -190,7 +147,7 @@ def _open_databases(
     with ExitStack() as stack:
         raft_log, damaged_log = _open_log(folder)
         stack.enter_context(closing(raft_log))
-        finish_pending_swap(raft_log, folder)
+        snapshots.finish_pending_swap(raft_log, folder)
         state = stack.enter_context(closing(_open_state(folder)))
         if (
             distrust_reason
@@ -261,7 +218,7 @@ def _open_state(folder: Path) -> FarmState:
 
 
 def _quarantine(path: Path, error: Exception) -> Path | None:
-    if isinstance(error, sqlite3.DatabaseError) and not is_damage(error):
+    if isinstance(error, sqlite3.DatabaseError) and not database.is_damage(error):
         raise error
     aside = move_to_quarantine(path)
     log.error("%s is damaged (%s); it is kept as %s", path.name, error, aside)
@@ -269,7 +226,7 @@ def _quarantine(path: Path, error: Exception) -> Path | None:
 
 
 def _quarantine_if_damaged(path: Path) -> bool:
-    if (damage := damage_in_pages(path)) is None:
+    if (damage := database.damage_in_pages(path)) is None:
         return False
     _quarantine(path, DamagedDatabase(damage))
     return True
@@ -291,7 +248,7 @@ def _is_rebuildable(state: FarmState, raft_log: RaftLog, folder: Path, member_id
     ):
         return True
     others = {node_id_of(voter) for voter in state.base.voters} - {node_id_of(member_id)}
-    if others and damage_in_text(folder / FARM_DB) is not None:
+    if others and database.damage_in_text(folder / FARM_DB) is not None:
         return True
     log.critical("a row of the tables is invalid, and there is nothing to rebuild them from")
     return False
@@ -299,7 +256,7 @@ def _is_rebuildable(state: FarmState, raft_log: RaftLog, folder: Path, member_id
 
 def _verify_log(raft_log: RaftLog, folder: Path) -> None:
     """Check the whole log. Raises `DamagedLog`."""
-    if (damage := damage_in_pages(folder / RAFT_DB)) is not None:
+    if (damage := database.damage_in_pages(folder / RAFT_DB)) is not None:
         raise DamagedLog(damage)
     raft_log.load(raft_log.first - 1)
 
@@ -307,15 +264,15 @@ def _verify_log(raft_log: RaftLog, folder: Path) -> None:
 def _valid_snapshots(folder: Path, raft_log: RaftLog) -> Iterator[Snapshot]:
     """Yield the intact snapshots that the log continues, newest first."""
     hard = raft_log.hard
-    for snapshot in stored_snapshots(folder / SNAPSHOT_FOLDER):
+    for snapshot in snapshots.stored_snapshots(folder / SNAPSHOT_FOLDER):
         if hard is not None and not (
             raft_log.first - 1 <= snapshot.base.index <= raft_log.last
-            and is_in_lineage(snapshot.base, hard.lineage)
+            and snapshots.is_in_lineage(snapshot.base, hard.lineage)
         ):
             continue
         try:
-            check_snapshot(snapshot.path, snapshot.sha256)
-            if (damage := damage_in_text(snapshot.path)) is not None:
+            snapshots.check_snapshot(snapshot.path, snapshot.sha256)
+            if (damage := database.damage_in_text(snapshot.path)) is not None:
                 raise DamagedDatabase(damage)
         except DamagedDatabase as error:
             log.error("the snapshot %s is damaged, too: %s", snapshot.path.name, error)
@@ -333,11 +290,11 @@ def _restore_from_snapshot(folder: Path, raft_log: RaftLog, state: FarmState) ->
     if was_in_use:
         move_to_quarantine(path)
     (folder / INCOMING).unlink(missing_ok=True)
-    copy(snapshot.path, folder / INCOMING)
-    flush(folder / INCOMING)
-    for side in sqlite_side_files(path):
+    disk.copy(snapshot.path, folder / INCOMING)
+    disk.flush(folder / INCOMING)
+    for side in disk.sqlite_side_files(path):
         side.unlink()  # must not be used with the snapshot
-    rename_durably(folder / INCOMING, path)
+    disk.rename_durably(folder / INCOMING, path)
     log.warning("the tables are restored from the snapshot at entry %d", snapshot.base.index)
     return FarmState(path)
 
@@ -361,7 +318,7 @@ def rebuild_tables(
     state = FarmState(folder / FARM_DB)
     if snapshot_needed:
         state = _restore_from_snapshot(folder, raft_log, state) or state
-    with closed_on_error(state.db):
+    with database.closed_on_error(state.db):
         while state.applied_index < index:
             entries = raft_log.read(state.applied_index + 1, REPLAY_BATCH_BYTES)
             state.apply([entry for entry in entries if entry.index <= index])
@@ -378,12 +335,11 @@ def _adopt(received: Path, folder: Path, raft_log: RaftLog) -> None:
     """
     if not received.exists():
         raise DamagedDatabase("another download has replaced the received snapshot")
-    snapshots = folder / SNAPSHOT_FOLDER
-    adopted = adopt_snapshot(received, snapshots)
+    adopted = snapshots.adopt_snapshot(received, folder / SNAPSHOT_FOLDER)
     if adopted not in (snapshot.path for snapshot in _valid_snapshots(folder, raft_log)):
         adopted.unlink()
         raise DamagedDatabase("the log does not continue the received snapshot")
-    for path in snapshots.glob("*.db"):
+    for path in adopted.parent.glob("*.db"):
         if path != adopted:
             path.unlink()
 
@@ -403,14 +359,6 @@ def _recover_as_new_member(
     if base.lineage:
         raft_log.save([Persist(0, HardState(base.lineage, member_id, 0), None, tuple(tail))])
     return raft_log.load(state.applied_index)
-
-
-# --- The notice that a damaged disk has destroyed data of the farm.
-# The notice is a text file beside the databases. It stays until a person deletes it, the damaged
-# files are deleted, or another machine has given this one the farm's data.
-
-NOTICE_FILE: Final = "data-was-lost.txt"
-POLL_S = 2.0
 
 
 def write_data_loss_notice(folder: Path, newest_ms: int) -> None:
@@ -437,11 +385,15 @@ def write_data_loss_notice(folder: Path, newest_ms: int) -> None:
         f"delete “{folder / NOTICE_FILE}”."
     )
     log.critical("%s", text)
-    write_atomically(folder / NOTICE_FILE, text.encode())
+    disk.write_atomically(folder / NOTICE_FILE, text.encode())
 
 
 class DataLossNotice:
-    """The notice in a folder. `problem`: its text; empty if there is none."""
+    """The notice that a damaged disk has destroyed data. `problem`: its text, or "".
+
+    It is a text file beside the databases. It stays until a person deletes it, the damaged files
+    are deleted, or another machine has given this one the farm's data.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._notice = folder / NOTICE_FILE

@@ -15,42 +15,22 @@ import sqlite3
 import tempfile
 import threading
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import IO, TypeVar
 
 from msgspec import Struct, field
 
 from flamenco_p2p import clock
+from flamenco_p2p.cluster.persistence import recovery
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
-from flamenco_p2p.cluster.persistence.recovery import (
-    RecoveredState,
-    mark_untrusted,
-    open_databases,
-    rebuild_tables,
-)
-from flamenco_p2p.farm.errors import (
-    FarmError,
-    InternalError,
-    NodeRestarting,
-    TemporarilyUnavailable,
-    how_to_report,
-    name_error,
-)
+from flamenco_p2p.farm import errors
 from flamenco_p2p.farm.events import Event
-from flamenco_p2p.raft.effects import (
-    Apply,
-    InstallSnapshot,
-    LogCompacted,
-    LogEntriesRead,
-    Persist,
-    Persisted,
-    ReadLog,
-    ReadRows,
-    RowsRead,
-)
+from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import Entry, MemberId, SnapshotMetadata, node_id_of
 from flamenco_p2p.store.applied_state import open_pinned, state_hash
 from flamenco_p2p.store.database import ReaderLock, is_disk_full, require_damage
@@ -70,75 +50,77 @@ FSYNC_SAMPLES = 20
 
 T = TypeVar("T")
 
+MAX_APPLY_GROUP = 200
+
+WriterAnswer = e.Persisted | e.LogEntriesRead | e.RowsRead | e.LogCompacted
+
+SNAPSHOT_AFTER_LOG_BYTES = 64 * 1024 * 1024
+SNAPSHOT_AFTER_ENTRIES = 50_000
+MAX_LOG_FOR_SLOW_MEMBERS_BYTES = 256 * 1024 * 1024
+
+HASH_PAUSE_S = 0.0005
+
 
 def disk_full(
     machine: str = "this machine", effect: str = "nothing can be changed"
-) -> TemporarilyUnavailable:
-    """Return the error for proposals while the disk is full."""
-    return TemporarilyUnavailable(
+) -> errors.TemporarilyUnavailable:
+    return errors.TemporarilyUnavailable(
         f"The disk that holds the farm's data on {machine} is full, so {effect} now.",
         remedy="Free some space on it; the farm goes on by itself, and nothing accepted is lost.",
     )
 
 
+@dataclass(eq=False)
 class DatabaseWriter:
-    """Owns `raft.db` and `farm.db` in a folder. `report` is called in the writing thread."""
+    """Owns `raft.db` and `farm.db` in a folder. `report` is called in the writing thread.
 
-    def __init__(
-        self,
-        folder: Path,
-        reader_lock: ReaderLock,
-        report: Callable[[WriteResult], None],
-        close_readers: Callable[[], None],
-    ) -> None:
-        """`close_readers` closes the readers' connections when nobody reads (see `ReaderLock`)."""
-        self._folder = folder
-        self._reader_lock = reader_lock
-        self._report = report
-        self._close_readers = close_readers
+    `close_readers` closes the readers' connections when nobody reads (see `ReaderLock`).
+    """
+
+    folder: Path
+    reader_lock: ReaderLock
+    report: Callable[[WriteResult], None]
+    close_readers: Callable[[], None]
+
+    def __post_init__(self) -> None:
         self._queue = WriterQueue()
         self.put, self.halt = self._queue.put, self._queue.halt
         self._thread = threading.Thread(target=self._run, name="farm-writer")
-        self._since_checkpoint = [0, 0]
+        self._new_entries = self._new_bytes = 0  # since the last checkpoint
         self.compaction = LogCompaction()
         self._fsyncs: deque[float] = deque(maxlen=FSYNC_SAMPLES)
-        self._spool = RowSpool(folder)
+        self._spool = RowSpool(self.folder)
         self._record: tuple[str, ...] = ()  # of this node, in the tables of the spooled rows
         self._state_hasher = StateHasher(
-            folder / FARM_DB,
-            reader_lock,
-            lambda index, hash_: report(WriteResult(state_hash=(index, hash_))),
+            self.folder / FARM_DB,
+            self.reader_lock,
+            lambda index, hash_: self.report(WriteResult(state_hash=(index, hash_))),
         )
-        self._files: tuple[RaftLog, FarmState] | None = None
-        self.reserve = DiskReserve(folder)
+        self._is_open = False
+        self.reserve = DiskReserve(self.folder)
 
-    # --- called from the event loop's thread
-
-    def open(self, member_id: MemberId) -> RecoveredState:
-        """Open both databases and make them agree; blocks, so call it in a thread.
-
-        `member_id`: this node's, if it must enter as a new member.
-        """
+    def open(self, member_id: MemberId) -> recovery.RecoveredState:
+        """Open both databases and make them agree; see `open_databases`. Blocks."""
         self._node = node_id_of(member_id)
         try:
-            opened = open_databases(self._folder, member_id)
+            opened = recovery.open_databases(self.folder, member_id)
         except (sqlite3.Error, OSError) as error:
             if is_disk_full(error):
                 if self.reserve.release():
                     return self.open(member_id)
                 raise disk_full() from error
-            raise InternalError(
-                f"This node cannot open its data in {self._folder}: {error}.",
+            raise errors.InternalError(
+                f"This node cannot open its data in {self.folder}: {error}.",
                 remedy="Check that the disk works, is writable and has space; nothing is lost.",
             ) from error
-        self._files = opened.files
+        self._log, self._state = opened.files
+        self._is_open = True
         self._checkpoint_if_due(ENTRIES_PER_CHECKPOINT, 0)
         self.reserve.fill()
-        prune(self._folder, clock.now_ms() / 1000)
+        prune(self.folder, clock.now_ms() / 1000)
         return opened
 
     def start(self) -> None:
-        """Start the thread."""
         self._thread.start()
 
     @property
@@ -154,23 +136,28 @@ class DatabaseWriter:
             self._thread.join()
         self._state_hasher.close()
         self._spool.close()
-        if self._files is not None:
-            for file in self._files:
-                file.close()
-
-    # --- the thread
+        if self._is_open:
+            self._log.close()
+            self._state.close()
 
     def _run(self) -> None:
-        while requests := self._queue.next_batch():
+        while requests := self._queue.next_group():
             try:
-                self._report(self._execute(requests))
-            except FarmError as error:
-                self._report(WriteResult(error=error))
+                self.report(self._execute(requests))
+            except errors.FarmError as error:
+                self.report(WriteResult(error=error))
                 return
             except Exception as error:  # whatever it is, those who wait need an answer
                 log.critical("a request failed; the writer has stopped", exc_info=error)
                 self._mark_untrusted(error)
-                self._report(WriteResult(error=_write_failed(error)))
+                why = (
+                    f"This node can no longer write its data ({errors.name_error(error)}),"
+                    " so it restarts."
+                )
+                remedy = (
+                    f"Try again in a moment; nothing accepted is lost. {errors.how_to_report()}"
+                )
+                self.report(WriteResult(error=errors.NodeRestarting(why, remedy=remedy)))
                 return
         if self._queue.halted:
             self._mark_untrusted()
@@ -178,63 +165,58 @@ class DatabaseWriter:
     def _mark_untrusted(self, error: Exception | None = None) -> None:
         """Make the next start check what this run wrote last."""
         with suppress(OSError):
-            mark_untrusted(self._folder, error)
+            recovery.mark_untrusted(self.folder, error)
 
     def _execute(self, requests: list[WriterRequest]) -> WriteResult:
-        raft_log, state = self._opened
-        first = requests[0]
-        match first:
-            case Persist():
-                return self._save(raft_log, [o for o in requests if isinstance(o, Persist)])
-            case Apply():
-                entries = [e for o in requests if isinstance(o, Apply) for e in o.entries]
-                return self._apply_entries(state, entries)
-            case ReadLog(to=to, first=start, max_bytes=most_bytes):
-                return WriteResult([LogEntriesRead(to, start, raft_log.read(start, most_bytes))])
-            case ReadRows():
-                return WriteResult(self._read_rows(raft_log, state, first))
-            case InstallSnapshot():
-                return self._install_snapshot(raft_log, state, first)
+        match first := requests[0]:
+            case e.Persist():
+                writes, began_s = (
+                    [o for o in requests if isinstance(o, e.Persist)],
+                    clock.steady_s(),
+                )
+                self._retry_while_full(lambda: self._log.save(writes))
+                self._fsyncs.append(clock.steady_s() - began_s)
+                return WriteResult([e.Persisted(writes[-1].token)])
+            case e.Apply():
+                entries = [one for o in requests if isinstance(o, e.Apply) for one in o.entries]
+                result = self._apply_or_rebuild(entries)
+                size = sum(len(entry.payload) for entry in entries)
+                result.answers += self._checkpoint_if_due(len(entries), size)
+                result.snapshot_due = self.compaction.is_snapshot_due(self._log, self._state)
+                return result
+            case e.ReadLog(to=to, first=start, max_bytes=limit):
+                return WriteResult([e.LogEntriesRead(to, start, self._log.read(start, limit))])
+            case e.ReadRows():
+                return WriteResult(self._read_rows(first))
+            case e.InstallSnapshot():
+                return self._install_snapshot(first)
             case RebuildTables():
-                return self._handle_rebuild(state, first)
+                return self._handle_rebuild(first)
 
-    @property
-    def _opened(self) -> tuple[RaftLog, FarmState]:
-        assert self._files is not None  # noqa: S101 -- open comes before start
-        return self._files
-
-    def _save(self, raft_log: RaftLog, requests: list[Persist]) -> WriteResult:
-        began_s = clock.steady_s()
-        self._retry_while_full(lambda: raft_log.save(requests))
-        self._fsyncs.append(clock.steady_s() - began_s)
-        return WriteResult([Persisted(requests[-1].token)])
-
-    def _apply_entries(self, state: FarmState, entries: list[Entry]) -> WriteResult:
-        outcomes, events = self._apply_or_rebuild(state, entries)
-        _, state = self._opened  # the tables may be rebuilt ones
-        result = WriteResult(
-            applied=entries, outcomes=outcomes, events=events, last_hlc=state.last_hlc
-        )
-        size = sum(len(entry.payload) for entry in entries)
-        result.answers += self._checkpoint_if_due(len(entries), size)
-        raft_log, _ = self._opened
-        result.snapshot_due = self.compaction.is_snapshot_due(raft_log, state)
-        return result
-
-    def _apply_or_rebuild(
-        self, state: FarmState, entries: list[Entry]
-    ) -> tuple[dict[int, list[DecisionResult]], list[Event]]:
+    def _apply_or_rebuild(self, entries: list[Entry]) -> WriteResult:
         """Apply entries; if the tables turn out damaged, rebuild them and try again."""
-        before = state.applied_index
+        before = self._state.applied_index
         try:
-            return self._apply_all(state, entries)
+            return self._apply(entries)
         except sqlite3.DatabaseError as error:
             damage = require_damage(error)  # the error itself would keep the file open
-        return self._apply_all(self._rebuild(before, RebuildTables(damage)), entries)
+        self._rebuild(before, damage)
+        return self._apply(entries)
 
-    def _handle_rebuild(self, state: FarmState, request: RebuildTables) -> WriteResult:
+    def _apply(self, entries: list[Entry]) -> WriteResult:
+        result = WriteResult(applied=entries)
+        while True:  # `apply` pauses where a hash is requested, and skips what it has applied
+            outcomes, events = self._retry_while_full(lambda: self._state.apply(entries))
+            result.outcomes |= outcomes
+            result.events += events
+            result.last_hlc = self._state.last_hlc
+            if not self._state.hash_requested:
+                return result
+            self._state_hasher.start()
+
+    def _handle_rebuild(self, request: RebuildTables) -> WriteResult:
         try:
-            state = self._rebuild(state.applied_index, request)
+            self._rebuild(self._state.applied_index, request.damage, request.received)
         except DamagedDatabase:  # nothing to rebuild them from; they are unchanged
             request.done.set_result(False)
         except BaseException:
@@ -244,44 +226,31 @@ class DatabaseWriter:
             request.done.set_result(True)
             if request.received is not None:
                 self.compaction.newest_snapshot = None
-                return WriteResult(installed=state.base)
+                return WriteResult(installed=self._state.base)
         return WriteResult()
 
-    def _rebuild(self, index: int, request: RebuildTables) -> FarmState:
-        """Replace damaged tables while their readers wait."""
-        raft_log, state = self._opened
-        log.error("the tables are damaged (%s); rebuilding them", request.damage)
-        self._state_hasher.cancel()
-        with self._reader_lock.exclusive():
-            self._close_readers()
-            state.close()
+    def _rebuild(self, index: int, damage: str, received: Path | None = None) -> None:
+        log.error("the tables are damaged (%s); rebuilding them", damage)
+        with self._tables_closed():
             try:
-                state = rebuild_tables(
-                    self._folder, raft_log, index, request.damage, request.received
+                self._state = recovery.rebuild_tables(
+                    self.folder, self._log, index, damage, received
                 )
             except DamagedDatabase:
-                self._files = raft_log, FarmState(self._folder / FARM_DB)
+                self._state = FarmState(self.folder / FARM_DB)
                 raise
-        self._files = raft_log, state
-        return state
 
-    def _apply_all(
-        self, state: FarmState, entries: list[Entry]
-    ) -> tuple[dict[int, list[DecisionResult]], list[Event]]:
-        outcomes, events = self._retry_while_full(lambda: state.apply(entries))
-        while state.hash_requested:
-            self._state_hasher.start()
-            # the remaining ones
-            more_outcomes, more_events = self._retry_while_full(lambda: state.apply(entries))
-            outcomes |= more_outcomes
-            events += more_events
-        return outcomes, events
+    @contextmanager
+    def _tables_closed(self) -> Iterator[None]:
+        """Close the tables, and make their readers wait while they are replaced."""
+        self._state_hasher.cancel()
+        with self.reader_lock.exclusive():
+            self.close_readers()
+            self._state.close()
+            yield
 
     def _retry_while_full(self, action: Callable[[], T]) -> T:
-        """Run an action that needs disk space; while the disk is full, wait and retry.
-
-        The reserve is used first.
-        """
+        """Run an action that needs disk space; use the reserve first, then wait and retry."""
         reported = False
         while True:
             try:
@@ -295,47 +264,41 @@ class DatabaseWriter:
             else:
                 if reported:
                     log.warning("the disk has free space again")
-                    self._report(WriteResult(disk_full=False))
+                    self.report(WriteResult(disk_full=False))
                 return result
             if not reported:
                 log.warning("the disk is full; waiting for free space")
-                self._report(WriteResult(disk_full=True))
+                self.report(WriteResult(disk_full=True))
                 reported = True
             if self._queue.wait_for_stop(DISK_FULL_RETRY_S):
                 raise disk_full()
 
     def _checkpoint_if_due(self, count: int, size: int) -> list[WriterAnswer]:
         """Now and then make the tables durable, and compact the log up to there."""
-        raft_log, state = self._opened
-        self._since_checkpoint[0] += count
-        self._since_checkpoint[1] += size
-        if (
-            self._since_checkpoint[0] < ENTRIES_PER_CHECKPOINT
-            and self._since_checkpoint[1] < BYTES_PER_CHECKPOINT
-        ):
+        self._new_entries += count
+        self._new_bytes += size
+        if self._new_entries < ENTRIES_PER_CHECKPOINT and self._new_bytes < BYTES_PER_CHECKPOINT:
             return []
-        self._since_checkpoint = [0, 0]
+        self._new_entries = self._new_bytes = 0  # since the last checkpoint
         if self.reserve.is_released:
             self.reserve.fill()
         try:
-            if not (durable := state.checkpoint()):
+            if not (durable := self._state.checkpoint()):
                 return []
-            return [LogCompacted(self.compaction.compact(raft_log, state, durable))]
+            return [e.LogCompacted(self.compaction.compact(self._log, self._state, durable))]
         except sqlite3.Error as error:
             if not is_disk_full(error):
                 raise
             log.warning("the disk is full; the log is not compacted now")
             return []
 
-    def _read_rows(
-        self, raft_log: RaftLog, state: FarmState, request: ReadRows
-    ) -> list[WriterAnswer]:
+    def _read_rows(self, request: e.ReadRows) -> list[WriterAnswer]:
         if request.number == 0:
             if self._queue.has_new_row_transfer():
                 return []
             try:
-                tail = raft_log.load(state.applied_index).entries
-                with state.with_uncommitted(tail) as db:
+                tail = self._log.load(self._state.applied_index).entries
+                with self._state.with_uncommitted(tail) as db:
                     self._spool.fill(request.transfer, db, request.known_index)
                     self._record = record_in(db, self._node)
             except (sqlite3.Error, OSError) as error:
@@ -345,43 +308,21 @@ class DatabaseWriter:
                 self._spool.close()
                 return []
         chunk = self._spool.read_chunk(request.transfer, request.number)
-        return [RowsRead(request.transfer, request.number, *chunk, self._record)] if chunk else []
+        return [e.RowsRead(request.transfer, request.number, *chunk, self._record)] if chunk else []
 
-    def _install_snapshot(
-        self, raft_log: RaftLog, state: FarmState, request: InstallSnapshot
-    ) -> WriteResult:
-        keep = not request.keep_tail and bool(state.applied_index)
-        self._state_hasher.cancel()
-        with self._reader_lock.exclusive():
-            self._close_readers()
-            state.close()
-            self._retry_while_full(
-                lambda: install_snapshot(
-                    raft_log, self._folder, Path(request.snapshot_path), request.hard_state,
-                    request.snapshot,
-                    keep_tail=request.keep_tail, keep=keep,
-                )
-            )  # fmt: skip
-            state = self._retry_while_full(lambda: FarmState(self._folder / FARM_DB))
-        self._files = raft_log, state
+    def _install_snapshot(self, request: e.InstallSnapshot) -> WriteResult:
+        install = partial(
+            install_snapshot, self._log, self.folder, Path(request.snapshot_path),
+            request.hard_state, request.snapshot, keep_tail=request.keep_tail,
+            keep=not request.keep_tail and bool(self._state.applied_index),
+        )  # fmt: skip
+        with self._tables_closed():
+            self._retry_while_full(install)
+            state = self._state = self._retry_while_full(lambda: FarmState(self.folder / FARM_DB))
         self.compaction.newest_snapshot = None
-        prune(self._folder, clock.now_ms() / 1000)
-        answers: list[WriterAnswer] = [Persisted(request.token), LogCompacted(raft_log.first)]
+        prune(self.folder, clock.now_ms() / 1000)
+        answers: list[WriterAnswer] = [e.Persisted(request.token), e.LogCompacted(self._log.first)]
         return WriteResult(answers, installed=state.base, last_hlc=state.last_hlc)
-
-
-def _write_failed(error: Exception) -> NodeRestarting:
-    return NodeRestarting(
-        f"This node can no longer write its data ({name_error(error)}), so it restarts.",
-        remedy=f"Try again in a moment; nothing accepted is lost. {how_to_report()}",
-    )
-
-
-# --- The queue of requests for the writer thread, and their results.
-# While one batch is written the next one gathers, so a slow disk means larger batches, not a longer
-# queue.
-
-MAX_APPLY_BATCH = 200
 
 
 class RebuildTables(Struct, frozen=True):
@@ -395,10 +336,7 @@ class RebuildTables(Struct, frozen=True):
     done: Future[bool] = field(default_factory=Future)
 
 
-WriterRequest = Persist | InstallSnapshot | Apply | ReadLog | ReadRows | RebuildTables
-
-
-WriterAnswer = Persisted | LogEntriesRead | RowsRead | LogCompacted
+WriterRequest = e.Persist | e.InstallSnapshot | e.Apply | e.ReadLog | e.ReadRows | RebuildTables
 
 
 class WriteResult(Struct):
@@ -407,20 +345,24 @@ class WriteResult(Struct):
     `state_hash`: an index, and the hash of the rows at that index.
     """
 
-    answers: list[WriterAnswer] = field(default_factory=list)
+    answers: list[WriterAnswer] = []
     applied: Sequence[Entry] = ()
-    outcomes: dict[int, list[DecisionResult]] = field(default_factory=dict)
-    events: Sequence[Event] = ()
+    outcomes: dict[int, list[DecisionResult]] = {}
+    events: list[Event] = []
     last_hlc: int = 0
     installed: SnapshotMetadata | None = None
     disk_full: bool | None = None
     snapshot_due: bool = False
     state_hash: tuple[int, bytes] | None = None
-    error: FarmError | None = None
+    error: errors.FarmError | None = None
 
 
 class WriterQueue:
-    """Waiting requests. `halted`: no request is done any more."""
+    """Waiting requests. `halted`: no request is done any more.
+
+    While one group is written the next one gathers, so a slow disk means larger groups, not a
+    longer queue.
+    """
 
     def __init__(self) -> None:
         self._waiting: deque[WriterRequest] = deque()
@@ -429,7 +371,6 @@ class WriterQueue:
         self.halted = False
 
     def put(self, request: WriterRequest) -> None:
-        """Add a request; the writer reports its result."""
         with self._wake:
             self._waiting.append(request)
             self._wake.notify()
@@ -455,48 +396,43 @@ class WriterQueue:
     def has_new_row_transfer(self) -> bool:
         """Return whether a new row transfer is requested, which replaces the present one."""
         with self._wake:
-            return any(isinstance(o, ReadRows) and o.number == 0 for o in self._waiting)
+            return any(isinstance(o, e.ReadRows) and o.number == 0 for o in self._waiting)
 
-    def next_batch(self) -> list[WriterRequest]:
+    def next_group(self) -> list[WriterRequest]:
         """Wait; return requests of one kind that can be done together; empty at the end."""
         with self._wake:
             while not (self._waiting or self._stopping or self.halted):
                 self._wake.wait()
             if self.halted or not self._waiting:
                 return []
-            return self._take_batch()
+            return self._take_group()
 
-    def _take_batch(self) -> list[WriterRequest]:
+    def _take_group(self) -> list[WriterRequest]:
         # Persist goes before Apply, because other nodes wait for it. Requests that change both
         # databases keep their place.
         kind = type(self._waiting[0])
-        if kind is Apply and self._persist_comes_first():
-            kind = Persist
-        batch: list[WriterRequest] = []
+        others = (one for one in self._waiting if not isinstance(one, e.Apply | e.ReadLog))
+        if kind is e.Apply and isinstance(next(others, None), e.Persist):
+            kind = e.Persist
+        group: list[WriterRequest] = []
         remaining: deque[WriterRequest] = deque()
         while self._waiting:
             request = self._waiting.popleft()
-            full = kind is not Persist and len(batch) >= (MAX_APPLY_BATCH if kind is Apply else 1)
+            full = kind is not e.Persist and len(group) >= (
+                MAX_APPLY_GROUP if kind is e.Apply else 1
+            )
             if type(request) is kind and not full:
-                batch.append(request)
+                group.append(request)
                 continue
             remaining.append(request)
-            if type(request) not in (Persist, Apply, ReadLog) or kind not in (Persist, Apply):
+            if type(request) not in (e.Persist, e.Apply, e.ReadLog) or kind not in (
+                e.Persist,
+                e.Apply,
+            ):
                 break
         remaining.extend(self._waiting)
         self._waiting = remaining
-        return batch
-
-    def _persist_comes_first(self) -> bool:
-        others = (one for one in self._waiting if not isinstance(one, Apply | ReadLog))
-        return isinstance(next(others, None), Persist)
-
-
-# --- Decides when the tables need a new snapshot, and deletes the log entries that one contains.
-
-SNAPSHOT_AFTER_LOG_BYTES = 64 * 1024 * 1024
-SNAPSHOT_AFTER_ENTRIES = 50_000
-MAX_LOG_FOR_SLOW_MEMBERS_BYTES = 256 * 1024 * 1024
+        return group
 
 
 class LogCompaction:
@@ -525,21 +461,16 @@ class LogCompaction:
         A snapshot may be reported only after the tables were replaced. If it belongs to another
         generation, it does not count.
         """
-        snapshot = self.newest_snapshot
-        return (
-            snapshot.index
-            if snapshot is not None and is_in_lineage(snapshot, state.base.lineage)
-            else 0
-        )
-
-
-# --- Rows for another generation, kept in a temporary file while they are sent.
-# All rows are collected at once, because the transaction that shows uncommitted entries must not
-# stay open for as long as the other side takes.
+        newest = self.newest_snapshot
+        return newest.index if newest and is_in_lineage(newest, state.base.lineage) else 0
 
 
 class RowSpool:
-    """The rows of the present transfer. All methods block."""
+    """Rows for another generation, in a temporary file while they are sent. All methods block.
+
+    They are collected at once, because the transaction that shows uncommitted entries must not stay
+    open for as long as the other side takes.
+    """
 
     def __init__(self, folder: Path) -> None:
         """`folder`: on whose disk the rows are kept; the file has no name there."""
@@ -572,31 +503,27 @@ class RowSpool:
         return self._file.read(self._offsets[number + 1] - start), number == count - 1
 
     def close(self) -> None:
-        """Forget the rows."""
         if self._file is not None:
             self._file.close()
         self._file, self._transfer = None, None
-
-
-# --- Hashes this node's tables as they were after one entry, while the farm goes on.
-# Hashing a million tasks takes seconds of CPU time, so a thread does it in small steps with pauses.
-
-PAUSE_S = 0.0005
 
 
 class _Cancelled(Exception):
     """The hash is no longer needed."""
 
 
+@dataclass(eq=False)
 class StateHasher:
-    """Makes one hash at a time. `report(index, hash)` is called in the hashing thread."""
+    """Hashes the tables as they were after one entry, and calls `report(index, hash)`.
 
-    def __init__(
-        self, farm_db: Path, reader_lock: ReaderLock, report: Callable[[int, bytes], None]
-    ) -> None:
-        self._farm_db = farm_db
-        self._reader_lock = reader_lock
-        self._report = report
+    A million tasks take seconds, so a thread of its own does both, in small steps with pauses.
+    """
+
+    farm_db: Path
+    reader_lock: ReaderLock
+    report: Callable[[int, bytes], None]
+
+    def __post_init__(self) -> None:
         self._cancelled = threading.Event()
         self._thread: threading.Thread | None = None
 
@@ -604,9 +531,9 @@ class StateHasher:
         """Begin to hash the tables as they are now; called in the thread that writes them."""
         self.cancel()
         with ExitStack() as stack:
-            stack.enter_context(self._reader_lock.reading())
+            stack.enter_context(self.reader_lock.reading())
             try:
-                index, db = open_pinned(self._farm_db)
+                index, db = open_pinned(self.farm_db)
             except sqlite3.Error as error:
                 log.warning("cannot compare the tables with those of other nodes: %s", error)
                 return
@@ -622,7 +549,7 @@ class StateHasher:
         self, resources: ExitStack, index: int, db: sqlite3.Connection, cancelled: threading.Event
     ) -> None:
         def pause() -> None:
-            if cancelled.wait(PAUSE_S):
+            if cancelled.wait(HASH_PAUSE_S):
                 raise _Cancelled
 
         with resources:
@@ -633,7 +560,7 @@ class StateHasher:
             except sqlite3.Error as error:
                 log.warning("cannot compare the tables with those of other nodes: %s", error)
                 return
-        self._report(index, hash_)
+        self.report(index, hash_)
 
     def cancel(self) -> None:
         """Stop hashing and release the tables very soon."""

@@ -13,6 +13,7 @@ import asyncio
 import logging
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import dataclass
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.replication.replica import Replica
@@ -36,6 +37,7 @@ HASH_TIMEOUT_S = 120.0
 NO_HASH = StateHash(0, b"")
 
 
+@dataclass(eq=False)
 class ConsistencyCheck:
     """Compares this node's rows with those of the others.
 
@@ -44,22 +46,14 @@ class ConsistencyCheck:
     index or later; it raises `FarmError`. `problem`: what people should know; empty if nothing.
     """
 
-    def __init__(
-        self,
-        node: NodeId,
-        replica: Replica,
-        *,
-        send: Callable[[NodeId, StateHash], None],
-        connected: Callable[[], frozenset[NodeId]],
-        hand_over: Callable[[], Awaitable[None]],
-        replace_tables: Callable[[int], Awaitable[None]],
-    ) -> None:
-        self._node = node
-        self._replica = replica
-        self._send = send
-        self._connected = connected
-        self._hand_over = hand_over
-        self._replace_tables = replace_tables
+    node: NodeId
+    replica: Replica
+    send: Callable[[NodeId, StateHash], None]
+    connected: Callable[[], frozenset[NodeId]]
+    hand_over: Callable[[], Awaitable[None]]
+    replace_tables: Callable[[int], Awaitable[None]]
+
+    def __post_init__(self) -> None:
         self._own_hash = NO_HASH
         self._agreed_hash: StateHashAgreed | None = None
         self._peer_hashes: dict[NodeId, StateHash] = {}
@@ -68,24 +62,19 @@ class ConsistencyCheck:
         self._checked: frozenset[NodeId] = frozenset()  # present at the last check
         self.problem = ""
 
-    # --- hashes
-
     def on_own_hash(self, index: int, hash_: bytes) -> None:
-        """Record the hash of this node's rows at an index, and send it to the manager."""
         self._own_hash = StateHash(index, hash_)
-        leader = self._replica.status.leader
-        if leader is not None and leader != self._node:
-            self._send(leader, self._own_hash)
+        leader = self.replica.status.leader
+        if leader is not None and leader != self.node:
+            self.send(leader, self._own_hash)
         self._compare()
         self._hash_received.set()
 
     def on_peer_hash(self, node: NodeId, state_hash: StateHash) -> None:
-        """Record the hash of another node's rows."""
         self._peer_hashes[node] = state_hash
         self._hash_received.set()
 
     def on_event(self, event: StateHashAgreed) -> None:
-        """Record the hash that the farm has agreed on."""
         self._agreed_hash = event
         self._compare()
 
@@ -114,8 +103,6 @@ class ConsistencyCheck:
         )
         self._mismatch.set()
 
-    # --- checks
-
     async def run(self) -> None:
         """Check regularly while this node manages; replace wrong rows. Runs until cancelled."""
         due_s = float("inf")
@@ -123,11 +110,11 @@ class ConsistencyCheck:
             if await clock.aligned_wait(self._mismatch, POLL_S):
                 await self._replace_wrong_rows()
             now_s = clock.steady_s()
-            if not self._replica.status.accepts_proposals:
+            if not self.replica.status.accepts_proposals:
                 due_s, self._checked = float("inf"), frozenset()
                 continue
-            members = {node_id_of(member.member_id) for member in self._replica.members()}
-            present = self._connected() & members  # a node is connected before it has joined
+            members = {node_id_of(member.member_id) for member in self.replica.members()}
+            present = self.connected() & members  # a node is connected before it has joined
             self._checked &= present  # those that return are checked again
             if present - self._checked:
                 due_s = min(due_s, now_s + FIRST_CHECK_S)
@@ -142,9 +129,9 @@ class ConsistencyCheck:
         """Get the manager's rows; if this is impossible now, try again later."""
         index = self._own_hash.index
         try:
-            if self._replica.status.role is MemberRole.LEADER:
-                await self._hand_over()
-            await self._replace_tables(index)
+            if self.replica.status.role is MemberRole.LEADER:
+                await self.hand_over()
+            await self.replace_tables(index)
         except FarmError as error:
             log.warning("cannot replace this node's rows yet: %s", error)
             await asyncio.sleep(RETRY_S)
@@ -157,45 +144,35 @@ class ConsistencyCheck:
         )
 
     async def check(self) -> None:
-        """As the manager, check whether all members have the same rows.
-
-        Raises `FarmError` if the farm cannot agree on a check now.
-        """
-        if len(self._replica.members()) < 2:
+        """As the manager, compare the members' rows. Raises `FarmError` if it cannot now."""
+        if len(self.replica.members()) < 2:
             return
-        index = (await self._replica.propose(CheckConsistency())).index
+        index = (await self.replica.propose(CheckConsistency())).index
         await self._wait_for_hashes(index)
         if self._own_hash.index != index:
             return  # too many rows to hash in time, or they were replaced
-        others = [
-            self._peer_hashes[node].hash
-            for node in self._voters()
-            if self._has_hash_from(node, index)
-        ]
+        others = self._hashes_at(index).values()
         if hashes_conflict(reference_hash(self._own_hash.hash, others), self._own_hash.hash):
             self._report_mismatch()
         else:
-            await self._replica.propose(CheckConsistency(index=index, hash=self._own_hash.hash))
+            await self.replica.propose(CheckConsistency(index=index, hash=self._own_hash.hash))
 
     async def _wait_for_hashes(self, index: int) -> None:
         """Wait for the hashes of this node and all connected voters, but not for ever."""
         until_s = clock.steady_s() + HASH_TIMEOUT_S
-        while self._replica.status.accepts_proposals and clock.steady_s() < until_s:
+        while self.replica.status.accepts_proposals and clock.steady_s() < until_s:
             self._hash_received.clear()
-            awaited = self._voters() & self._connected()
-            if self._own_hash.index == index and all(
-                self._has_hash_from(node, index) for node in awaited
-            ):
+            awaited = self._other_voters() & self.connected()
+            if self._own_hash.index == index and awaited <= self._hashes_at(index).keys():
                 return
             await clock.aligned_wait(self._hash_received, POLL_S)
 
-    def _voters(self) -> set[NodeId]:
-        """Return the other voters."""
-        voters = {node_id_of(voter) for voter in self._replica.status.voters}
-        return voters - {self._node}
+    def _other_voters(self) -> set[NodeId]:
+        return {*map(node_id_of, self.replica.status.voters)} - {self.node}
 
-    def _has_hash_from(self, node: NodeId, index: int) -> bool:
-        return self._peer_hashes.get(node, NO_HASH).index == index
+    def _hashes_at(self, index: int) -> dict[NodeId, bytes]:
+        hashes = {node: self._peer_hashes.get(node, NO_HASH) for node in self._other_voters()}
+        return {node: one.hash for node, one in hashes.items() if one.index == index}
 
 
 def reference_hash(own: bytes, others: Iterable[bytes]) -> bytes:

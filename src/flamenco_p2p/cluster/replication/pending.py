@@ -1,15 +1,11 @@
-"""What waits for the consensus core or the disk: proposals, messages and reads.
-
-A batch is one log entry and needs one fsync. While one batch is written the next one gathers.
-"""
+"""What waits for the consensus core or the disk: proposals, messages, and readers of the tables."""
 
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
-from pathlib import Path
+from dataclasses import dataclass
 from typing import Final, NamedTuple, Protocol
 
 import msgspec
@@ -17,16 +13,10 @@ import msgspec
 from flamenco_p2p import clock
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import decisions as d
+from flamenco_p2p.farm import errors
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.decisions import Applied, Envelope, MergeRows
-from flamenco_p2p.farm.errors import (
-    FarmError,
-    NotManager,
-    ProgramTooOld,
-    TemporarilyUnavailable,
-    TooLarge,
-    unexpected,
-)
+from flamenco_p2p.farm.decisions import Applied
+from flamenco_p2p.farm.errors import FarmError, NotManager
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
@@ -35,14 +25,11 @@ from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.effects import Propose, Proposed
 from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId, MemberId, SnapshotMetadata
 from flamenco_p2p.store.farm_state import DecisionResult
-from flamenco_p2p.store.payloads import clamp_timestamps, latest_hlc
 from flamenco_p2p.wire.cluster.decisions import encode_batch, encode_decision
 
-log = logging.getLogger(__name__)
-
-MAX_IN_BATCH = 500
-MAX_BATCH_BYTES = 200 * 1024
-MAX_DECISION_BYTES = 768 * 1024  # alone in a batch, it still fits a message between nodes
+MAX_IN_ENTRY = 500
+MAX_ENTRY_BYTES = 200 * 1024
+MAX_DECISION_BYTES = 768 * 1024  # alone in a group, it still fits a message between nodes
 MAX_QUEUED = 20_000
 PROPOSAL_TIMEOUT_S = 10.0
 
@@ -64,36 +51,26 @@ class _PendingProposal(NamedTuple):
     requester: Requester | None
 
 
-class _AppendedBatch(NamedTuple):
-    gid: bytes
-    term: int
-    batch: list[_PendingProposal]
-
-
+@dataclass(eq=False)
 class Proposals:
-    """The decisions that this node proposes while it manages the farm."""
+    """The decisions that this node proposes while it manages the farm.
 
-    def __init__(
-        self,
-        node: NodeId,
-        hybrid_clock: clock.HybridClock,
-        *,
-        propose: Callable[[Propose], None],
-        can_propose: Callable[[], bool],
-    ) -> None:
-        """`propose` calls `on_proposed` before it returns. `can_propose`: whether to try now."""
-        self._node = node
-        self._hybrid_clock = hybrid_clock
-        self._propose = propose
-        self._can_propose = can_propose
+    A group of them is one log entry and needs one fsync; while it is written, the next one gathers.
+    `append` calls `on_proposed` before it returns. `can_propose`: whether to try now.
+    """
+
+    node: NodeId
+    hybrid_clock: clock.HybridClock
+    append: Callable[[Propose], None]
+    can_propose: Callable[[], bool]
+
+    def __post_init__(self) -> None:
         self._queue: deque[_PendingProposal] = deque()
         self._ticket = 0
         self._sent: dict[int, list[_PendingProposal]] = {}
-        self._appended: dict[int, _AppendedBatch] = {}
+        self._appended: dict[int, tuple[Proposed, list[_PendingProposal]]] = {}  # by index
         self._delayed: list[tuple[_PendingProposal, DecisionResult]] | None = None
         self._sending_scheduled = self._refused = False
-
-    # --- proposing
 
     async def propose(self, decision: d.AnyDecision, request: RequestId | None) -> Applied:
         """Propose a decision and return its result.
@@ -107,7 +84,7 @@ class Proposals:
             async with asyncio.timeout(PROPOSAL_TIMEOUT_S):
                 return await answer
         except TimeoutError:
-            raise TemporarilyUnavailable(
+            raise errors.TemporarilyUnavailable(
                 "The farm's machines did not save this change in time; a disk may be very slow.",
                 remedy="The change may still happen. Check in a moment.",
             ) from None
@@ -115,7 +92,7 @@ class Proposals:
     def enqueue(self, decision: d.AnyDecision, request: RequestId | None, answer: Answer) -> None:
         """Queue a decision. Raises `TemporarilyUnavailable` if too many are waiting."""
         if len(self._queue) >= MAX_QUEUED:
-            raise TemporarilyUnavailable(
+            raise errors.TemporarilyUnavailable(
                 "There are more changes at present than this machine's disk can save.",
                 remedy="Try again in a moment; nothing accepted is lost.",
             )
@@ -130,37 +107,37 @@ class Proposals:
     def _send_queued(self) -> None:
         """Propose the queued decisions while this is possible.
 
-        A batch that is refused, because too many are uncommitted, is retried after the next commit.
+        A group that is refused, because too many are uncommitted, is retried after the next commit.
         """
         self._sending_scheduled = self._refused = False
         while (
             self._queue
-            and self._can_propose()
+            and self.can_propose()
             and not self._refused
-            and (proposal := self.next_batch()) is not None
+            and (proposal := self.next_entry()) is not None
         ):
-            self._propose(proposal)
+            self.append(proposal)
 
-    def next_batch(self) -> Propose | None:
+    def next_entry(self) -> Propose | None:
         """Return the next queued decisions as one log entry, ready to be proposed."""
-        batch: list[_PendingProposal] = []
+        group: list[_PendingProposal] = []
         parts: list[msgspec.Raw] = []
         size = 0
-        while self._queue and len(batch) < MAX_IN_BATCH:
+        while self._queue and len(group) < MAX_IN_ENTRY:
             if (part := self._encode(self._queue[0])) is None:
                 self._queue.popleft()
                 continue
             size += len(part)
-            if batch and size > MAX_BATCH_BYTES:
+            if group and size > MAX_ENTRY_BYTES:
                 break
-            batch.append(self._queue.popleft())
+            group.append(self._queue.popleft())
             parts.append(part)
-        if not batch:
+        if not group:
             return None
-        is_setup = all(isinstance(pending.decision, SETUP_DECISIONS) for pending in batch)
+        is_setup = all(isinstance(pending.decision, SETUP_DECISIONS) for pending in group)
         self._ticket += 1
-        self._sent[self._ticket] = batch
-        payload = encode_batch(self._node, parts)
+        self._sent[self._ticket] = group
+        payload = encode_batch(self.node, parts)
         return Propose(self._ticket, EntryKind.SETUP if is_setup else EntryKind.WORK, payload)
 
     def _encode(self, pending: _PendingProposal) -> msgspec.Raw | None:
@@ -168,32 +145,35 @@ class Proposals:
         if pending.answer.done():
             return None
         envelope = d.Envelope(
-            self._hybrid_clock.stamp(), pending.decision, pending.request, pending.requester,
-            self._hybrid_clock.ahead_ms(),
+            self.hybrid_clock.stamp(), pending.decision, pending.request, pending.requester,
+            self.hybrid_clock.ahead_ms(),
         )  # fmt: skip
         try:
             part = encode_decision(envelope)
         except Exception as error:  # whatever it is, only this decision fails
-            pending.answer.set_exception(_encoding_failed(error))
-            return None
-        if len(part) > MAX_DECISION_BYTES:
-            pending.answer.set_exception(_too_large(len(part)))
-            return None
-        return part
+            problem: FarmError = errors.unexpected(
+                "This change could not be saved; nothing else is lost", error
+            )
+            problem.__cause__ = error
+        else:
+            if len(part) <= MAX_DECISION_BYTES:
+                return part
+            problem = errors.TooLarge(
+                f"This change has {len(part) // 1024} KiB, which is too large.",
+                remedy=f"Make it smaller than {MAX_DECISION_BYTES // 1024} KiB.",
+            )
+        pending.answer.set_exception(problem)
+        return None
 
     def on_proposed(self, proposed: Proposed) -> bool:
-        """Record a batch's place in the log; queue it again and return False if it was refused."""
-        batch = self._sent.pop(proposed.ticket)
+        """Record a group's place in the log; queue it again and return False if it was refused."""
+        group = self._sent.pop(proposed.ticket)
         self._refused = not proposed.index
         if proposed.index:
-            self._appended[proposed.index] = _AppendedBatch(
-                proposed.generation_id, proposed.term, batch
-            )
+            self._appended[proposed.index] = proposed, group
         else:
-            self._queue.extendleft(reversed(batch))
+            self._queue.extendleft(reversed(group))
         return not self._refused
-
-    # --- results
 
     def on_applied(
         self, entries: Sequence[Entry], outcomes: dict[int, list[DecisionResult]]
@@ -202,10 +182,11 @@ class Proposals:
         for entry in entries:
             if (appended := self._appended.pop(entry.index, None)) is None:
                 continue
-            if (appended.gid, appended.term) != (entry.generation_id, entry.term):
-                _fail(appended.batch, NotManager)
+            proposed, group = appended
+            if (proposed.generation_id, proposed.term) != (entry.generation_id, entry.term):
+                _fail(group, NotManager)
                 continue
-            for pending, outcome in zip(appended.batch, outcomes[entry.index], strict=True):
+            for pending, outcome in zip(group, outcomes[entry.index], strict=True):
                 if self._delayed is None:
                     _answer(pending.answer, outcome)
                 else:
@@ -222,15 +203,15 @@ class Proposals:
 
     def fail_all(self, error: Callable[[], FarmError] = NotManager) -> None:
         """Fail all pending proposals, because their outcome is unknown here."""
-        batches = [[*self._queue], *self._sent.values()]
-        batches += [appended.batch for appended in self._appended.values()]
-        batches.append([pending for pending, _ in self._delayed or ()])
+        groups = [[*self._queue], *self._sent.values()]
+        groups += [group for _, group in self._appended.values()]
+        groups.append([pending for pending, _ in self._delayed or ()])
         self._queue.clear()
         self._appended.clear()
         if self._delayed is not None:
             self._delayed = []
-        for batch in batches:
-            _fail(batch, error)
+        for group in groups:
+            _fail(group, error)
 
 
 def _answer(answer: Answer, outcome: DecisionResult) -> None:
@@ -242,40 +223,22 @@ def _answer(answer: Answer, outcome: DecisionResult) -> None:
         answer.set_result(Applied(outcome.index, outcome.assignment))
 
 
-def _fail(batch: Iterable[_PendingProposal], error: Callable[[], FarmError]) -> None:
-    for pending in batch:
+def _fail(group: Iterable[_PendingProposal], error: Callable[[], FarmError]) -> None:
+    for pending in group:
         if not pending.answer.done():
             pending.answer.set_exception(error())
-
-
-def _encoding_failed(error: Exception) -> FarmError:
-    problem = unexpected("This change could not be saved; nothing else is lost", error)
-    problem.__cause__ = error
-    return problem
-
-
-def _too_large(size: int) -> FarmError:
-    return TooLarge(
-        f"This change has {size // 1024} KiB, which is too large.",
-        remedy=f"Make it smaller than {MAX_DECISION_BYTES // 1024} KiB.",
-    )
-
-
-# --- Consensus messages to other nodes; each waits until everything that it claims is durable.
 
 
 class RaftMessageSender(Protocol):
     """Sends messages, which may be lost."""
 
-    def send(self, node: NodeId, data: bytes, *, droppable: bool) -> None:
-        """Send to a node."""
+    def send(self, node: NodeId, data: bytes, *, droppable: bool) -> None: ...
 
-    def broadcast(self, data: bytes, but: frozenset[NodeId]) -> None:
-        """Send to all other reachable nodes."""
+    def broadcast(self, data: bytes, but: frozenset[NodeId]) -> None: ...
 
 
 class PendingMessages:
-    """The messages that wait for the disk."""
+    """Consensus messages to other nodes; each waits until everything that it claims is durable."""
 
     def __init__(self, sender: RaftMessageSender) -> None:
         self._sender = sender
@@ -302,11 +265,9 @@ class PendingMessages:
 
     @property
     def all_persisted(self) -> bool:
-        """Whether all requested writes are durable."""
         return self._persisted_token >= self._requested_token
 
     def send(self, send: e.Send) -> None:
-        """Send a message to one node, once everything that it claims is durable."""
         if send.after > self._persisted_token:
             self._held.append(send)
             return
@@ -318,54 +279,18 @@ class PendingMessages:
         self._sender.broadcast(m.encode(broadcast.envelope), broadcast.but)
 
 
-# --- Requests that wait for an answer of the consensus core.
-
-
-class PendingReads:
-    """Requests to the core that are answered later, if ever."""
-
-    def __init__(self) -> None:
-        self._last = 0
-        self._pending: dict[int, asyncio.Future[int]] = {}
-
-    async def ask(self, send_request: Callable[[int], None], timeout_s: float) -> int | None:
-        """Send a request with a ticket; return the answer, or None if it is 0 or too late."""
-        self._last += 1
-        ticket = self._last
-        answer = self._pending[ticket] = asyncio.get_running_loop().create_future()
-        try:
-            send_request(ticket)
-            async with asyncio.timeout(timeout_s):
-                return await answer or None
-        except TimeoutError:
-            return None
-        finally:
-            del self._pending[ticket]
-
-    def answer(self, ticket: int, value: int) -> None:
-        """Answer the request with this ticket, if it still waits."""
-        future = self._pending.get(ticket)
-        if future is not None and not future.done():
-            future.set_result(value)
-
-
-# --- Track which log entries this node's tables contain, and let them catch up.
-
-
+@dataclass(eq=False)
 class AppliedTables:
     """The farm's tables, as far as the log was applied to them.
 
     `index`: of the last applied entry. `spawn` starts a background task.
     """
 
-    def __init__(
-        self,
-        bus: EventBus,
-        spawn: Callable[[Coroutine[None, None, None]], asyncio.Task[None] | None],
-    ) -> None:
+    bus: EventBus
+    spawn: Callable[[Coroutine[None, None, None]], asyncio.Task[None] | None]
+
+    def __post_init__(self) -> None:
         self.index = 0
-        self._bus = bus
-        self._spawn = spawn
         self._generation_id: GenerationId | None = None  # of the newest applied entry
         self._log_end = 0  # last index of the log at the start
         self._waiters: dict[asyncio.Event, int] = {}
@@ -383,7 +308,7 @@ class AppliedTables:
         if self._pending_reloads:
             self._deferred += events
         else:
-            self._bus.publish(events)
+            self.bus.publish(events)
         self._generation_id = entries[-1].generation_id
         self._advance_to(entries[-1].index)
 
@@ -394,7 +319,7 @@ class AppliedTables:
         self._log_end = 0
         self._pending_reloads += 1
         self._advance_to_snapshot(snapshot)
-        self._is_reloading = self._spawn(self._reload(reload_state)) is not None
+        self._is_reloading = self.spawn(self._reload(reload_state)) is not None
 
     async def _reload(self, reload_state: Callable[[], Awaitable[None]]) -> None:
         """Reload what depends on the new tables, then publish the deferred events."""
@@ -403,7 +328,7 @@ class AppliedTables:
             self._pending_reloads -= 1
             if not self._pending_reloads:
                 events, self._deferred = self._deferred, []
-                self._bus.publish(events)
+                self.bus.publish(events)
         finally:
             self._is_reloading = False
 
@@ -438,81 +363,7 @@ class AppliedTables:
         return self.index < self._log_end
 
     def belong_to(self, generation_id: GenerationId) -> bool:
-        """Return whether the tables belong to a generation.
-
-        They belong to none for a moment while the node changes to another generation.
-        """
+        """Return whether the tables belong to a generation; to none while they are replaced."""
         if self._is_reloading:
             return False
         return not generation_id or self._generation_id == generation_id
-
-
-# --- Fetches snapshots and prepares rows of other generations for the consensus core.
-
-MAX_CLOCK_AHEAD_MS = 5 * 60 * 1000
-
-SnapshotFetcher = Callable[[NodeId, GenerationId, int], Awaitable[tuple[SnapshotMetadata, Path]]]
-
-
-class CatchUp:
-    """Carries out the core's requests and passes the results back to it.
-
-    `spawn` starts a background task. `on_too_old` is called if this program cannot read a snapshot.
-    """
-
-    def __init__(
-        self,
-        node: NodeId,
-        hybrid_clock: clock.HybridClock,
-        fetch: SnapshotFetcher,
-        *,
-        step: Callable[[e.Event], None],
-        on_too_old: Callable[[ProgramTooOld], None],
-        spawn: Callable[[Coroutine[None, None, None]], asyncio.Task[None] | None],
-    ) -> None:
-        self._node = node
-        self._hybrid_clock = hybrid_clock
-        self._fetch = fetch
-        self._step = step
-        self._on_too_old = on_too_old
-        self._spawn = spawn
-        self._fetch_task: asyncio.Task[None] | None = None
-
-    def fetch_snapshot(self, request: e.FetchSnapshot) -> None:
-        """Fetch a snapshot; cancel an earlier request."""
-        if self._fetch_task is not None:
-            self._fetch_task.cancel()
-        self._fetch_task = self._spawn(self._run_fetch(request))
-
-    async def _run_fetch(self, request: e.FetchSnapshot) -> None:
-        try:
-            metadata, path = await self._fetch(
-                request.source, request.generation_id, request.min_index
-            )
-        except ProgramTooOld as error:
-            self._on_too_old(error)
-        except (FarmError, OSError) as error:
-            log.warning("could not fetch a snapshot: %s", error)
-            self._step(e.SnapshotFetchFailed())
-        else:
-            self._step(e.SnapshotFetched(metadata, str(path)))
-
-    def prepare_rows(self, request: e.PrepareRows) -> None:
-        """Turn rows of another generation into a decision of this node, with clamped timestamps."""
-        latest = (clock.now_ms() + MAX_CLOCK_AHEAD_MS) << 16
-        batch: list[Envelope] = []
-        try:
-            if request.payload:
-                clamped = clamp_timestamps(request.payload, latest)
-                self._hybrid_clock.observe(latest_hlc(clamped))
-                batch.append(
-                    Envelope(
-                        self._hybrid_clock.stamp(), MergeRows(payload=clamped),
-                        ahead_ms=self._hybrid_clock.ahead_ms(),
-                    )
-                )  # fmt: skip
-        except FarmError as error:
-            log.warning("cannot merge the rows of another generation: %s", error)
-            return
-        payload = encode_batch(self._node, batch)
-        self._step(e.RowsPrepared(request.source, request.transfer, request.number, payload))

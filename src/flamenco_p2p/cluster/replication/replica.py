@@ -7,33 +7,26 @@ import logging
 import random
 import secrets
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
-from itertools import takewhile
+from dataclasses import dataclass
+from itertools import count, takewhile
 from pathlib import Path
 from typing import Protocol, assert_never
 
 from msgspec.structs import replace
 
 from flamenco_p2p import clock
+from flamenco_p2p.cluster.persistence import writer
 from flamenco_p2p.cluster.persistence.recovery import RecoveredState
-from flamenco_p2p.cluster.persistence.writer import (
-    DatabaseWriter,
-    RebuildTables,
-    WriteResult,
-    disk_full,
-)
 from flamenco_p2p.cluster.replication.pending import (
     AppliedTables,
-    CatchUp,
     PendingMessages,
-    PendingReads,
     Proposals,
     RaftMessageSender,
-    SnapshotFetcher,
 )
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.decisions import AnyDecision, Applied
+from flamenco_p2p.farm.decisions import AnyDecision, Applied, Envelope, MergeRows
 from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, ProgramTooOld
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.job_decisions import BeginJob
@@ -41,16 +34,28 @@ from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
-from flamenco_p2p.raft.types import MemberId, node_id_of
+from flamenco_p2p.raft.types import GenerationId, MemberId, SnapshotMetadata, node_id_of
 from flamenco_p2p.store.database import ReaderLock
+from flamenco_p2p.store.payloads import clamp_timestamps, latest_hlc
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.wire.cluster.decisions import encode_batch
 
 log = logging.getLogger(__name__)
 
 CATCH_UP_WAIT_S = 1.0
 REBUILD_TIMEOUT_S = 60.0
 
+STALL_S = 0.2
+DELAYS_S = 10.0
+RARE_DELAYS = 4
 
+LEADER_SILENT_S = 1.5
+
+MAX_CLOCK_AHEAD_MS = 5 * 60 * 1000
+SnapshotFetcher = Callable[[NodeId, GenerationId, int], Awaitable[tuple[SnapshotMetadata, Path]]]
+
+
+@dataclass(eq=False)
 class Replica:
     """This node's copy of the farm's data.
 
@@ -59,41 +64,28 @@ class Replica:
     for the others, it is off until it can save what it gets.
     """
 
-    def __init__(
-        self,
-        folder: Path,
-        node: NodeId,
-        *,
-        bus: EventBus,
-        reader_lock: ReaderLock,
-        reads: FarmReads,
-        fetch: SnapshotFetcher,
-        machine: str = "this machine",
-    ) -> None:
-        """`machine`: what messages call this node's machine."""
-        self._node = node
-        self._reads = reads
-        self._writer = DatabaseWriter(
-            folder, reader_lock, self._on_writer_thread, reads.close_connections
+    folder: Path
+    node: NodeId
+    bus: EventBus
+    reader_lock: ReaderLock
+    reads: FarmReads
+    fetch: SnapshotFetcher
+    machine: str = "this machine"  # its name in messages
+
+    def __post_init__(self) -> None:
+        self._writer = writer.DatabaseWriter(
+            self.folder, self.reader_lock, self._on_writer_thread, self.reads.close_connections
         )
         self.compaction = self._writer.compaction
         self._clock = clock.HybridClock()
         self.stamp = self._clock.stamp  # later than all applied changes
         self._rng = random.Random(secrets.randbits(128))  # noqa: S311 -- timeouts, not secrets
-        self._proposals = Proposals(
-            node, self._clock, propose=self.step, can_propose=self._can_propose
-        )
-        self._catch_up = CatchUp(
-            node,
-            self._clock,
-            fetch,
-            step=self.step,
-            on_too_old=self._become_observer,
-            spawn=self._spawn,
-        )
-        self._pending_reads = PendingReads()
+        self._proposals = Proposals(self.node, self._clock, self.step, self._can_propose)
+        self._fetch_task: asyncio.Task[None] | None = None
+        self._tickets = count(1)
+        self._pending_reads: dict[int, asyncio.Future[int]] = {}  # by ticket
         self.missed_waits = 0  # how often `wait_applied` has failed
-        self.tables = AppliedTables(bus, self._spawn)
+        self.tables = AppliedTables(self.bus, self._spawn)
         self.ticker = Ticker(self._tick)
         self._leader_observer = LeaderObserver()
         self._loop: asyncio.AbstractEventLoop
@@ -101,7 +93,6 @@ class Replica:
         self._core: Core
         self._messages: PendingMessages
         self._listener: ReplicaListener
-        self._machine = machine
         self.disk_full = False
         self._began_s = self._offline_s = 0.0  # start time, and the age of the data then
         self._rebuilding: asyncio.Future[bool] | None = None
@@ -109,12 +100,10 @@ class Replica:
         self.too_old: ProgramTooOld | None = None
         self.status: e.RaftStatus
 
-    # --- start and stop
-
     async def open(self) -> RecoveredState:
         """Open the databases; call this first."""
         self._loop = asyncio.get_running_loop()
-        member_id = MemberId(self._node + secrets.token_bytes(4))
+        member_id = MemberId(self.node + secrets.token_bytes(4))
         opened = await asyncio.to_thread(self._writer.open, member_id)
         self._clock.observe(opened.last_hlc)
         if opened.last_hlc:
@@ -125,24 +114,22 @@ class Replica:
         return opened
 
     def start(
-        self, initial_state: InitialState, sender: RaftMessageSender, listener: ReplicaListener
+        self,
+        state: InitialState | ProgramTooOld,
+        sender: RaftMessageSender,
+        listener: ReplicaListener,
     ) -> None:
-        """Take part in the farm; `run` must follow."""
+        """Take part in the farm, or only observe it after that error of `open`. Then call `run`."""
         self._messages, self._listener = PendingMessages(sender), listener
-        self._start_core(initial_state)
-        self._writer.start()
-
-    def start_as_observer(
-        self, error: ProgramTooOld, sender: RaftMessageSender, listener: ReplicaListener
-    ) -> None:
-        """Take no part, because `open` has raised `ProgramTooOld`; `run` must follow."""
-        self._messages, self._listener = PendingMessages(sender), listener
-        self._start_core(InitialState(may_found_farm=False))
-        self._note_too_old(error)
+        if isinstance(state, ProgramTooOld):
+            self._observe(state)
+        else:
+            self._start_core(state)
+            self._writer.start()
 
     def _start_core(self, initial_state: InitialState) -> None:
         now_s = self._began_s = clock.steady_s()
-        self._core = Core(node=self._node, initial_state=initial_state, rng=self._rng, now=now_s)
+        self._core = Core(node=self.node, initial_state=initial_state, rng=self._rng, now=now_s)
         self.status = self._core.status
 
     async def run(self) -> None:
@@ -158,25 +145,19 @@ class Replica:
         self._proposals.fail_all()
         await asyncio.to_thread(self._writer.stop)
 
-    # --- proposals and reads
-
     async def propose(self, decision: AnyDecision, *, request: RequestId | None = None) -> Applied:
         """See `Proposer.propose`. Raises `NotManager` on a node that does not manage."""
         if self._broken is not None:
             raise self._broken
         if self.disk_full:
-            raise disk_full(self._machine)
+            raise writer.disk_full(self.machine)
         if self.status.role is not e.MemberRole.LEADER:
             raise NotManager
-        if isinstance(decision, BeginJob):
-            await self._require_disk_space()
+        reserve = self._writer.reserve  # it is for ending jobs, not for new ones
+        needs_space = isinstance(decision, BeginJob) and reserve.is_released
+        if needs_space and not await asyncio.to_thread(reserve.fill):
+            raise writer.disk_full(self.machine, "it accepts no jobs")
         return await self._proposals.propose(decision, request)
-
-    async def _require_disk_space(self) -> None:
-        """Raise `TemporarilyUnavailable` if the rest of the disk is kept for ending jobs."""
-        reserve = self._writer.reserve
-        if reserve.is_released and not await asyncio.to_thread(reserve.fill):
-            raise disk_full(self._machine, "it accepts no jobs")
 
     def _can_propose(self) -> bool:
         """Return whether to propose now; not before earlier proposals are durable here."""
@@ -186,9 +167,16 @@ class Replica:
         """Return an index with all acknowledged changes, if this node can prove that it leads."""
         if self.too_old is not None:
             return None
-        return await self._pending_reads.ask(
-            lambda ticket: self.step(e.ReadIndex(ticket)), timeout_s
-        )
+        ticket = next(self._tickets)
+        answer = self._pending_reads[ticket] = self._loop.create_future()
+        try:
+            self.step(e.ReadIndex(ticket))
+            async with asyncio.timeout(timeout_s):
+                return await answer or None
+        except TimeoutError:
+            return None
+        finally:
+            del self._pending_reads[ticket]
 
     async def wait_applied(self, index: int, timeout_s: float) -> bool:
         """Wait until an index is applied here; return False after the time-out."""
@@ -207,11 +195,8 @@ class Replica:
                 return self.status.accepts_proposals
         return False
 
-    # --- state
-
     @property
     def applied_index(self) -> int:
-        """Index of the last applied entry."""
         return self.tables.index
 
     @property
@@ -265,13 +250,11 @@ class Replica:
         if self._broken is not None or self.too_old is not None:
             return False
         if received is not None or self._rebuilding is None or self._rebuilding.done():
-            request = RebuildTables(damage, received)
+            request = writer.RebuildTables(damage, received)
             self._writer.put(request)
             self._rebuilding = asyncio.wrap_future(request.done)
         done, _ = await asyncio.wait({self._rebuilding}, timeout=REBUILD_TIMEOUT_S)
         return bool(done) and self._rebuilding.result()
-
-    # --- the core
 
     def receive(self, node: NodeId, data: bytes, *, may_join: bool = True) -> None:
         """Handle a consensus message.
@@ -324,13 +307,16 @@ class Replica:
             case e.Proposed():
                 self._proposals.on_proposed(effect)
             case e.ReadIndexResult(ticket=ticket, index=index):
-                self._pending_reads.answer(ticket, index)
+                if (answer := self._pending_reads.get(ticket)) is not None and not answer.done():
+                    answer.set_result(index)
             case e.FetchSnapshot():
-                self._catch_up.fetch_snapshot(effect)
+                if self._fetch_task is not None:
+                    self._fetch_task.cancel()
+                self._fetch_task = self._spawn(self._fetch_snapshot(effect))
             case e.PrepareRows(from_newcomer=True) if effect.payload:
                 self._spawn(self._prepare_newcomer_rows(effect))
             case e.PrepareRows():
-                self._loop.call_soon(self._catch_up.prepare_rows, effect)
+                self._loop.call_soon(self._prepare_rows, effect)
             case e.StatusChanged(status=status):
                 self._on_status(status)
             case e.Halt(reason=reason):
@@ -344,16 +330,41 @@ class Replica:
             case _:
                 assert_never(effect)
 
+    async def _fetch_snapshot(self, wanted: e.FetchSnapshot) -> None:
+        try:
+            metadata, path = await self.fetch(wanted.source, wanted.generation_id, wanted.min_index)
+        except ProgramTooOld as error:
+            self._become_observer(error)
+        except (FarmError, OSError) as error:
+            log.warning("could not fetch a snapshot: %s", error)
+            self.step(e.SnapshotFetchFailed())
+        else:
+            self.step(e.SnapshotFetched(metadata, str(path)))
+
+    def _prepare_rows(self, request: e.PrepareRows) -> None:
+        """Turn rows of another generation into a decision of this node, with clamped timestamps."""
+        latest = (clock.now_ms() + MAX_CLOCK_AHEAD_MS) << 16
+        decisions: list[Envelope] = []
+        try:
+            if request.payload:
+                merge = MergeRows(payload=clamp_timestamps(request.payload, latest))
+                self._clock.observe(latest_hlc(merge.payload))
+                decisions.append(Envelope(self.stamp(), merge, ahead_ms=self._clock.ahead_ms()))
+        except FarmError as error:
+            log.warning("cannot merge the rows of another generation: %s", error)
+            return
+        payload = encode_batch(self.node, decisions)
+        self.step(e.RowsPrepared(request.source, request.transfer, request.number, payload))
+
     async def _prepare_newcomer_rows(self, request: e.PrepareRows) -> None:
         try:
             if await self.wait_caught_up():
-                payload = await self._reads.own_jobs_only(request.payload, request.source)
-                self._catch_up.prepare_rows(replace(request, payload=payload))
+                payload = await self.reads.own_jobs_only(request.payload, request.source)
+                self._prepare_rows(replace(request, payload=payload))
         except FarmError as error:  # it sends them again
             log.warning("cannot merge the rows of a new machine: %s", error)
 
     def _spawn(self, work: Coroutine[None, None, None]) -> asyncio.Task[None] | None:
-        """Start a background task, while this node takes part."""
         if self._group is None:
             work.close()
             return None
@@ -369,14 +380,12 @@ class Replica:
             self._proposals.schedule_sending()
         self._listener.on_status(status)
 
-    # --- the writer
-
-    def _on_writer_thread(self, result: WriteResult) -> None:
+    def _on_writer_thread(self, result: writer.WriteResult) -> None:
         """Pass the writer's results to the event loop."""
         with suppress(RuntimeError):  # the loop is closed, so nobody waits for results
             self._loop.call_soon_threadsafe(self._on_written, result)
 
-    def _on_written(self, result: WriteResult) -> None:
+    def _on_written(self, result: writer.WriteResult) -> None:
         if result.error is not None:
             self._fail(result.error)
             return
@@ -386,7 +395,7 @@ class Replica:
         if result.disk_full is not None:
             self.disk_full = result.disk_full
             if self.disk_full:
-                self._proposals.fail_all(lambda: disk_full(self._machine))
+                self._proposals.fail_all(lambda: writer.disk_full(self.machine))
             else:
                 self._on_status(self._core.status)
                 self._tick()
@@ -419,27 +428,23 @@ class Replica:
         self.step(e.LeaveRequested())
         self.step(e.Tick(clock.now_ms()))
         if self.too_old is None and self._broken is None:
-            self._note_too_old(error)
+            self._observe(error)
             self._proposals.fail_all()
-            self._start_core(InitialState(may_found_farm=False))
             self._on_status(self.status)
 
-    def _note_too_old(self, error: ProgramTooOld) -> None:
+    def _observe(self, error: ProgramTooOld) -> None:
         log.critical(
             "%s Until then this node only passes requests on to the farm's manager.", error
         )
         self.too_old = error
         self.ticker.stop()
-
-
-# --- What the replica needs from its node.
+        self._start_core(InitialState(may_found_farm=False))
 
 
 class ReplicaListener(Protocol):
-    """Handles the replica's events."""
+    """What the replica needs from its node."""
 
-    def on_status(self, status: e.RaftStatus) -> None:
-        """Handle a new consensus status."""
+    def on_status(self, status: e.RaftStatus) -> None: ...
 
     async def on_snapshot_installed(self) -> None:
         """Reload everything, because this node's copy of the farm's data was replaced."""
@@ -447,22 +452,14 @@ class ReplicaListener(Protocol):
     def on_snapshot_due(self) -> None:
         """Make a snapshot of the tables soon."""
 
-    def on_own_state_hash(self, index: int, state: bytes) -> None:
-        """Handle the hash of this node's rows at an index."""
+    def on_own_state_hash(self, index: int, state: bytes) -> None: ...
 
     def fail(self, error: FarmError) -> None:
         """Stop this node because of an error."""
 
 
-# --- Wakes the consensus core when it needs a tick, and measures how late the event loop is.
-
-STALL_S = 0.2
-DELAYS_S = 10.0
-RARE_DELAYS = 4
-
-
 class Ticker:
-    """Calls a function whenever a tick is due, and records the delays."""
+    """Wakes the consensus core when it needs a tick, and measures how late the event loop is."""
 
     def __init__(self, tick: Callable[[], None]) -> None:
         """`tick` must call `plan`."""
@@ -474,15 +471,15 @@ class Ticker:
         self._delays: deque[tuple[float, float]] = deque(maxlen=500)
 
     async def run(self) -> None:
-        """Tick until `stop` is called."""
         self._due_s = clock.steady_s()
         while not self._is_stopped:
             self._is_due.clear()
             now_s = clock.steady_s()
             late_s = now_s - self._due_s
             self._delays.append((now_s, late_s))
-            if late_s > STALL_S:
-                await _drain_event_loop()
+            if late_s > STALL_S:  # handle the messages that have arrived before the time counts
+                for _ in range(20):
+                    await asyncio.sleep(0)
             self._due_s = float("inf")
             self._tick()
             await self._is_due.wait()
@@ -499,7 +496,6 @@ class Ticker:
         self._timer = loop.call_later(self._due_s - now_s, self._is_due.set)
 
     def stop(self) -> None:
-        """End `run`."""
         self._is_stopped = True
         self._is_due.set()
 
@@ -512,19 +508,8 @@ class Ticker:
         return longest[RARE_DELAYS] if len(longest) > RARE_DELAYS else 0.0
 
 
-async def _drain_event_loop() -> None:
-    """After a stall, handle messages that have arrived before the core looks at the time."""
-    for _ in range(20):
-        await asyncio.sleep(0)
-
-
-# --- Finds the leader for a node that takes no part in consensus, by the beacons of the leaders.
-
-LEADER_SILENT_S = 1.5
-
-
 class LeaderObserver:
-    """Tracks the leader. `leader`: the last one heard; times in steady seconds."""
+    """Finds the leader by its beacons, for a node that takes no part in consensus."""
 
     def __init__(self) -> None:
         self.leader: NodeId | None = None
@@ -537,5 +522,4 @@ class LeaderObserver:
             self._heard_s = now_s
 
     def leader_silence_s(self, now_s: float) -> float:
-        """Return how long the leader has not been heard."""
         return now_s - self._heard_s

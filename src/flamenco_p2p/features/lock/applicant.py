@@ -21,7 +21,7 @@ from flamenco_p2p.client.connection import Connection, new_session
 from flamenco_p2p.client.errors import FarmUnreachable
 from flamenco_p2p.client.lines import probe
 from flamenco_p2p.client.node_key import sign_with_link
-from flamenco_p2p.cluster.membership import Membership, NodeIdentity
+from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.network.addresses import resolve, url_of
 from flamenco_p2p.farm.errors import Conflict, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
@@ -32,7 +32,6 @@ from flamenco_p2p.features.lock.rules import (
     link_id,
     parse_secret,
 )
-from flamenco_p2p.features.lock.state import LockState
 from flamenco_p2p.features.lock.wire import LOCKED_HEADER, Application, Invitation
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, Address
 from flamenco_p2p.wire.farm_info import Error
@@ -57,21 +56,13 @@ class _Answer(NamedTuple):
 class Applicant:
     """`note`: for people, why this node is not in yet. `renew_key` restarts it with another key.
 
-    `code`: from the settings; with it, this node joins only a farm that proves to know it.
+    With the setting `code`, this node joins only a farm that proves to know it.
     """
 
-    def __init__(
-        self,
-        identity: NodeIdentity,
-        membership: Membership,
-        lock: LockState,
-        renew_key: Callable[[], Awaitable[None]],
-        code: str,
-    ) -> None:
-        self._identity = identity
+    def __init__(self, membership: Membership, renew_key: Callable[[], Awaitable[None]]) -> None:
         self._membership = membership
-        self._lock = lock
-        self._code = code
+        self._identity, self._config = membership.identity, membership.config
+        self._lock = membership.lock
         self._code_refused_by: set[bytes] = set()
         self._code_refusal = ""
         self._renew_key = renew_key
@@ -80,7 +71,6 @@ class Applicant:
         self.note = ""
 
     def on_locked_out(self, node: NodeId | None, at: Address) -> None:
-        """Record that a locked node does not know this one. `node`: None if a person named it."""
         if self._locked_nodes.get(at, node) is not None or at not in self._locked_nodes:
             self._locked_nodes[at] = node
         self._membership.on_locked_node(url_of(at))
@@ -136,23 +126,23 @@ class Applicant:
             self._locked_nodes.pop(at, None)
             return
         # The farm forgets a temporary node that was away.
-        may_need_code = not self._lock.lines.locked or self._identity.temporary
-        if self._code and may_need_code:
+        may_need_code = not self._lock.lines.locked or self._config.temporary
+        if self._config.code and may_need_code:
             await self._use_own_code(at, key)
             self._tell(self._code_refusal)
             return
         answer = await self._send(at, key, routes.ASK_TO_JOIN.path, self._application())
         if answer.invitation is not None:
-            if not self._membership.has_missed_removal(key, answer.invitation.locks):
+            if not self._lock.has_missed_removal(key, answer.invitation.locks):
                 await self._accept(answer.invitation, at)
         elif answer.status == HTTPStatus.ACCEPTED:
             self._tell(
                 "A locked farm was found, and this machine asks to join it. Admit "
-                f"“{self._identity.name}” ({fingerprint(self._identity.public_key)}) on the page "
+                f"“{self._config.name}” ({fingerprint(self._identity.public_key)}) on the page "
                 f"of one of its machines, or {_WITH_CODE}."
             )
         elif answer.status == HTTPStatus.GONE:
-            await self._membership.record_removal(key)
+            await self._lock.record_removal(key)
             self._tell(f"This machine was removed from its locked farm. To return, {_WITH_CODE}.")
         elif answer.status == HTTPStatus.FORBIDDEN:
             self._tell(f"The farm at {at.host} is locked. To join it, {_WITH_CODE}.")
@@ -165,7 +155,7 @@ class Applicant:
         if key in self._code_refused_by or len(self._code_refused_by) >= MAX_TRIED:
             return
         try:
-            answer = await self._send_code(at, *parse_secret(self._code))
+            answer = await self._send_code(at, *parse_secret(self._config.code))
         except Refused as error:
             answer = _Answer(0, message=str(error))
         if answer.invitation is not None:
@@ -201,7 +191,12 @@ class Applicant:
                 await self._accept(answer.invitation, at)
                 return answer.invitation.name
             if answer.status == HTTPStatus.GONE:
-                self._require_safe_return(answer)
+                if merges_all_rows(answer.message) and self._lock.stored.admissions:
+                    raise Conflict(
+                        "The farm's manager runs version 0.2.0, so all that was deleted or "
+                        "unlocked on this machine since its removal would be so in the farm.",
+                        remedy="Update the farm's machines first: `flamenco-p2p update` there.",
+                    )
                 await self._renew_key()
                 raise TemporarilyUnavailable(
                     "This machine was removed from the farm, so it restarts with a new key.",
@@ -223,14 +218,6 @@ class Applicant:
             else "No locked farm was found nearby.",
             remedy="Name one of its machines: `flamenco-p2p join CODE HOST[:PORT]`.",
         )
-
-    def _require_safe_return(self, refusal: _Answer) -> None:
-        if merges_all_rows(refusal.message) and self._lock.stored.admissions:
-            raise Conflict(
-                "The farm's manager runs version 0.2.0, so all that was deleted or unlocked on "
-                "this machine since its removal would be so in the farm.",
-                remedy="Update the farm's machines first: `flamenco-p2p update` there.",
-            )
 
     async def _candidates(self, named: Address | None) -> list[Address]:
         if named is not None:
@@ -260,10 +247,9 @@ class Applicant:
         return answer
 
     def _application(self) -> Application:
-        identity = self._identity
         return Application(
-            node=format_id(identity.node), name=identity.name, locks=tuple(self._lock.locks),
-            temporary=identity.temporary,
+            node=format_id(self._identity.node), name=self._config.name,
+            locks=tuple(self._lock.locks), temporary=self._config.temporary,
         )  # fmt: skip
 
     async def _send(self, at: Address, key: bytes, path: str, body: Application) -> _Answer:

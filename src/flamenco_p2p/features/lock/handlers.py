@@ -118,8 +118,8 @@ async def _machines(farm: Farm) -> tuple[wire.ShownMachine, ...]:
 
 def _outdated(farm: Farm) -> dict[NodeId, str]:
     """Return the names of the connected nodes that cannot encrypt."""
-    peers = map(farm.transport.peer, farm.transport.connected())
-    return {peer.node: peer.name for peer in peers if peer is not None and peer.feature < LOCKING}
+    peers = farm.transport.peers.best_connections()
+    return {peer.node: peer.name for peer in peers if peer.peer_greeting.feature < LOCKING}
 
 
 def _effects(farm: Farm) -> tuple[str, ...]:

@@ -14,22 +14,16 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.client.lines import Lines
+from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.farm.events import SettingsChanged
-from flamenco_p2p.farm.ids import FarmId
+from flamenco_p2p.farm.ids import FarmId, NodeId
+from flamenco_p2p.features.lock import rules
 from flamenco_p2p.features.lock.records import ACCESS_PREFIX, Access
-from flamenco_p2p.features.lock.rules import (
-    KnownLock,
-    admitted_keys,
-    introduced_keys,
-    is_ahead_of,
-    known_lock,
-    parse_access,
-    valid_access,
-)
+from flamenco_p2p.features.lock.rules import KnownLock
+from flamenco_p2p.raft.messages import AccessRecord
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.system.background import ProblemLog
-from flamenco_p2p.system.disk import read_json, write_atomically
+from flamenco_p2p.system.disk import read_ids, read_json, write_atomically, write_ids
 
 log = logging.getLogger(__name__)
 
@@ -43,9 +37,12 @@ class LockState:
     """
 
     def __init__(
-        self, folder: Path, lines: Lines, reads: FarmReads, farms: Callable[[], Iterable[FarmId]]
+        self, folder: Path, node: NodeId, reads: FarmReads, farms: Callable[[], Iterable[FarmId]]
     ) -> None:
-        self.lines = lines
+        self.lines = lines_of(node)
+        self._node, self._key = node, self.lines.own.public
+        self._removed_by_path = folder / "removed-by"
+        self._removed_by = frozenset[bytes]()  # the members of locks that have removed this node
         self.access = self.stored = Access()
         self._path = folder / FILE_NAME
         self._reads = reads
@@ -67,7 +64,7 @@ class LockState:
     @property
     def joining(self) -> frozenset[FarmId]:
         """The ids of the farm that has admitted this node, until its tables have arrived."""
-        if self._known is None or not is_ahead_of(self._known, self.access):
+        if self._known is None or not rules.is_ahead_of(self._known, self.access):
             return frozenset()
         return frozenset(map(FarmId, self._known.farms))
 
@@ -75,6 +72,39 @@ class LockState:
     def is_outside(self) -> bool:
         """Whether this machine is outside the network of its locked farm."""
         return self._known is not None and self._known.outside
+
+    @property
+    def record(self) -> AccessRecord:
+        """This node's admissions and the unlocks in its history, for other generations."""
+        return rules.record_of(self.stored, self._node)
+
+    def is_newcomer(
+        self, is_member: Callable[[NodeId], bool], node: NodeId, record: AccessRecord
+    ) -> bool:
+        if record is None:
+            record = rules.presumed_record(self.access, node, is_member=is_member(node))
+        return rules.is_newcomer(self.access, node, record)
+
+    def may_introduce(self, manager: bytes) -> bool:
+        return rules.may_introduce(self.access, manager)
+
+    async def record_removal(self, told_by: bytes) -> None:
+        """Keep away from members that have missed this node's removal: they merge all its rows."""
+        admitted = [one for ones in self.access.admissions.values() for one in ones]
+        locks = {one.lock for one in admitted if one.key == told_by}
+        locks -= rules.ended_by_others(self.access, self._key)
+        if locks and not all(self.has_missed_removal(told_by, [lock]) for lock in locks):
+            self._removed_by |= {self._member(a.lock, a.key) for a in admitted if a.lock in locks}
+            await asyncio.to_thread(write_ids, self._removed_by_path, self._removed_by)
+
+    def has_missed_removal(self, key: bytes, locks: Iterable[str]) -> bool:
+        """Return whether a member that lets this node in has a lock that has removed it."""
+        ended = rules.ended_by_others(self.access, self._key)
+        return any(self._member(lock, key) in self._removed_by for lock in {*locks} - ended)
+
+    def _member(self, lock: str, key: bytes) -> bytes:
+        """Return a member's name, which expires with its lock and with this node's key."""
+        return lock.encode() + key + self._key
 
     def listen(self, listener: Callable[[], None]) -> None:
         """Call `listener` after each change; it must be quick and must not fail."""
@@ -85,15 +115,14 @@ class LockState:
         if has_left:
             self._path.unlink(missing_ok=True)
         self._known = read_json(self._path, KnownLock, warns=True) or self._known
+        self._removed_by = read_ids(self._removed_by_path)
 
     async def load(self) -> None:
-        """Read the tables."""
         stored = await self._reads.settings()
         self._rows = {key: text for key, text in stored.items() if key.startswith(ACCESS_PREFIX)}
         self._update()
 
     def on_event(self, event: SettingsChanged) -> None:
-        """Follow the tables."""
         rows = {k: text for k, text in event.values.items() if k.startswith(ACCESS_PREFIX)}
         if rows:
             self._rows = {k: text for k, text in (self._rows | rows).items() if text}
@@ -109,7 +138,9 @@ class LockState:
     def set_managers(self, managers: dict[bytes, bytes]) -> None:
         """Follow what connected nodes say; see `introduced_keys`."""
         before, self._managers = self._managers, managers
-        if introduced_keys(self.access, managers) != introduced_keys(self.access, before):
+        if rules.introduced_keys(self.access, managers) != rules.introduced_keys(
+            self.access, before
+        ):
             self._update()
 
     def withdraw(self) -> None:
@@ -120,15 +151,15 @@ class LockState:
             self._update()
 
     def _update(self) -> None:
-        self.stored = parse_access(self._rows)
-        self.access = access = valid_access(self.stored, self._known, self.lines.own.public)
+        self.stored = rules.parse_access(self._rows)
+        self.access = access = rules.valid_access(self.stored, self._known, self._key)
         if not self.joining:
-            known = known_lock(access, self.lines.own.public, self._farms())
+            known = rules.known_lock(access, self._key, self._farms())
             if known != self._known:
                 self._known = known
                 self._unsaved.set()
-        admitted = admitted_keys(access, self._known)
-        self.lines.admit_only(admitted and admitted | introduced_keys(access, self._managers))
+        admitted = rules.admitted_keys(access, self._known)
+        self.lines.admit_only(admitted and admitted | rules.introduced_keys(access, self._managers))
         for listener in self._listeners:
             listener()
 
@@ -146,14 +177,9 @@ class LockState:
             if not self._unsaved.is_set():
                 return
             self._unsaved.clear()
-            try:
-                await asyncio.to_thread(self._write, self._known)
-                self._problem_log.resolve()
-            except OSError as error:
-                self._problem_log.report(error.strerror)
-
-    def _write(self, known: KnownLock | None) -> None:
-        if known is None:
-            self._path.unlink(missing_ok=True)
-        else:
-            write_atomically(self._path, msgspec.json.encode(known), private=True)
+            with self._problem_log.catching():
+                if self._known is None:
+                    await asyncio.to_thread(self._path.unlink, missing_ok=True)
+                else:
+                    content = msgspec.json.encode(self._known)
+                    await asyncio.to_thread(write_atomically, self._path, content, private=True)

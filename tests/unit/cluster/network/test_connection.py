@@ -46,7 +46,7 @@ async def slow_peer(node: Node) -> AsyncIterator[aiohttp.ClientWebSocketResponse
 
 
 def connection_of(node: Node) -> Connection:
-    (connection,) = node.transport._peers.connections_to(SLOW)
+    (connection,) = node.transport.peers.connections_to(SLOW)
     return connection
 
 
@@ -103,7 +103,7 @@ async def test_a_connected_peer_responds_to_a_heartbeat() -> None:
     async with up(a, b):
         a.knows(b)
         await a.linked(b)
-        (connection,) = a.transport._peers.connections_to(b.id)
+        (connection,) = a.transport.peers.connections_to(b.id)
         assert await connection.responds(20)
         peer = a.transport.peer(b.id)
         assert peer is not None

@@ -100,7 +100,7 @@ async def test_a_changed_announcement_is_received_by_mdns() -> None:
 async def test_a_missing_network_is_logged_once_and_retried(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(mdns, "RETRY_S", 0.0)
+    monkeypatch.setattr(mdns, "MDNS_RETRY_S", 0.0)
     tries = 0
     tried_often = asyncio.Event()
 

@@ -42,7 +42,7 @@ async def test_one_address_is_enough_to_send_in_both_directions() -> None:
         await a.until(lambda: a.ephemeral_states == [(b.id, b"a percentage")])
         peer = a.transport.peer(b.id)
         assert peer is not None
-        assert (peer.name, peer.url, peer.address) == (b.name, f"http://{HOME}:{b.port}", HOME)
+        assert (peer.name, peer.url, peer.address.host) == (b.name, f"http://{HOME}:{b.port}", HOME)
         peer_at_b = b.transport.peer(a.id)
         assert peer_at_b is not None
         assert peer_at_b.url == f"http://{HOME}:{a.port}"
@@ -79,7 +79,7 @@ def _dialled_by_first(a: Node, b: Node) -> list[bool]:
     """Return for each connection that `a` has with `b` whether node 1 dialled it."""
     return [
         websocket.dialled == (a.id == node_id(1))
-        for websocket in a.transport._peers.connections_to(b.id)
+        for websocket in a.transport.peers.connections_to(b.id)
     ]
 
 
@@ -179,7 +179,7 @@ async def test_only_nodes_of_the_farm_learn_of_other_machines_and_network_cards(
     cards, heard, later = (NetworkCard("02:00:00:00:00:01", "10.0.0.0/24"),), {}, []
     a, b = Curious(1), Curious(2)
     dialling, dialled = (Curious(number, farm=FarmId(b"them" * 4)) for number in (3, 4))
-    b.transport.on_greeting = later.append
+    b.on_greeting = later.append
     async with up(a, b, dialling, dialled):
         a.knows(b)
         await a.linked(b)

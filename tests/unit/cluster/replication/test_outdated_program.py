@@ -113,7 +113,7 @@ async def test_a_node_that_cannot_open_its_tables_observes(
         try:
             with pytest.raises(ProgramTooOld) as error:
                 await outdated.replica.open()
-            outdated.replica.start_as_observer(error.value, outdated, outdated)
+            outdated.replica.start(error.value, outdated, outdated)
             network.members[outdated.id] = outdated
             share_farm_identity(a, outdated)
             await outdated.replica.run()  # returns at once

@@ -40,7 +40,7 @@ class ProposalQueue:
 
     def __init__(self) -> None:
         self.proposals = Proposals(
-            HERE, clock.HybridClock(), propose=lambda _: None, can_propose=lambda: True
+            HERE, clock.HybridClock(), append=lambda _: None, can_propose=lambda: True
         )
 
     def add(
@@ -58,7 +58,7 @@ class ProposalQueue:
 
     def next(self) -> Propose:
         """Return the next batch; there must be one."""
-        proposal = self.proposals.next_batch()
+        proposal = self.proposals.next_entry()
         assert proposal is not None
         return proposal
 
@@ -104,7 +104,7 @@ async def test_waiting_decisions_share_one_entry_in_order(queue: ProposalQueue) 
     stamps = [envelope.hlc for envelope in batch]
     assert stamps == sorted({*stamps})
     assert {envelope.request for envelope in batch} == {b"request-number-1"}
-    assert queue.proposals.next_batch() is None
+    assert queue.proposals.next_entry() is None
 
 
 async def test_the_size_of_entries_is_limited(queue: ProposalQueue) -> None:
@@ -113,19 +113,19 @@ async def test_the_size_of_entries_is_limited(queue: ProposalQueue) -> None:
     large = queue.add(begin_job(40, "x" * (proposals_module.MAX_DECISION_BYTES - 1000)))
     too_large = queue.add(begin_job(41, "x" * proposals_module.MAX_DECISION_BYTES))
     sizes = []
-    while (proposal := queue.proposals.next_batch()) is not None:
+    while (proposal := queue.proposals.next_entry()) is not None:
         sizes.append(len(proposal.payload))
-    assert sizes[-1] > proposals_module.MAX_BATCH_BYTES
-    assert all(size < proposals_module.MAX_BATCH_BYTES + 100 for size in sizes[:-1])
+    assert sizes[-1] > proposals_module.MAX_ENTRY_BYTES
+    assert all(size < proposals_module.MAX_ENTRY_BYTES + 100 for size in sizes[:-1])
     assert max(sizes) < MAX_MESSAGE_BYTES - 10_000
     assert not large.done()
     assert isinstance(too_large.exception(), TooLarge)
 
 
 async def test_the_number_of_decisions_in_an_entry_is_limited(queue: ProposalQueue) -> None:
-    for number in range(proposals_module.MAX_IN_BATCH + 1):
+    for number in range(proposals_module.MAX_IN_ENTRY + 1):
         queue.enqueue(begin_job(number))
-    assert len(decisions_in(queue.next())) == proposals_module.MAX_IN_BATCH
+    assert len(decisions_in(queue.next())) == proposals_module.MAX_IN_ENTRY
     assert len(decisions_in(queue.next())) == 1
 
 
@@ -207,7 +207,7 @@ async def test_a_leader_that_steps_down_fails_all_proposals(queue: ProposalQueue
     queued = queue.add(begin_job(3))
     queue.proposals.fail_all()
     assert [type(answer.exception()) for answer in (held, placed, queued)] == [NotManager] * 3
-    assert queue.proposals.next_batch() is None
+    assert queue.proposals.next_entry() is None
     queue.proposals.delay_answers(enabled=False)
     queue.apply(8, DecisionResult(8))  # committed after all; its proposer has gone
 
@@ -237,7 +237,7 @@ async def test_a_rejected_batch_is_not_retried_without_a_trigger(
         proposals.on_proposed(Proposed(proposal.ticket, GENERATION_ID, 1, 0))
 
     proposed: list[Propose] = []
-    proposals = Proposals(HERE, clock.HybridClock(), propose=refuse, can_propose=lambda: True)
+    proposals = Proposals(HERE, clock.HybridClock(), append=refuse, can_propose=lambda: True)
     async with asyncio.TaskGroup() as group:
         proposing_task = group.create_task(proposals.propose(begin_job(1), None))
         for count in (1, 2):

@@ -80,14 +80,15 @@ async def test_a_download_resumes_after_a_broken_connection(shelf: Shelf, tmp_pa
     assert proxy.bytes_passed < len(CONTENT) + 1_000_000
 
 
-async def test_a_download_resumes_after_a_restart(shelf: Shelf, tmp_path: Path) -> None:
+async def test_a_download_resumes_after_a_restart(
+    shelf: Shelf, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(download_module, "STALL_TIMEOUT_S", 0.05)
     async with connected(shelf) as (url, client, _):
         proxy = UnreliableProxy(url, 2_000_000, *[0] * 1000)
         async with proxy.run() as proxy_url:
             with pytest.raises(DownloadFailed):
-                await download_snapshot(
-                    proxy_url, client.id, tmp_path / "new", 0, GID, stall_timeout_s=0.05
-                )
+                await download_snapshot(proxy_url, client.id, tmp_path / "new", 0, GID)
         (part,) = (tmp_path / "new").iterdir()
         assert CONTENT.startswith(part.read_bytes())
         assert part.stat().st_size > 1_000_000
