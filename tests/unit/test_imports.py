@@ -23,7 +23,7 @@ SELDOM_NEEDED = {
 }
 COMPILED_AT_ONCE = {  # used by the import itself, or checked by msgspec
     "flamenco_p2p.farm.patterns", "flamenco_p2p.features.software.records",
-    "flamenco_p2p.store.database",
+    "flamenco_p2p.store.database", "flamenco_p2p.cli.command_list",
     "flamenco_p2p.wire.files.uploads", "flamenco_p2p.wire.files.transferred_files",
 }  # fmt: skip
 NODE_ONLY = {"nacl", "sqlite3", "aiohttp.web_app", "flamenco_p2p.config", "flamenco_p2p.store"}

@@ -388,7 +388,8 @@ async def programs_for_scene(scene: Scene) -> tuple[Programs, str]:
     programs = await find_programs()
     lacks_blender = isinstance(programs.choose_blender(requirement), NoBlender)
     is_root = sys.platform != "win32" and os.geteuid() == 0
-    if lacks_blender and programs.libraries_missing and is_root and shutil.which("apt-get"):
+    can_install = is_root and await asyncio.to_thread(shutil.which, "apt-get")
+    if lacks_blender and programs.libraries_missing and can_install:
         await _install_libraries()
         programs = await find_programs()
     return programs, await require_blender(programs, requirement)
