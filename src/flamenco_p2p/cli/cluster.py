@@ -16,10 +16,10 @@ from flamenco_p2p.cli.farm_requests import (
     call_for_result,
     farm_options,
     find_node,
-    label,
     yes_option,
 )
 from flamenco_p2p.cli.output import age_text, confirm, exit_if_json, print_line, print_lines
+from flamenco_p2p.cli.summary import label
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.base_client import as_record

@@ -206,8 +206,6 @@ def stop_nodes_on_exit() -> None:
 
 @dataclass(eq=False, slots=True)
 class DemoNode:
-    """A node's process and data folder."""
-
     name: str
     data_dir: Path
     process: asyncio.subprocess.Process

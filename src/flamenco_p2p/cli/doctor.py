@@ -352,7 +352,6 @@ def _clock_skew_s(cluster: Cluster, took_s: float) -> float | None:
 
 
 async def _unreachable_addresses(interfaces: Sequence[Interface], port: int) -> tuple[str, ...]:
-    """Return this machine's addresses at which its node does not answer."""
     unreachable = []
     for address in sorted(each.address for each in interfaces if not each.loopback):
         host = f"[{address}]" if ":" in address else address

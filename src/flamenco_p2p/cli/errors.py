@@ -33,8 +33,6 @@ _OTHER_NAMES: Final = {
 
 
 class ErrorReportingGroup(click.Group):
-    """A group of commands whose errors are printed as sentences."""
-
     def resolve_command(
         self, context: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:

@@ -16,7 +16,7 @@ from msgspec import to_builtins
 
 from flamenco_p2p import routes
 from flamenco_p2p.bundled_files import bundled_folder
-from flamenco_p2p.cli.output import exit_if_json, short_id
+from flamenco_p2p.cli.output import exit_if_json
 from flamenco_p2p.cli.target import (
     Command,
     TargetNode,
@@ -98,7 +98,6 @@ def select(items: Iterable[AnyJson], record: type[T], fits: Callable[[T], object
 
 
 def given(options: Mapping[str, T | None]) -> dict[str, T]:
-    """Return the options that the person has given."""
     return {name: value for name, value in options.items() if value is not None}
 
 
@@ -187,16 +186,6 @@ async def worker_details(farm: FarmClient, query: Query | None = None) -> list[A
 async def find_node(farm: FarmClient, text: str) -> ClusterNode:
     nodes = to_builtins((await farm.call(routes.GET_CLUSTER)).nodes)
     return as_record(match_one(text, "node", nodes), ClusterNode)
-
-
-def title(named: Job | WorkerSummary | ClusterNode) -> str:
-    """Return a name, and the version if it is one of several jobs: "shot010 v2"."""
-    version = isinstance(named, Job) and named.summary.version
-    return f"{named.name} v{version}" if version else named.name
-
-
-def label(named: Job | WorkerSummary | ClusterNode) -> str:
-    return f"{title(named)} ({short_id(named.id)})"
 
 
 def complete_job(context: click.Context, _: click.Parameter, start: str) -> list[str]:

@@ -25,9 +25,7 @@ def run_current_version(arguments: Sequence[str], named: Path | None) -> None:
     if not (data_dir / "updates").is_dir():
         return
     from flamenco_p2p.cli.hints import started_as
-    from flamenco_p2p.features.software import (
-        updates,  # only few machines need it, and commands start fast
-    )
+    from flamenco_p2p.features.software import updates  # few machines need it
 
     if updates.INSTALLED_VARIABLE in os.environ:
         return

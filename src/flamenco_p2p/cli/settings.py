@@ -37,7 +37,6 @@ from flamenco_p2p.wire.older_nodes import if_new
 BOOLEAN_WORDS: Final = {
     "true": True, "yes": True, "on": True, "false": False, "no": False, "off": False,
 }  # fmt: skip
-READ_FROM_STDIN: Final = "-"
 PLATFORMS: Final = ("linux", "windows", "darwin", "all")
 
 
@@ -129,7 +128,7 @@ def _parse_value(key: str, kind: str, values: tuple[str, ...]) -> Any:
 
 
 def _read_value(key: str, text: str) -> str:
-    if text != READ_FROM_STDIN:
+    if text != "-":
         return text
     if sys.stdin.isatty():
         return str(click.prompt(key, hide_input=True, err=True))

@@ -11,18 +11,12 @@ import click
 from msgspec import Struct
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.cli.farm_requests import (
-    AnyJson,
-    as_result,
-    call_farm,
-    farm_options,
-    label,
-    select,
-)
+from flamenco_p2p.cli.farm_requests import AnyJson, as_result, call_farm, farm_options, select
 from flamenco_p2p.cli.jobs.conditions import waiting_lines
 from flamenco_p2p.cli.output import age_text, print_line, print_lines
 from flamenco_p2p.cli.summary import (
     failure_lines,
+    label,
     offers_speed_up,
     presence_line,
     progress_text,

@@ -17,6 +17,7 @@ from flamenco_p2p.rules.jobs import job_summary
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.rules.jobs.repairs import first_sentence
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
+from flamenco_p2p.wire.farm_info import ClusterNode
 from flamenco_p2p.wire.jobs.job_reports import JobError, WaitingReason
 from flamenco_p2p.wire.jobs.jobs import Job
 from flamenco_p2p.wire.workers.workers import WorkerSummary
@@ -159,3 +160,13 @@ def trouble_line(worker: WorkerSummary) -> str:
 
 def wake_command(worker: WorkerSummary) -> str:
     return shlex.join(("flamenco-p2p", "worker", worker.name, "wake"))
+
+
+def title(named: Job | WorkerSummary | ClusterNode) -> str:
+    """Return a name, and the version if it is one of several jobs: "shot010 v2"."""
+    version = isinstance(named, Job) and named.summary.version
+    return f"{named.name} v{version}" if version else named.name
+
+
+def label(named: Job | WorkerSummary | ClusterNode) -> str:
+    return f"{title(named)} ({short_id(named.id)})"

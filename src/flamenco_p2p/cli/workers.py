@@ -21,7 +21,6 @@ from flamenco_p2p.cli.farm_requests import (
     find_tag_id,
     find_worker,
     given,
-    label,
     select,
     worker_details,
     yes_option,
@@ -35,7 +34,7 @@ from flamenco_p2p.cli.output import (
     print_result,
     short_id,
 )
-from flamenco_p2p.cli.summary import presence_line, state_of, trouble_line
+from flamenco_p2p.cli.summary import label, presence_line, state_of, trouble_line
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
@@ -55,13 +54,7 @@ from flamenco_p2p.wire.workers.workers import (
     render_sleep_schedule,
 )
 
-STATUS_BY_ACTION: Final = {
-    "sleep": "asleep",
-    "wake": "awake",
-    "restart": "restart",
-    "stop": "offline",
-}
-DELETE: Final = "delete"
+STATUS_BY_ACTION = {"sleep": "asleep", "wake": "awake", "restart": "restart", "stop": "offline"}
 _CHANGES: Final = {
     "asleep": "falls asleep",
     "awake": "wakes up",
@@ -100,35 +93,11 @@ def workers(*, tag: str | None, **filters: str | None) -> None:
     query = given(filters | {"tag": None if tag is None else call_farm(find_tag_id, tag)})
     exit_if_json({"workers": (found := call_farm(_matching_workers, query))})
     matches = as_record(found, list[Worker])
-    rows = [
-        (
-            short_id(worker.id),
-            worker.name,
-            _status_text(worker),
-            worker.task.name if worker.task and worker.task.status == "active" else "",
-            ", ".join(f"{one.version} {one.kind}" for one in worker.blenders or ()),
-            devices_text(worker),
-            ", ".join(one.name for one in worker.tags or ()),
-            sleep_times(times) if (times := worker.sleep_schedule) and times.is_active else "",
-            _seen_text(worker),
-        )
-        for worker in matches
-    ]
-    columns = (
-        "machine",
-        "name",
-        "status",
-        "works on",
-        "Blenders",
-        "renders with",
-        "tags",
-        "sleeps",
-        "seen",
-    )
+    rows = [_worker_row(one) for one in matches]
     no_workers = "There are no such machines." if query else "No machine renders yet."
     if any(state_of(one) == MachineState.NOT_RESPONDING for one in matches):
         print_lines(call(routes.GET_CLUSTER).disconnected)
-    print_table(columns, rows, no_workers)
+    print_table([*rows[0]] if rows else (), ([*row.values()] for row in rows), no_workers)
     detailed = (one for one in matches if one.presence and one.presence.text != state_of(one))
     print_lines(*map(presence_line, detailed), *map(trouble_line, matches))
 
@@ -145,10 +114,20 @@ async def _matching_workers(farm: FarmClient, query: dict[str, str]) -> list[Any
     return select(found, Worker, lambda one: state_of(one) in states or one.id in by_status)
 
 
-def _seen_text(worker: Worker) -> str:
-    """Return when a worker was last seen; of a silent one, the farm only has its timeout."""
-    is_unknown = state_of(worker) == MachineState.NOT_RESPONDING
-    return "" if is_unknown else ago(worker.last_seen or "")
+def _worker_row(worker: Worker) -> dict[str, str | Text]:
+    task, times = worker.task, worker.sleep_schedule
+    is_silent = state_of(worker) == MachineState.NOT_RESPONDING  # then only its timeout is known
+    return {
+        "machine": short_id(worker.id),
+        "name": worker.name,
+        "status": _status_text(worker),
+        "works on": task.name if task and task.status == "active" else "",
+        "Blenders": ", ".join(f"{one.version} {one.kind}" for one in worker.blenders or ()),
+        "renders with": _devices_text(worker),
+        "tags": ", ".join(one.name for one in worker.tags or ()),
+        "sleeps": _sleep_times(times) if times and times.is_active else "",
+        "seen": "" if is_silent else ago(worker.last_seen or ""),
+    }
 
 
 def _status_text(worker: Worker) -> Text:
@@ -162,7 +141,7 @@ def _status_text(worker: Worker) -> Text:
     return shown
 
 
-def devices_text(worker: Worker) -> str:
+def _devices_text(worker: Worker) -> str:
     """Return what Cycles uses on a worker's machine; empty if that is unknown."""
     known = [one.devices for one in worker.blenders or () if one.devices]
     texts = dict.fromkeys(map(describe_cycles, known))
@@ -171,14 +150,14 @@ def devices_text(worker: Worker) -> str:
     return ", ".join(texts)
 
 
-def sleep_times(schedule: WorkerSleepSchedule) -> str:
+def _sleep_times(schedule: WorkerSleepSchedule) -> str:
     start, end = schedule.start_time or "00:00", schedule.end_time or "24:00"
     return f"{schedule.days_of_week or 'every day'} {start}-{end}"
 
 
 @click.command()
 @click.argument("name", metavar="MACHINE", shell_complete=complete_worker)
-@click.argument("action", type=click.Choice([*STATUS_BY_ACTION, DELETE]))
+@click.argument("action", type=click.Choice([*STATUS_BY_ACTION, "delete"]))
 @click.option(
     "--now/--after-task",
     default=False,
@@ -192,10 +171,14 @@ def worker(*, name: str, action: str, now: bool, yes: bool) -> None:
     MACHINE is a name, an id or the start of an id. A new request replaces the last one; a request
     for the machine's current status cancels it. An interrupted frame is requeued.
     """
-    if action == DELETE:
-        _delete(name, yes=yes)
+    before = call_farm(find_worker, name)
+    if action == "delete":
+        confirm(f"Delete {label(before)}?", yes=yes)
+        call(routes.DELETE_WORKER, before.id)
+        exit_if_json({"id": before.id, "was_deleted": True})
+        print_line(f"{label(before)} is deleted. If it still runs, the farm rejects it.")
         return
-    before, lazy = call_farm(find_worker, name), not now and action != "wake"
+    lazy = not now and action != "wake"
     call_farm(FarmClient.request_worker_status, before.id, STATUS_BY_ACTION[action], lazy=lazy)
     after = call_for_result(routes.FETCH_WORKER, before.id)
     if action == "wake" and before.trouble and after.status == "awake":
@@ -213,14 +196,6 @@ def _request_text(worker: Worker) -> str:
     if state_of(worker) in ("offline", "error", MachineState.OFF, MachineState.NOT_RESPONDING):
         return f"{label(worker)} is {state_of(worker)}; it {action} when it is back."
     return f"{label(worker)} {action} {when}."
-
-
-def _delete(name: str, *, yes: bool) -> None:
-    worker = call_farm(find_worker, name)
-    confirm(f"Delete {label(worker)}?", yes=yes)
-    call_farm(FarmClient.delete_worker, worker.id)
-    text = f"{label(worker)} is deleted. If it still runs, the farm rejects it."
-    print_result({"id": worker.id, "was_deleted": True}, text)
 
 
 @click.group(invoke_without_command=True)
@@ -330,7 +305,7 @@ def use(*, worker: str, when: str | None, **changes: Any) -> None:
     settings = as_result({"worker": details.id, **answer}, UseSettings)
     print_line(f"{label(details)} {SENTENCES[settings.use]}.")
     if settings.use in (UseSetting.AUTO, UseSetting.IDLE):
-        print_line(f"Nobody uses it after {settings.away_after} without a touch.")
+        print_line(f"It counts as idle after {settings.away_after} without input.")
     if settings.render_on_battery:
         print_line("It also renders on battery.")
     reason = details.availability and details.availability.reason
@@ -414,7 +389,7 @@ def schedule(
     details = call_farm(FarmClient.worker, worker_id)
     exit_if_json(details.get("sleep_schedule", {}))
     now = as_record(details, Worker)
-    print_line(schedule_text(now))
+    print_line(_schedule_text(now))
     if now.sleep_schedule:
         print_line(_explain_schedule(now.sleep_schedule))
 
@@ -446,11 +421,11 @@ def _schedule_from_render_times(text: str) -> AnyJson:
     return {"is_active": True, "days_of_week": "", "start_time": end, "end_time": start}
 
 
-def schedule_text(worker: Worker) -> str:
+def _schedule_text(worker: Worker) -> str:
     if not (known := worker.sleep_schedule):
         return f"{label(worker)} has no schedule."
     if not known.is_active:
-        return f"{label(worker)} does not follow its schedule ({sleep_times(known)})."
+        return f"{label(worker)} does not follow its schedule ({_sleep_times(known)})."
     zone = f", {known.time_zone}" if known.time_zone else ""
     lazy = "; a running frame may finish first" if known.is_lazy else ""
-    return f"{label(worker)} sleeps {sleep_times(known)}{zone}{lazy}."
+    return f"{label(worker)} sleeps {_sleep_times(known)}{zone}{lazy}."

@@ -163,7 +163,6 @@ def read_macos_firewall(state: str, apps: str, program: str) -> tuple[Firewall, 
 
 
 def firewall_remedy(firewall: Firewall, tcp: int, udp: Sequence[int]) -> str:
-    """Return how to open a firewall for the farm's ports, or for its program."""
     ports = (f"{tcp}/tcp", *(f"{port}/udp" for port in udp))
     match firewall.kind:
         case "ufw":

@@ -10,6 +10,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
+import flamenco_p2p
 from flamenco_p2p.cli.command_list import COMMANDS
 from flamenco_p2p.cli.errors import TRACEBACK_FILE, ErrorReportingGroup
 from flamenco_p2p.cli.program import import_command, program
@@ -105,6 +106,12 @@ def test_the_options_of_submit_are_in_small_groups() -> None:
 @pytest.mark.parametrize("command", COMMANDS)
 def test_the_list_of_commands_says_what_their_own_help_says(command: str) -> None:
     assert COMMANDS[command].summary == import_command(command).get_short_help_str(1000)
+
+
+def test_every_command_in_the_source_is_listed() -> None:
+    texts = [one.read_text("utf-8") for one in Path(flamenco_p2p.__file__).parent.rglob("*.py")]
+    declared = re.findall(r"(?m)^@click\.(?:command|group)\b", "".join(texts))
+    assert len(declared) == len(COMMANDS) + 1  # with the program itself
 
 
 def test_the_help_explains_shell_completion() -> None:

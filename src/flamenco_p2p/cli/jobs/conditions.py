@@ -9,10 +9,10 @@ from typing import Final
 import click
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.cli.farm_requests import call, call_farm, farm_options, job_argument, label
+from flamenco_p2p.cli.farm_requests import call, call_farm, farm_options, job_argument
 from flamenco_p2p.cli.jobs.condition_options import condition_options
 from flamenco_p2p.cli.output import exit_if_json, print_line, print_lines, short_id
-from flamenco_p2p.cli.summary import state_phrase
+from flamenco_p2p.cli.summary import label, state_phrase
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.text import count_noun, is_or_has, list_some

@@ -21,7 +21,6 @@ from flamenco_p2p.cli.farm_requests import (
     find_tag_id,
     find_task,
     job_argument,
-    label,
     task_names,
     yes_option,
 )
@@ -34,7 +33,7 @@ from flamenco_p2p.cli.output import (
     print_result,
     short_id,
 )
-from flamenco_p2p.cli.summary import state_phrase
+from flamenco_p2p.cli.summary import label, state_phrase
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.base_client import as_record
@@ -61,8 +60,6 @@ tasks_option = click.option(
 Change = Callable[[FarmClient, str], Awaitable[None]]  # of the job or task with this id
 ListJobs = Callable[[FarmClient], Awaitable[list[AnyJson]]]
 
-_MOST_NAMES = 12
-
 
 @click.command()
 @jobs_argument
@@ -73,7 +70,7 @@ def pause(*, jobs: tuple[str, ...], whole_farm: bool) -> None:
     if whole_farm:
         _pause_farm(pause=True)
     if jobs or not whole_farm:
-        _set_job_statuses(jobs, "pause-requested")
+        _change_jobs(jobs, lambda farm, one: farm.set_job_status(one, "pause-requested", _REASON))
 
 
 @click.command()
@@ -85,7 +82,7 @@ def resume(*, jobs: tuple[str, ...], whole_farm: bool) -> None:
     if whole_farm:
         _pause_farm(pause=False)
     if jobs or not whole_farm:
-        _set_job_statuses(jobs, "queued")
+        _change_jobs(jobs, lambda farm, one: farm.set_job_status(one, "queued", _REASON))
 
 
 def _pause_farm(*, pause: bool) -> None:
@@ -101,9 +98,9 @@ def _pause_farm(*, pause: bool) -> None:
 def cancel(*, jobs: tuple[str, ...], tasks: tuple[str, ...]) -> None:
     """Cancel JOB at once; finished frames are kept."""
     if tasks:
-        _set_task_statuses(tasks, "canceled")
+        _change_tasks(tasks, lambda farm, one: farm.set_task_status(one, "canceled", _REASON))
     if jobs or not tasks:
-        _set_job_statuses(jobs, "cancel-requested")
+        _change_jobs(jobs, lambda farm, one: farm.set_job_status(one, "cancel-requested", _REASON))
 
 
 @click.command()
@@ -139,7 +136,7 @@ def frames(*, job: Job, numbers: str) -> None:
     names = call_farm(task_names, job.id, [*answer.requeued, *answer.added])
     for change, ids in (("requeued", answer.requeued), ("added", answer.added)):
         if ids:
-            shown = join_names([names.get(one, one) for one in ids], _MOST_NAMES)
+            shown = join_names([names.get(one, one) for one in ids], most=12)
             print_line(f"{label(job)}, {change}: {shown}.")
 
 
@@ -158,9 +155,9 @@ def requeue(*, jobs: tuple[str, ...], tasks: tuple[str, ...], elsewhere: bool) -
     if elsewhere:
         _change_tasks(tasks, FarmClient.try_elsewhere)
     elif tasks:
-        _set_task_statuses(tasks, "queued")
+        _change_tasks(tasks, lambda farm, one: farm.set_task_status(one, "queued", _REASON))
     if jobs or not tasks:
-        _set_job_statuses(jobs, "requeueing")
+        _change_jobs(jobs, lambda farm, one: farm.set_job_status(one, "requeueing", _REASON))
 
 
 @click.command()
@@ -325,10 +322,6 @@ def restore(*, jobs: tuple[str, ...]) -> None:
     _change_jobs(jobs, FarmClient.restore_job, among=_deleted_jobs)
 
 
-def _set_job_statuses(jobs: tuple[str, ...], status: str) -> None:
-    _change_jobs(jobs, lambda farm, job: farm.set_job_status(job, status, _REASON))
-
-
 async def _deleted_jobs(farm: FarmClient) -> list[AnyJson]:
     return await farm.jobs({"bin": "true"})
 
@@ -375,21 +368,13 @@ def _outcome_text(old: Job, after: AnyJson | None) -> str:
     return f"{label(new)} {is_or_has(state_phrase(new))} ({before})."
 
 
-def _set_task_statuses(tasks: tuple[str, ...], status: str) -> None:
-    change = partial(FarmClient.set_task_status, status=status, reason=_REASON)
-    _change_tasks(tasks, change)
-
-
 def _change_tasks(tasks: tuple[str, ...], change: Change) -> None:
-    async def request(farm: FarmClient) -> list[AnyJson]:
-        selected = [(await find_task(farm, text))[0] for text in tasks]
-        for task in selected:
-            await change(farm, task.id)
-        return [await farm.task(task.id) for task in selected]
-
-    changed = call_farm(request)
-    text = "\n".join(f"{task.name} is {task.status}." for task in as_record(changed, list[Task]))
-    print_result({"tasks": changed}, text)
+    ids = [call_farm(find_task, text)[0].id for text in tasks]
+    for task_id in ids:
+        call_farm(change, task_id)
+    exit_if_json({"tasks": (changed := [call_farm(FarmClient.task, one) for one in ids])})
+    for task in as_record(changed, list[Task]):
+        print_line(f"{task.name} is {task.status}.")
 
 
 async def _find_jobs(farm: FarmClient, jobs: tuple[str, ...], among: ListJobs) -> list[Job]:

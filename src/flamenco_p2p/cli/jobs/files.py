@@ -17,7 +17,6 @@ from flamenco_p2p.cli.farm_requests import (
     call_for_result,
     complete_job,
     farm_options,
-    label,
 )
 from flamenco_p2p.cli.output import (
     ProgressNotes,
@@ -29,7 +28,7 @@ from flamenco_p2p.cli.output import (
     short_id,
     wants_json,
 )
-from flamenco_p2p.cli.summary import state_text
+from flamenco_p2p.cli.summary import label, state_text
 from flamenco_p2p.cli.tables import print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.base_client import as_record

@@ -21,10 +21,8 @@ from flamenco_p2p.cli.farm_requests import (
     find_tag_id,
     given,
     job_argument,
-    label,
     select,
     task_id,
-    title,
 )
 from flamenco_p2p.cli.jobs.conditions import condition_lines
 from flamenco_p2p.cli.output import (
@@ -40,9 +38,11 @@ from flamenco_p2p.cli.summary import (
     StateFilter,
     activity_text,
     failure_lines,
+    label,
     progress_text,
     speed_up_lines,
     state_text,
+    title,
     why_waiting,
 )
 from flamenco_p2p.cli.tables import coloured, print_table, rows_for_reader

@@ -17,10 +17,9 @@ from flamenco_p2p.cli.farm_requests import (
     find_job,
     find_task,
     job_argument,
-    label,
 )
 from flamenco_p2p.cli.output import ago, duration, print_line, print_lines, short_id
-from flamenco_p2p.cli.summary import reason_text, state_phrase
+from flamenco_p2p.cli.summary import label, reason_text, state_phrase
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError

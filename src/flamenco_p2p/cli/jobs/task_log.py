@@ -194,18 +194,15 @@ class _Tail:
         if info is not None and info.size < self._shown:
             self._shown = 0  # the log was restarted
         if info is not None and info.size > self._shown:
-            await self._print_from(farm, info.url)
+            at = 0
+            async for chunk in farm.download(info.url):
+                fresh = chunk[max(0, self._shown - at) :]
+                at += len(chunk)
+                self._output.write(self._line_filter.feed(self._decoder.decode(fresh)))
+            self._shown = max(self._shown, at)
         return status in _UNFINISHED
 
     def close(self) -> None:
         """Print the rest of the last line."""
         self._output.write(self._line_filter.flush())
         self._output.flush()
-
-    async def _print_from(self, farm: FarmClient, url: str) -> None:
-        at = 0
-        async for chunk in farm.download(url):
-            fresh = chunk[max(0, self._shown - at) :]
-            at += len(chunk)
-            self._output.write(self._line_filter.feed(self._decoder.decode(fresh)))
-        self._shown = max(self._shown, at)

@@ -299,7 +299,6 @@ def _end_process(data_dir: Path) -> None:
 
 
 def removal_summary(data_dir: Path, blenders: Sequence[str]) -> Iterator[str]:
-    """Yield what will be deleted, as lines."""
     if (data_dir / NODE_FILE).exists():
         yield f"this machine's node: its settings and its copy of the farm's data, in {data_dir}"
     if (autostart := switch.read_state()).is_on:

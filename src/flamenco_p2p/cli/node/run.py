@@ -126,11 +126,10 @@ def run(
         return 0
     until_s = clock.steady_s() + _OTHER_START_S
     with StopSignals() as signals:
+        start = _Start(data_dir, flags, signals, by_hand=not autostarted)
         while True:
             try:
-                return _run_with_updates(
-                    data_dir, flags, signals, open_page=open_page, by_hand=not autostarted
-                )
+                return _run_with_updates(start, open_page=open_page)
             except Conflict as conflict:
                 if autostarted:  # its user was faster
                     print_line(conflict.problem)
@@ -162,6 +161,15 @@ def _responding_url(data_dir: Path) -> str | None:
         return None
 
 
+class _Start(NamedTuple):
+    """How the process was started; this stays the same through restarts."""
+
+    data_dir: Path
+    flags: Mapping[str, Any]
+    signals: StopSignals
+    by_hand: bool
+
+
 class _Update(NamedTuple):
     """The node has ended for an update. `options`: what the new version needs to take its place."""
 
@@ -169,21 +177,13 @@ class _Update(NamedTuple):
     options: tuple[str, ...]
 
 
-def _run_with_updates(
-    data_dir: Path,
-    flags: Mapping[str, Any],
-    signals: StopSignals,
-    *,
-    open_page: bool,
-    by_hand: bool,
-) -> int:
+def _run_with_updates(start: _Start, *, open_page: bool) -> int:
     """Run the node; from its first update on, supervise it."""
+    data_dir, signals = start.data_dir, start.signals
     is_supervised = supervisor.is_supervised()
     if not is_supervised and read_state(data_dir).trial is not None:
         return supervisor.supervise(data_dir, sys.argv[1:], signals)
-    end = _run_with_restarts(
-        data_dir, flags, signals, open_page=open_page, by_hand=by_hand, is_supervised=is_supervised
-    )
+    end = _run_with_restarts(start, open_page=open_page, is_supervised=is_supervised)
     if isinstance(end, int):
         if end != EXIT_INTERNAL_ERROR:
             supervisor.note_orderly_end(data_dir)
@@ -197,15 +197,8 @@ def _run_with_updates(
     return supervisor.supervise(data_dir, [*arguments, *end.options], signals)
 
 
-def _run_with_restarts(
-    data_dir: Path,
-    flags: Mapping[str, Any],
-    signals: StopSignals,
-    *,
-    open_page: bool,
-    by_hand: bool,
-    is_supervised: bool,
-) -> _Update | int:
+def _run_with_restarts(start: _Start, *, open_page: bool, is_supervised: bool) -> _Update | int:
+    data_dir, flags, signals, by_hand = start
     use_less_memory()
     with secrets_withheld() as environ, open_data_folder(data_dir) as folder:
         if not is_supervised:  # a supervisor may run from a former version

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.cli.farm_requests import AnyJson, call_node, title
+from flamenco_p2p.cli.farm_requests import AnyJson, call_node
 from flamenco_p2p.cli.output import duration, print_note, short_id
-from flamenco_p2p.cli.summary import speed_up_lines, why_waiting
+from flamenco_p2p.cli.summary import speed_up_lines, title, why_waiting
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.answers import Job
 from flamenco_p2p.client.base_client import as_record

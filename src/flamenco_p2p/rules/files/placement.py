@@ -26,6 +26,14 @@ REPLICAS: Final = 2
 OUTSIDE_TURNS: Final = 45
 """A copy from outside takes longer, and each node that joins in slows it down further."""
 
+RESERVED_FREE_BYTES: Final = 2 * 1024**3
+DISK_FULL_BYTES: Final = 1024**3
+
+MIN_BYTES: Final = 16 * 1024 * 1024  # smaller projects are stored before a download could begin
+MOST_EARLY_BLENDERS: Final = 16  # the frames are not known yet; there may be only one
+
+_REMEDY: Final = "They arrive when it is back. To get them here: `flamenco-p2p fetch JOB`."
+
 
 def replica_rank(
     content_id: bytes,
@@ -58,12 +66,6 @@ def _rank(content_id: bytes, node: NodeId) -> bytes:
     return hashlib.blake2b(content_id, key=node, digest_size=8).digest()
 
 
-# --- Calculate how much of a machine's disk the files of jobs may use.
-
-RESERVED_FREE_BYTES: Final = 2 * 1024**3
-DISK_FULL_BYTES: Final = 1024**3
-
-
 class DiskQuota(NamedTuple):
     """The use of a disk. `quota_bytes`: what jobs may use; `free_bytes`: free on the disk."""
 
@@ -91,14 +93,6 @@ def disk_quota(*, total_bytes: int, free_bytes: int, used_bytes: int, percent: i
     return DiskQuota(used_bytes, total_bytes * percent // 100, free_bytes)
 
 
-# --- Decide which machines get a job's files while the job is still being submitted.
-# Only a machine that would begin the job at once gains by that. A busy one fetches the files of its
-# next job anyway.
-
-MIN_BYTES: Final = 16 * 1024 * 1024  # smaller projects are stored before a download could begin
-MOST_EARLY_BLENDERS: Final = 16  # the frames are not known yet; there may be only one
-
-
 class ExpectedJob(Struct, frozen=True, kw_only=True):
     """What is known about a job before it exists. `tasks`: how many it has; None: unknown."""
 
@@ -110,7 +104,10 @@ class ExpectedJob(Struct, frozen=True, kw_only=True):
 
 
 def would_render(job: ExpectedJob, worker: Worker, availability: Availability) -> bool:
-    """Return whether a worker without a task would probably get one of this job."""
+    """Return whether a worker without a task would probably get one of this job.
+
+    Only such a machine gains from getting the files during the submission.
+    """
     return (
         worker.status is WorkerStatus.AWAKE
         and worker.requested is None
@@ -122,11 +119,6 @@ def would_render(job: ExpectedJob, worker: Worker, availability: Availability) -
         and platform_fits(job.device, worker.platform)
         and any_fits(job.blender, job.device, worker.blenders)
     )
-
-
-# --- Words for results that have not reached their output folder.
-
-_REMEDY: Final = "They arrive when it is back. To get them here: `flamenco-p2p fetch JOB`."
 
 
 def delivery_trouble(job_files: Mapping[str, Any], *, is_done: bool = True) -> str:

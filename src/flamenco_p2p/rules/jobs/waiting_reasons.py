@@ -282,7 +282,7 @@ def _worker_reason(
         reason = Reason(
             Code.IN_USE,
             f"No machine is free to {work}: {uses}.",
-            "It continues when nobody uses them. To render also meanwhile: "
+            "It continues when nobody uses them. To render while in use, too: "
             "`flamenco-p2p use NAME always`.",
         )
     elif codes - _PERMANENT_OBSTACLES.keys():
@@ -420,7 +420,7 @@ def _temporary_obstacle(job: Job, context: FarmContext, worker: Worker) -> tuple
         return WorkerCode.LEAVING, sentence
     assigned = context.task_of_worker.get(worker.id)
     if assigned is None and (why := context.trouble.get(worker.id)) is not None:
-        return WorkerCode.TRIAL, f"It gets work only on trial. {why}"
+        return WorkerCode.TRIAL, f"It is on probation. {why}"
     if assigned is None:
         return WorkerCode.FREE, "It is free."
     if assigned[0].job == job.id:
@@ -477,7 +477,6 @@ def _no_suitable_worker(
 
 
 def _missing_blender(job: Job) -> tuple[str, str]:
-    """Return which Blender no worker has, and what helps."""
     sentence = f"No machine that can run it has {_required_blender(job)}"
     remedy = _how_to_get_blender(job)
     if job.spec.blender_of_frames == job.spec.blender:

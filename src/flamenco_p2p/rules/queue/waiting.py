@@ -64,7 +64,6 @@ def open_links(conditions: Conditions, unfinished: Mapping[JobId, Unfinished]) -
 
 
 def must_wait(conditions: Conditions, unfinished: Mapping[JobId, Unfinished], now_ms: int) -> bool:
-    """Return whether no task of a job may begin."""
     links = open_links(conditions, unfinished)
     return conditions.not_before_ms > now_ms or any(not link.by_frame for link in links)
 

@@ -321,8 +321,6 @@ class VariableValueJson(msgspec.Struct, frozen=True, kw_only=True, omit_defaults
 
 
 class VariableJson(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A variable in Flamenco's configuration."""
-
     values: tuple[VariableValueJson, ...]
     is_twoway: bool = False
 

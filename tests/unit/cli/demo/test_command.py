@@ -9,7 +9,7 @@ from pathlib import Path
 
 DEMO = """
 import asyncio, sys
-from flamenco_p2p.cli.demo import command
+from flamenco_p2p.cli import demo as command
 
 async def programs_for_scene(scene):
     return None, "none"
