@@ -26,7 +26,7 @@ from flamenco_p2p.features.software.records import UpdateStep
 from flamenco_p2p.features.software.updater import Coordinator, Updater
 from flamenco_p2p.node import RunningNode
 from flamenco_p2p.raft import voter_selection
-from flamenco_p2p.store.database import level_of
+from flamenco_p2p.store.rows import level_of
 from tests.integration.api import requests
 from tests.integration.nodes import node
 from tests.unit.store.newer_program import A_COLUMN, NEWEST, knows
@@ -125,7 +125,7 @@ async def test_the_tables_are_migrated_once_every_voter_has_the_new_version(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with node(tmp_path, "old") as old:
-        knows(tmp_path, monkeypatch, A_COLUMN)
+        knows(monkeypatch, A_COLUMN)
         async with node(tmp_path, "new", join=old) as new:
             await until(new, two_vote)
             await register(new, "one")
@@ -163,7 +163,7 @@ async def test_the_tables_are_not_migrated_while_a_machine_may_go_back_from_its_
 
     monkeypatch.setattr(Updater, "load", on_trial)
     monkeypatch.setattr(Coordinator, "may_raise_level", watched)
-    knows(tmp_path, monkeypatch, A_COLUMN)
+    knows(monkeypatch, A_COLUMN)
     async with node(tmp_path, "anna", solo=True):
         await eventually(lambda: len(answers) > 1)
         assert await asyncio.to_thread(level_at, tmp_path, "anna") == NEWEST
@@ -177,7 +177,7 @@ async def test_an_older_member_rejoins_after_a_restart(
     async with AsyncExitStack() as stack:
         async with node(tmp_path, "old") as old:
             with monkeypatch.context() as patch:
-                knows(tmp_path, patch, A_COLUMN)
+                knows(patch, A_COLUMN)
                 new = await stack.enter_async_context(node(tmp_path, "new", join=old))
             await until(new, two_vote)
         await until(new, lambda c: len(c["voters"]) == 1 and c["manager"])
@@ -186,7 +186,7 @@ async def test_an_older_member_rejoins_after_a_restart(
             await until(again, two_vote)
             await until_known(again, "one")
         monkeypatch.setattr(manager_role, "IGNORE_ABSENT_AFTER_S", 0.0)
-        knows(tmp_path, monkeypatch, A_COLUMN)
+        knows(monkeypatch, A_COLUMN)
         await until_level(tmp_path, "new", NEWEST + 1)
 
 
@@ -195,7 +195,7 @@ async def test_an_outdated_node_reports_it_and_forwards_requests(
 ) -> None:
     async with AsyncExitStack() as stack:
         with monkeypatch.context() as patch:
-            knows(tmp_path, patch, A_COLUMN)
+            knows(patch, A_COLUMN)
             manager = await stack.enter_async_context(node(tmp_path, "manager"))
             await until_level(tmp_path, "manager", NEWEST + 1)
             async with node(tmp_path, "member", join=manager) as member:
@@ -215,7 +215,7 @@ async def test_an_outdated_node_reports_it_and_forwards_requests(
             caplog.clear()
         assert await workers(manager) == {"through member", "through fresh"}
         with monkeypatch.context() as patch:
-            knows(tmp_path, patch, A_COLUMN)
+            knows(patch, A_COLUMN)
             async with node(tmp_path, "member", join=manager) as updated:
                 await until(updated, two_vote)
                 await until_known(updated, "through member", "through fresh")
@@ -228,7 +228,7 @@ async def test_a_migrated_farm_merges_with_an_older_one_only_after_its_update(
     tags = "/api/v3/worker-mgt/tags"
     async with node(tmp_path, "old") as old:  # created first, so the other farm merges into it
         await ask(old, tags, {"name": "there"})
-        knows(tmp_path, monkeypatch, A_COLUMN)
+        knows(monkeypatch, A_COLUMN)
         async with node(tmp_path, "new") as new:
             await ask(new, tags, {"name": "here"})
             await until_level(tmp_path, "new", NEWEST + 1)

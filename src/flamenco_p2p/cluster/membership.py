@@ -26,7 +26,7 @@ from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.features.lock.state import LockState
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.rules.cluster import members
-from flamenco_p2p.store.database import newest_level
+from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.system import networks, power
 from flamenco_p2p.system.disk import read_ids, write_ids
 from flamenco_p2p.system.networks import NearbyNetworks

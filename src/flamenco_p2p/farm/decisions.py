@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Final, Protocol
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, TagId, WorkerId
 from flamenco_p2p.farm.job_decisions import AnyJobDecision, Decision
@@ -85,6 +85,7 @@ class SignOnWorker(Decision, frozen=True, kw_only=True):
     blenders: tuple[InstalledBlender, ...] = ()
     node: NodeId | None = None
     can_fetch: bool = False
+    is_temporary: bool | UnsetType = UNSET
 
 
 class SetWorkerStatus(Decision, frozen=True, kw_only=True):

@@ -1,12 +1,13 @@
 """All decisions about jobs, their tasks and results, and the base class of all decisions.
 
-The rules for them are in `farm/decisions`.
+The rules for them are in `farm/decisions`. For a `cause` that is unset, see `store/released`.
 """
 
 from __future__ import annotations
 
 from msgspec import UNSET, Struct, UnsetType, field
 
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import FileLocation, OutputFile, TaskResult
@@ -83,6 +84,7 @@ class SetDesiredState(Decision, frozen=True, kw_only=True, omit_defaults=True, t
     desired: DesiredState
     activity: str
     by_itself: bool = False
+    cause: Cause | UnsetType = UNSET
 
 
 class SetPriority(Decision, frozen=True, kw_only=True, omit_defaults=True):
@@ -158,6 +160,7 @@ class FailJob(Decision, frozen=True, kw_only=True):
     job: JobId
     epoch: int
     activity: str
+    cause: Cause | UnsetType = UNSET
 
 
 class RequeueJob(Decision, frozen=True, kw_only=True):
@@ -180,6 +183,7 @@ class RequeueTasks(Decision, frozen=True, kw_only=True, omit_defaults=True):
     epoch: int
     activity: str
     confirms: bool = False
+    cause: Cause | UnsetType = UNSET
 
 
 class ExtendJob(Decision, frozen=True, kw_only=True):
@@ -194,6 +198,7 @@ class ExtendJob(Decision, frozen=True, kw_only=True):
     again: tuple[int, ...]
     epoch: int
     activity: str
+    cause: Cause | UnsetType = UNSET
 
 
 class SetTaskOutcome(Decision, frozen=True, kw_only=True, tag="SettleTask"):
@@ -284,6 +289,7 @@ class FailTask(Decision, frozen=True, kw_only=True):
     fail_job: str
     activity: str
     timed_out: bool = False
+    cause: Cause | UnsetType = UNSET
 
 
 class UseSecondAttempt(Decision, frozen=True, kw_only=True):

@@ -6,14 +6,12 @@ from typing import Final
 
 from msgspec import Struct, structs
 
-from flamenco_p2p.farm.activity import Cause, cause_of
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus
-
-# --- Records of when and where a job may run: after other jobs, after a time, on few machines.
 
 
 class Link(Struct, frozen=True):
@@ -54,7 +52,6 @@ class ConditionsChange(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 NO_CHANGE: Final = ConditionsChange()
 
-# --- Records of jobs, tasks and attempts. Times are in milliseconds since 1970.
 
 OverrideValue = bool | int | float | str | tuple[bool | int | float, ...]
 Overrides = dict[str, OverrideValue]
@@ -157,6 +154,7 @@ class Job(Struct, frozen=True, kw_only=True):
 
     `deleted_ms`: when it was deleted. `dismissed`: its failure needs no attention any more.
     `ended_ms`: when it was completed, failed or was canceled; `updated_ms` may be later.
+    `cause`: of its `activity`; that of a pause or failure applies only while it has that status.
     """
 
     id: JobId
@@ -177,17 +175,13 @@ class Job(Struct, frozen=True, kw_only=True):
     deleted_ms: int | None = None
     ended_ms: int | None = None
     dismissed: bool = False
+    cause: Cause = Cause.OTHER
     conditions: Conditions = NO_CONDITIONS
 
     @property
     def is_deleted(self) -> bool:
         """Whether it was deleted, permanently or not."""
         return self.deleted_ms is not None or self.delete_requested_ms is not None
-
-    @property
-    def cause(self) -> Cause:
-        """Why the farm has paused or failed it; this applies only while it has that status."""
-        return cause_of(self.activity)
 
     def with_device(self, device: DeviceNeed) -> Job:
         """Return the job as it is if it needs these devices."""
@@ -220,6 +214,7 @@ class Task(Struct, frozen=True, kw_only=True):
     attempt: AttemptId | None = None
     touched_ms: int | None = None
     commands: bytes = b"[]"
+    repeats_test: bool = False  # it was requeued for `Cause.TEST_REPEATED`
 
 
 class FrameProgress(Struct, frozen=True):

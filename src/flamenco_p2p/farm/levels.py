@@ -23,3 +23,6 @@ The rows also say which features jobs need and Blenders lack, and what attempts 
 BATCHES = FAIR_FAILURES  # one decision completes several tasks with their results
 CONDITIONS = FAIR_FAILURES  # jobs can wait for others or for a time, and have limits
 LOCKING = FAIR_FAILURES  # all members can encrypt their connections
+
+TYPED_FIELDS: Final = 10
+"""Needs of jobs, causes and temporary workers have fields of their own; see `store/released`."""

@@ -134,7 +134,7 @@ class Tag(Struct, frozen=True, kw_only=True):
 
 
 TEMPORARY_MARK = " (temporary)"
-"""Ends the `software` of a temporary node's worker, so that all versions store and show it."""
+"""Ends the `software` of a temporary node's worker, for people and for older versions."""
 
 
 class Worker(Struct, frozen=True, kw_only=True):
@@ -165,8 +165,4 @@ class Worker(Struct, frozen=True, kw_only=True):
     sleep_set_ms: int = 0
     requested_ms: int = 0
     deleted_ms: int | None = None
-
-    @property
-    def is_temporary(self) -> bool:
-        """Whether its node leaves by itself; then the worker is removed."""
-        return self.software.endswith(TEMPORARY_MARK)
+    is_temporary: bool = False  # its node leaves by itself; then the worker is removed

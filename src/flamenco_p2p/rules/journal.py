@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.activity import Cause, cause_of
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.features.hooks.records import HOOK_PREFIX, PROVIDER
@@ -115,10 +115,7 @@ def journal_action(decision: d.AnyDecision, level: int, *, by_person: bool) -> J
     if isinstance(decision, jd.RequestDeletion):
         # Also by the farm, some days after its deletion.
         return JournalAction("deleted", decision.job)
-    if (
-        isinstance(decision, jd.SetDesiredState)
-        and cause_of(decision.activity) is Cause.TEST_FRAMES
-    ):
+    if isinstance(decision, jd.SetDesiredState) and decision.cause is Cause.TEST_FRAMES:
         return JournalAction("to-look-at", decision.job)
     if isinstance(decision, d.SaveHookProgress):
         kind = "provider" if decision.hook == PROVIDER else "hook"

@@ -12,7 +12,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, assert_never
 
+import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import errors
@@ -24,16 +26,18 @@ from flamenco_p2p.farm.errors import (
     how_to_report,
 )
 from flamenco_p2p.farm.events import Event
-from flamenco_p2p.farm.ids import NodeId, RequestId
+from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.jobs import Assignment
+from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
 from flamenco_p2p.raft.types import Entry, EntryKind, SnapshotMetadata
-from flamenco_p2p.store.applied_state import load_metadata, meta_value, save_metadata
+from flamenco_p2p.rules.journal import journal_action
+from flamenco_p2p.store import released, schema
 from flamenco_p2p.store.apply import farm, jobs, merge, requeueing, tasks
-from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
-from flamenco_p2p.store.database import closed_on_error, open_database, queries
-from flamenco_p2p.store.rows import write_line
+from flamenco_p2p.store.database import closed_on_error, open_reader, queries
+from flamenco_p2p.store.rows import UnitOfWork
+from flamenco_p2p.store.tables import open_tables
 from flamenco_p2p.wire.cluster.decisions import decode_batch
 
 FARM = queries("farm")
@@ -67,7 +71,7 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     jd.HandBackTasks: tasks.hand_back_tasks,
     jd.RecordResults: tasks.record_results,
     jd.UpdateFileLocations: tasks.hold_files,
-    jd.RequeueLostResults: tasks.lose_results,
+    jd.RequeueLostResults: requeueing.lose_results,
     jd.RestoreLostResults: tasks.reclaim_results,
     jd.CompleteWithResults: tasks.complete_with_results,
     jd.UseSecondAttempt: requeueing.use_second_attempt,
@@ -111,7 +115,7 @@ class FarmState:
     """
 
     def __init__(self, path: Path) -> None:
-        self.db = open_database(path, "farm", durable=False)
+        self.db = open_tables(path)
         with closed_on_error(self.db):
             self.base = load_metadata(self.db)  # the history of the rows, durable with them
             self.last_hlc: int = meta_value(self.db, "last_hlc") or 0
@@ -180,14 +184,16 @@ class FarmState:
             if entry.index <= base.index:
                 continue  # replayed after a restart
             if entry.index != base.index + 1:
-                raise _invalid_log(f"entry {entry.index} came after entry {base.index}")
+                order = f"entry {entry.index} came after entry {base.index}"
+                remedy = f"Restart the node. {how_to_report()}"
+                raise InternalError(f"The farm's log is invalid: {order}.", remedy=remedy)
             node, batch = _decisions_in(entry)
             outcomes[entry.index] = [self._apply_decision(entry, node, one) for one in batch]
             hlc = max([hlc, *(envelope.hlc for envelope in batch)])
             base = apply_to_metadata(base, entry)
             if to_check and self._work.hash_requested:
                 break
-        self._work.finish_batch()
+        self._work.finish_transaction()
         return outcomes, base, hlc
 
     def _apply_decision(self, entry: Entry, node: NodeId, envelope: Envelope) -> DecisionResult:
@@ -195,18 +201,38 @@ class FarmState:
             answered = self.db.execute(FARM["get_request"], (envelope.request,)).fetchone()
             if answered is not None:
                 return self._answer_duplicate(entry, envelope.decision, _stored_refusal(*answered))
-        self._work.begin_decision(entry.index, node, envelope)
+        work, decision = self._work, envelope.decision
+        work.begin_decision(entry.index, node, envelope)
+        if type(decision) in released.DECISION_FIELDS:
+            decision = released.read_decision(decision, work.level)
         assignment, refusal = None, None
         try:
-            assignment = HANDLERS[type(envelope.decision)](self._work, envelope.decision)
-            if (work := self._work).has_effect:
-                write_line(self.db, work.mod, work.stamp, work.time, envelope, work.level)
+            assignment = HANDLERS[type(decision)](work, decision)
+            if work.has_effect:
+                self._write_journal(decision, envelope.asker)
         except Refused as refused:
             refusal = refused
-        self._work.finish_decision()
+        work.finish_decision()
         if envelope.request is not None:
-            self._save_answer(entry, envelope.request, envelope.hlc, refusal)
+            answer = {}
+            if refusal is not None:
+                # These sentences become rows: a new wording makes members of two versions differ.
+                kind = type(refusal).__name__
+                answer = {"refusal": kind, "problem": refusal.problem, "remedy": refusal.remedy}
+            work.insert(schema.Requests, request_id=envelope.request, hlc=work.hlc, **answer)
         return DecisionResult(entry.index, assignment, refusal)
+
+    def _write_journal(self, decision: AnyDecision, asker: Requester | None) -> None:
+        work = self._work
+        if (action := journal_action(decision, work.level, by_person=asker is not None)) is None:
+            return
+        asker = asker or Requester("", "")
+        name, submitter = self.db.execute(FARM["name_of"], (action.about,)).fetchone() or ("", "")
+        work.insert(
+            schema.JournalEntries, "IGNORE", id=work.stamp, hlc=work.time, place=asker.place,
+            who=asker.name or (submitter if action.deed == "submitted" else ""),
+            deed=action.deed, about=action.about, name=action.name or name, detail=action.detail,
+        )  # fmt: skip
 
     def _answer_duplicate(
         self, entry: Entry, decision: AnyDecision, refusal: Refused | None
@@ -216,13 +242,6 @@ class FarmState:
             # Whatever was chosen this time, the worker gets the same answer as the first time.
             assignment = tasks.newest_assignment(self._work, decision.worker)
         return DecisionResult(entry.index, assignment, refusal)
-
-    def _save_answer(
-        self, entry: Entry, request: RequestId, hlc: int, refusal: Refused | None
-    ) -> None:
-        # These sentences become rows: a new wording makes members of two versions differ.
-        texts = (type(refusal).__name__, refusal.problem, refusal.remedy) if refusal else ("",) * 3
-        self.db.execute(FARM["insert_request"], (request, entry.index, hlc, *texts))
 
     def identity(self) -> tuple[list[tuple[bytes, str]], list[tuple[NodeId, str, bytes]]]:
         """Return the farm's ids with names, and its nodes (id, name, public key)."""
@@ -261,16 +280,55 @@ def _decisions_in(entry: Entry) -> tuple[NodeId, list[Envelope]]:
     assert_never(entry.kind)
 
 
-def _invalid_log(what: str) -> InternalError:
-    return InternalError(
-        f"The farm's log is invalid: {what}.",
-        remedy=f"Restart the node. {how_to_report()}",
-    )
-
-
 def _stored_refusal(name: str, problem: str, remedy: str) -> Refused | None:
     if not name:
         return None
     kind = getattr(errors, name, Refused)
     refusal: Refused = kind(problem, remedy=remedy)
     return refusal
+
+
+def load_metadata(db: sqlite3.Connection) -> SnapshotMetadata:
+    """Return the history. Raises `msgspec.ValidationError` if it is missing."""
+    index = meta_value(db, "applied_index") or 0
+    history = meta_value(db, "history")
+    if history is None:
+        if index:
+            raise msgspec.ValidationError("the history of its entries is missing")
+        return SnapshotMetadata()
+    return _with_index(msgspec.msgpack.decode(history, type=SnapshotMetadata), index)
+
+
+def save_metadata(db: sqlite3.Connection, base: SnapshotMetadata, known: SnapshotMetadata) -> None:
+    """Save the history in the transaction of its rows. `known`: what is already stored.
+
+    `applied_index` changes with every transaction; the rest is only written when it changes.
+    """
+    if not known.index or _with_index(base, 0) != _with_index(known, 0):
+        db.execute(FARM["set_meta"], ("history", msgspec.msgpack.encode(_with_index(base, 0))))
+    db.execute(FARM["set_meta"], ("applied_index", base.index))
+
+
+def _with_index(base: SnapshotMetadata, index: int) -> SnapshotMetadata:
+    """Return the same history with another index for its last segment."""
+    if not base.segments:
+        return replace(base, index=index)
+    newest = replace(base.segments[-1], last=index)
+    return replace(base, index=index, segments=(*base.segments[:-1], newest))
+
+
+def meta_value(db: sqlite3.Connection, key: str) -> Any:
+    """Return a value of the table `meta`; None if it has none."""
+    row = db.execute(FARM["get_meta"], (key,)).fetchone()
+    return row[0] if row else None
+
+
+def open_pinned(path: Path) -> tuple[int, sqlite3.Connection]:
+    """Return the log index of a database, and a connection that keeps seeing this state.
+
+    This is quick, so the thread that applies entries can pin the state for another one to hash.
+    """
+    db = open_reader(path)
+    with closed_on_error(db):
+        db.execute("BEGIN")
+        return load_metadata(db).index, db

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-DIGESTS, FOLDERS, OUTBOX = queries("digests"), queries("output_folders"), queries("outbox")
+DIGESTS, FOLDERS, OUTBOX = queries("digests"), queries("homes"), queries("outbox")
 
 DIGESTS_KEPT_MS: Final = 90 * 86_400_000
 ANY_JOB: Final = "f" * 12  # the latest time: files of older versions have times instead of a job

@@ -14,50 +14,85 @@ visible without its tasks, wherever the transfer is interrupted.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator
-from functools import cache
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from itertools import combinations
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from flamenco_p2p.farm import stamps
 from flamenco_p2p.farm.errors import InternalError, ProgramTooOld
 from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.farm.levels import FIRST_LEVEL, LOCKING
 from flamenco_p2p.features.lock.rules import NewcomerRows, parse_access, record_of
-from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, TABLE_MERGES, Row, TableMerge
-from flamenco_p2p.store.apply.jobs import MERGE_IN_PROGRESS
-from flamenco_p2p.store.database import known_row_version, queries
+from flamenco_p2p.rules.cluster.row_merge import Row
+from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.fields import EARLY_LEVEL, Clock, Layout, layout
+from flamenco_p2p.store.released import convert_row
+from flamenco_p2p.store.rows import level_of
+from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS, TABLES
+from flamenco_p2p.store.tables import newest_level
+
+FARM, MERGE = queries("farm"), queries("merge")
 
 VERSION: Final = 1
 MAX_BYTES: Final = 200 * 1024
-COMPLETED_JOBS: Final = "whole_jobs"  # rows: (job_id, how many tasks it has)
+COMPLETED_JOBS: Final = "whole_jobs"
+_COMPLETED_COLUMNS: Final = ("job_id", "n_total")
+_VERSION_TO_LEVEL: Final = FIRST_LEVEL - 1  # the columns of the first level have version 1
 
-Section = tuple[str, int, list[Row]]
+_Values = tuple[Any, ...]
+_SentRow = tuple[str, int, _Values]  # with its table and version
+
+
+class Section(NamedTuple):
+    """Rows of one table as they are sent."""
+
+    table: str
+    version: int
+    values: list[_Values]
+
+    @property
+    def level(self) -> int:
+        return self.version + _VERSION_TO_LEVEL
+
+    @property
+    def columns(self) -> tuple[str, ...]:
+        if self.table == COMPLETED_JOBS:
+            return _COMPLETED_COLUMNS
+        return tuple(layout(TABLES[self.table], self.level).sent)
+
+    def rows(self, level: int) -> list[Row]:
+        """Return the rows with the columns of a level that is not lower than their own."""
+        columns = self.columns
+        rows = [dict(zip(columns, values, strict=True)) for values in self.values]
+        if self.version == _version(self.table, level):
+            return rows
+        return [convert_row(self.table, row, self.level, level) for row in rows]
+
+    def clocks(self) -> list[tuple[int, Clock]]:
+        """Return which of a row's values are times, and of which kind."""
+        if self.table == COMPLETED_JOBS:
+            return []
+        fields = layout(TABLES[self.table], self.level).sent.values()
+        return [(at, one.kind.clock) for at, one in enumerate(fields) if one.kind.clock]
+
 
 _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder(list[Section])
 
-_BELOW_A_JOB: Final = JOB_TABLES - {"jobs"}
-# Answers come after what they acknowledge: an interrupted transfer must not bring only the answer.
-_ORDER: Final = tuple(table for table in TABLE_MERGES if table != "requests")
+
+def _version(table: str, level: int) -> int:
+    return 1 if table == COMPLETED_JOBS else layout(TABLES[table], level).level - _VERSION_TO_LEVEL
 
 
-def pack(sections: list[Section]) -> bytes:
-    """Return a payload with these rows."""
-    return bytes([VERSION]) + _encoder.encode(sections)
+def pack(sections: Iterable[tuple[str, int, list[Any]]]) -> bytes:
+    return bytes([VERSION]) + _encoder.encode(list(sections))
 
 
 def unpack(payload: bytes) -> list[Section]:
-    """Return the rows in a payload, upgraded to this version; see `_sections_in`."""
-    return [_upgraded(*section) for section in _sections_in(payload)]
-
-
-def _sections_in(payload: bytes) -> list[Section]:
-    """Return the rows in a payload as they were sent.
-
-    Raises `ProgramTooOld` if a newer version wrote them, `InternalError` if they are damaged.
-    """
+    """Raises `ProgramTooOld` if a newer version wrote it, `InternalError` if it is damaged."""
     if payload[:1] == bytes([VERSION]):
         try:
             sections = _decoder.decode(payload[1:])
@@ -65,31 +100,19 @@ def _sections_in(payload: bytes) -> list[Section]:
             raise InternalError(
                 f"Rows of another branch of this farm are damaged: {error}."
             ) from error
-        if all(_is_known(*section) for section in sections):
+        if all(map(_is_known, sections)):
             return sections
     raise ProgramTooOld(
         "The rows of another branch of this farm were written by a newer version of this program."
     )
 
 
-def _is_known(table: str, version: int, rows: list[Row]) -> bool:
-    if table == COMPLETED_JOBS:
-        return version == 1 and all(len(row) == 2 for row in rows)
-    merge = TABLE_MERGES.get(table)
-    if merge is None or not 0 < version <= merge.version:
-        return False
-    width = len(merge.columns_in_version(version))
-    return all(len(row) == width for row in rows)
-
-
-def _upgraded(table: str, version: int, rows: list[Row]) -> Section:
-    merge = TABLE_MERGES.get(table)
-    if merge is None or version == merge.version:
-        return table, version, rows
-    return table, merge.version, [merge.upgrade_row(row, version) for row in rows]
-
-
-# --- sending
+def _is_known(section: Section) -> bool:
+    return (
+        section.table in (COMPLETED_JOBS, *TABLES)
+        and 0 < section.version <= _version(section.table, newest_level())
+        and {*map(len, section.values)} <= {len(section.columns)}
+    )
 
 
 def collect_changes(
@@ -100,94 +123,60 @@ def collect_changes(
     `db` must show the same state throughout: in a read transaction, or sealed. A payload is larger
     than `most_bytes` only if a single row is.
     """
-    changed = (row for table in _ORDER for row in _rows(db, TABLE_MERGES[table], known))
+    changed = (row for table in TABLES if table != "requests" for row in _rows(db, table, known))
     yield from _payloads(changed, most_bytes)
     whole = db.execute("SELECT job_id, n_total FROM jobs WHERE arrived > ?", (known,))
     yield from _payloads(((COMPLETED_JOBS, 1, row) for row in whole), most_bytes)
-    yield from _payloads(_rows(db, TABLE_MERGES["requests"], known), most_bytes)
+    # Answers come after what they acknowledge: an interrupted transfer must not bring only these.
+    yield from _payloads(_rows(db, "requests", known), most_bytes)
 
 
-def _rows(db: sqlite3.Connection, merge: TableMerge, known: int) -> Iterator[tuple[str, int, Row]]:
-    # While the farm has members that do not know the newest columns, rows are sent without them.
-    version = merge.version_until(known_row_version(db))
-    columns, condition = ", ".join(merge.columns_in_version(version)), "mod > :known"
-    if merge.table == "jobs":
+def _rows(db: sqlite3.Connection, table: str, known: int) -> Iterator[_SentRow]:
+    shape = layout(TABLES[table], level_of(db))
+    columns, condition = ", ".join(shape.sent), "mod > :known"
+    if table == "jobs":
         columns = columns.replace("complete,", "arrived <= :known,")
         condition += " AND complete = 1"
-    elif merge.table in _BELOW_A_JOB:
+    elif table in JOB_TABLES:
         condition = (
             "(mod > :known OR job_id IN (SELECT job_id FROM jobs WHERE arrived > :known))"
             " AND job_id NOT IN (SELECT job_id FROM jobs WHERE complete = 0)"
         )
-    order = ", ".join(merge.key)
-    sql = f"SELECT {columns} FROM {merge.table} WHERE {condition} ORDER BY {order}"  # noqa: S608 -- names from rules/cluster/row_merge
-    for row in db.execute(sql, {"known": known}):
-        yield merge.table, version, row
+    sql = f"SELECT {columns} FROM {table} WHERE {condition} ORDER BY {', '.join(shape.key)}"
+    for values in db.execute(sql, {"known": known}):
+        yield _oldest_form(shape, values)
 
 
-def _payloads(rows: Iterator[tuple[str, int, Row]], most_bytes: int) -> Iterator[bytes]:
+def _oldest_form(shape: Layout, values: _Values) -> _SentRow:
+    """Return a row at the lowest level that loses nothing, but not below `EARLY_LEVEL`.
+
+    So the other branch keeps its level and its older members, unless the row has something new.
+    """
+    table = shape.table
+    for level in range(EARLY_LEVEL, shape.level):
+        row = dict(zip(shape.sent, values, strict=True))
+        older = convert_row(table, row, shape.level, level)
+        with suppress(ValueError):  # the older form cannot hold every text
+            if convert_row(table, older, level, shape.level) == row:
+                return table, _version(table, level), tuple(older.values())
+    return table, shape.level - _VERSION_TO_LEVEL, values
+
+
+def _payloads(rows: Iterable[_SentRow], most_bytes: int) -> Iterator[bytes]:
     sections: list[tuple[str, int, list[msgspec.Raw]]] = []
     size = 0
     for table, version, row in rows:
         packed = _encoder.encode(row)
         if size + len(packed) > most_bytes and sections:
-            yield bytes([VERSION]) + _encoder.encode(sections)
+            yield pack(sections)
             sections, size = [], 0
-        if not sections or sections[-1][0] != table:
+        if not sections or sections[-1][:2] != (table, version):
             sections.append((table, version, []))
             size += len(table) + 16
         sections[-1][2].append(msgspec.Raw(packed))
         size += len(packed)
     if sections:
-        yield bytes([VERSION]) + _encoder.encode(sections)
-
-
-# --- clocks
-
-_Limit = Callable[[Any, int], Any]
-# In milliseconds, like all columns "…_ms".
-_TIMESTAMP_COLUMNS: Final = frozenset({"since", "given_up", "stopped"})
-
-
-def _limit_stamp(value: bytes | None, most: int) -> bytes | None:
-    return None if value is None else stamps.limited(value, most)
-
-
-def _limit_hlc(value: int | None, most: int) -> int | None:
-    return most if value is not None and value > most else value
-
-
-def _limit_ms(value: int | None, most: int) -> int | None:
-    return _limit_hlc(value, most >> 16)
-
-
-def _limit_of(column: str) -> _Limit | None:
-    """Return how to limit a column that holds a time; None for all others."""
-    if column.endswith("stamp") or column == "done":
-        return _limit_stamp
-    if column == "hlc":
-        return _limit_hlc
-    return _limit_ms if column.endswith("_ms") or column in _TIMESTAMP_COLUMNS else None
-
-
-@cache
-def _limits(table: str, version: int) -> list[tuple[int, _Limit]]:
-    """Return the positions of a table's columns that hold times, and how to limit them."""
-    columns = () if table == COMPLETED_JOBS else TABLE_MERGES[table].columns_in_version(version)
-    return [
-        (position, limit)
-        for position, column in enumerate(columns)
-        if (limit := _limit_of(column)) is not None
-    ]
-
-
-@cache
-def _competing_columns(table: str, version: int) -> tuple[int, ...]:
-    """Return the positions of the times of which only the latest counts."""
-    columns = () if table == COMPLETED_JOBS else TABLE_MERGES[table].columns_in_version(version)
-    return tuple(
-        position for position, column in enumerate(columns) if column in _TIMESTAMP_COLUMNS
-    )
+        yield pack(sections)
 
 
 def clamp_timestamps(payload: bytes, latest_hlc: int) -> bytes:
@@ -196,47 +185,37 @@ def clamp_timestamps(payload: bytes, latest_hlc: int) -> bytes:
     The receiving leader does this before it proposes; its limit is five minutes after its own
     clock. So a machine whose clock is years ahead cannot win every merge forever.
     """
-    sections = []
-    for table, version, rows in _sections_in(payload):
-        limits, competing, limited = _limits(table, version), _competing_columns(table, version), []
-        for row in rows:
-            values = list(row)
-            for position, limit in limits:
-                values[position] = limit(values[position], latest_hlc)
-            for one, other in combinations(competing, 2):
-                if values[one] == values[other] and row[one] != row[other]:
-                    values[min(one, other, key=row.__getitem__)] -= 1
-            limited.append(tuple(values))
-        sections.append((table, version, limited))
+    sections = unpack(payload)
+    for section in sections:
+        clocks = section.clocks()
+        section.values[:] = [_clamped(values, clocks, latest_hlc) for values in section.values]
     return pack(sections)
+
+
+def _clamped(sent: _Values, clocks: list[tuple[int, Clock]], latest: int) -> _Values:
+    values = list(sent)
+    for at, clock in clocks:
+        if sent[at] is None:
+            continue
+        if clock is Clock.STAMP:
+            values[at] = stamps.limited(sent[at], latest)
+        else:
+            values[at] = min(sent[at], latest if clock is Clock.HLC else latest >> 16)
+    for one, other in combinations([at for at, clock in clocks if clock is Clock.ROUND], 2):
+        if values[one] == values[other] and sent[one] != sent[other]:
+            values[min(one, other, key=sent.__getitem__)] -= 1
+    return tuple(values)
 
 
 def latest_hlc(payload: bytes) -> int:
     """Return the latest time in a payload: its decision must not be stamped earlier."""
-    return latest_hlc_in(unpack(payload))
-
-
-def latest_hlc_in(sections: list[Section]) -> int:
-    """Return the latest time in these rows, as a hybrid timestamp."""
     latest = 0
-    for table, version, rows in sections:
-        for position, limit in _limits(table, version):
-            values = [row[position] for row in rows if row[position] is not None]
-            if values:
-                latest = max(latest, _as_hlc(max(values), limit))
+    for section in unpack(payload):
+        for at, clock in section.clocks():
+            if times := [values[at] for values in section.values if values[at] is not None]:
+                time = stamps.place_of(max(times)) if clock is Clock.STAMP else int(max(times))
+                latest = max(latest, time << 16 if clock in (Clock.MS, Clock.ROUND) else time)
     return latest
-
-
-def _as_hlc(value: Any, limit: _Limit) -> int:
-    if limit is _limit_stamp:
-        return stamps.place_of(value)
-    return int(value) << 16 if limit is _limit_ms else int(value)
-
-
-# --- The tables' part in merging a newcomer; see `features/lock/rules`.
-
-FARM = queries("farm")
-MERGE = queries("merge")
 
 
 def record_in(db: sqlite3.Connection, node: NodeId) -> tuple[str, ...]:
@@ -245,10 +224,9 @@ def record_in(db: sqlite3.Connection, node: NodeId) -> tuple[str, ...]:
 
 
 def own_jobs_only(db: sqlite3.Connection, payload: bytes, node: NodeId) -> bytes:
-    """Return what is merged of a payload from `node`. Its earlier payloads must be applied.
+    """Return what a locked farm merges of a newcomer's payload; earlier ones must be applied.
 
-    The leader does this before it proposes, so members of all versions get the same rows. A farm
-    that can be locked knows all columns of `unpack`'s rows.
+    The leader does this before it proposes, so members of all versions get the same rows.
     """
 
     def exists(table: str, key: bytes) -> bool:
@@ -256,9 +234,8 @@ def own_jobs_only(db: sqlite3.Connection, payload: bytes, node: NodeId) -> bytes
 
     arriving = (job for (job,) in db.execute(MERGE["arriving_jobs"], (MERGE_IN_PROGRESS,)))
     selection, sections = NewcomerRows(node, exists, arriving), []
-    for table, version, rows in unpack(payload):
-        if table == COMPLETED_JOBS:
-            sections.append((table, version, [row for row in rows if row[0] in selection.jobs]))
-        else:
-            sections.append((table, version, selection.select(table, rows)))
+    for section in unpack(payload):
+        table, level = section.table, max(section.level, LOCKING)
+        kept = [tuple(row.values()) for row in selection.select(table, section.rows(level))]
+        sections.append((table, _version(table, level if kept else LOCKING), kept))
     return pack(sections)

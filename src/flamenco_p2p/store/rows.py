@@ -1,226 +1,241 @@
-"""Rows of jobs, tasks and workers: loads them, saves changes, and converts them to records.
+"""Jobs, tasks and workers as rows in memory, and the unit of work in which decisions change them.
 
-Only `TaskRow.save` updates a job's tally: it moves the task from its previous state to its new one.
+After each decision all rows are in the tables; only loaded rows are kept for the next ones. So SQL
+sees the same whichever decisions are applied in one transaction, and all nodes get the same rows.
 """
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
-from typing import Any, Final
+from collections.abc import Mapping, Sequence
+from functools import cache
+from itertools import compress
+from operator import is_not, itemgetter
+from typing import Any, Final, Literal, Self, TypeVar
 
-import msgspec
+from msgspec import Struct, UnsetType, structs
 
 from flamenco_p2p.farm import stamps
+from flamenco_p2p.farm.activity import FAILED, Cause
 from flamenco_p2p.farm.decisions import Envelope
-from flamenco_p2p.farm.files import Checkout
-from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TagId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import NO_CONDITIONS, Conditions, Job, JobSpec, Link, Overrides, Tally
-from flamenco_p2p.farm.journal import Requester
-from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus, WorkerStatus
-from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule, StatusRequest, Worker
-from flamenco_p2p.rules.jobs.blender_needs import parse_needs
+from flamenco_p2p.farm.errors import Unknown
+from flamenco_p2p.farm.events import (
+    Event,
+    JobChanged,
+    TaskChanged,
+    TaskLeaseChanged,
+    TasksReady,
+    WorkerChanged,
+)
+from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
+from flamenco_p2p.farm.jobs import (
+    NO_CONDITIONS,
+    Conditions,
+    Job,
+    JobSpec,
+    Tally,
+    Task,
+)
+from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS, TYPED_FIELDS
+from flamenco_p2p.farm.statuses import (
+    AttemptOutcome,
+    DesiredState,
+    JobStatus,
+    TaskState,
+    TaskStatus,
+    WorkerStatus,
+)
+from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, job_status, task_status
 from flamenco_p2p.rules.journal import (
     JOB_END_ACTIONS,
-    MAX_ENTRIES,
     job_end_id,
-    journal_action,
 )
 from flamenco_p2p.rules.workers.worker_status import request_after_change
+from flamenco_p2p.store import released, schema
 from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.fields import Statement, Table, layout, statement
 
-JOBS = queries("jobs")
-JOURNAL = queries("journal")
-TASKS = queries("tasks")
-WORKERS = queries("workers")
+FARM, JOBS, TASKS = queries("farm"), queries("jobs"), queries("tasks")
 
-_blenders = msgspec.json.Decoder(tuple[InstalledBlender, ...])
-_schedule = msgspec.json.Decoder(SleepSchedule)
-_checkout = msgspec.json.Decoder(Checkout)
-_overrides = msgspec.json.Decoder(Overrides)
-_warnings = msgspec.json.Decoder(tuple[str, ...])
+MAX_CACHED = 500
 
+_job_values: Final = itemgetter(*schema.Jobs.FIELDS)
+TASK_DEFINITION: Final = ("name", "type", "priority", "steps")  # only a merge changes these
+_TASK_CHANGES: Final = tuple(sorted(schema.Tasks.FIELDS.keys() - {*TASK_DEFINITION, "away"}))
 
-def format_json(value: Checkout | Overrides | tuple[str, ...] | None) -> str:
-    """Return the stored form of a job's transferred files, overrides or warnings; "" for none."""
-    return msgspec.json.encode(value).decode() if value else ""
+RecordT = TypeVar("RecordT", bound=Struct)
 
 
-class JobRow:
-    """A job's row, for the only writing thread."""
+def level_of(db: sqlite3.Connection) -> int:
+    return int(db.execute("PRAGMA user_version").fetchone()[0])
 
-    def __init__(self, job_id: JobId, columns: tuple[Any, ...]) -> None:
-        self.id = job_id
-        self.mod = 0  # log index of its last change; 0: it was only read
-        (
-            name, type_, settings, metadata, platform, submitter, owner, comment, zone, shaman_id,
-            blender, checkout, created, tag, tag_stamp,
-            desired, desired_stamp, priority, priority_stamp, deleted, deleted_stamp,
-            overrides, overrides_stamp, warnings, complete, deletion,
-            epoch, requeued, started, given_up, since, dismissed,
-            after_jobs, not_before, max_machines, limits,
-            activity, updated, slices, arrived, status,
-            *tally, steps_total, steps_done,
-        ) = columns  # fmt: skip
-        self.created_ms: int = created
-        self.desired = DesiredState(desired)
-        self.desired_stamp: bytes = desired_stamp
-        self.priority: int = priority
-        self.priority_stamp: bytes = priority_stamp
-        self.tag = TagId(tag) if tag is not None else None
-        self.tag_stamp: bytes = tag_stamp
-        self.deleted = bool(deleted)
-        self.deleted_stamp: bytes = deleted_stamp
-        self.overrides = _overrides.decode(overrides) if overrides else {}
-        self.overrides_stamp: bytes = overrides_stamp
-        self.complete = bool(complete)
-        self.delete_requested_ms: int | None = deletion
-        self.epoch: int = epoch
-        self.requeued: int = requeued
-        self.started: int = started
-        self.given_up: int = given_up
-        self.since: int = since
-        self.dismissed: int = dismissed
-        self.conditions = parse_conditions((after_jobs, not_before, max_machines, limits))
-        self.activity: str = activity
-        self.updated_ms: int = updated
-        self.slices: int = slices
-        self.arrived: int = arrived
-        self.status = JobStatus(status)
-        self.last_announced: JobStatus | None = self.status if self.complete else None
-        names = ("total", "ready", "active", "done", "failed", "canceled")
-        self.tally: dict[str, int] = dict(zip(names, tally, strict=True))
-        self.steps_total: int = steps_total
-        self.steps_done: int = steps_done
-        blender_need, device_need = parse_needs(blender)
-        self.spec = JobSpec(
-            name=name, type=type_, priority=self.priority, settings=settings,
-            metadata=msgspec.json.decode(metadata, type=dict[str, str]),
-            submitter_platform=platform, submitter=submitter, owner=owner, comment=comment,
-            time_zone=zone, shaman_checkout_id=shaman_id,
-            worker_tag=self.tag,
-            blender=blender_need, device=device_need,
-            checkout=_checkout.decode(checkout) if checkout else None,
-            desired=self.desired, overrides=self.overrides,
-            warnings=_warnings.decode(warnings) if warnings else (),
-        )  # fmt: skip
+
+class LoadedRow(Table):
+    """A row with all declared fields as attributes, whatever the `level` of its table."""
+
+    level: int
+
+    def __init__(self, level: int, stored: Sequence[Any]) -> None:
+        shape = layout(type(self), level)
+        values = dict(zip(shape.stored, stored, strict=True))
+        if shape.defaults:
+            values = shape.defaults | values
+        if level < TYPED_FIELDS:
+            values |= released.read_row(self.TABLE, values)
+        for field in shape.converted:
+            value, decode = values.pop(field.column), field.kind.decode
+            values[field.name] = value if decode is None else decode(value)
+        self.__dict__ = values
+        self.level = level
 
     @classmethod
-    def load(cls, db: sqlite3.Connection, job_id: JobId) -> JobRow | None:
-        """Return the job's row, or None."""
-        columns = db.execute(JOBS["for_apply"], (job_id,)).fetchone()
-        return None if columns is None else cls(job_id, columns)
+    def load(cls, db: sqlite3.Connection, key: bytes) -> Self | None:
+        level = level_of(db)
+        stored = db.execute(layout(cls, level).select, (key,)).fetchone()
+        return None if stored is None else cls(level, stored)
+
+    @classmethod
+    def load_all(cls, db: sqlite3.Connection, sql: str, *values: object) -> list[Self]:
+        """Return the rows of a query that begins with `SELECT *`."""
+        level = level_of(db)
+        sql = sql.replace("*", ", ".join(layout(cls, level).stored), 1)
+        return [cls(level, stored) for stored in db.execute(sql, values)]
+
+    def stamp_of(self, register: str) -> bytes:
+        stamp: bytes = getattr(self, f"{register}_stamp")
+        return stamp
+
+    def set(self, stamp: bytes, **registers: object) -> bool:
+        """Set registers; return whether one of them has another value now."""
+        is_change = any(getattr(self, name) != value for name, value in registers.items())
+        for name, value in registers.items():
+            vars(self).update({name: value, self.FIELDS[f"{name}_stamp"].name: stamp})
+        return is_change
+
+    def write(self, db: sqlite3.Connection, names: tuple[str, ...]) -> None:
+        _execute(db, statement(self.TABLE, self.level, names), vars(self))
+
+    def _record(self, kind: type[RecordT], **others: object) -> RecordT:
+        """Return a record with the row's fields of the same names, and with these values."""
+        values = vars(self)
+        shared = {name: values[name] for name in _shared(self.TABLE, kind.__struct_fields__)}
+        return kind(**shared | others)
+
+
+@cache
+def _shared(table: str, names: tuple[str, ...]) -> list[str]:
+    return [name for name in names if name in schema.TABLES[table].FIELDS]
+
+
+def _execute(db: sqlite3.Connection, how: Statement, values: Mapping[str, Any]) -> sqlite3.Cursor:
+    parameters = [*how.pick(values)]
+    for at, encode in how.encoders:
+        parameters[at] = encode(parameters[at])
+    return db.execute(how.sql, parameters)
+
+
+class JobRow(schema.Jobs, LoadedRow):
+    def __init__(self, level: int, stored: Sequence[Any]) -> None:
+        super().__init__(level, stored)
+        self._saved = _job_values(vars(self))
+        self.last_announced = self.status if self.complete else None
+
+    @property
+    def spec(self) -> JobSpec:
+        if self.blender is None or self.chosen_blender is None:
+            return self._record(JobSpec)
+        need = structs.replace(self.blender, chosen=self.chosen_blender)
+        return self._record(JobSpec, blender=need)
+
+    @property
+    def tally(self) -> Tally:
+        return Tally(
+            total=self.n_total, ready=self.n_ready, active=self.n_active, done=self.n_done,
+            failed=self.n_failed, canceled=self.n_canceled,
+        )  # fmt: skip
+
+    def count(self, tally_key: str, steps: int, change: int) -> None:
+        """Add a task with so many steps to a tally (`change`: 1), or take it out (-1)."""
+        if tally_key:
+            vars(self)[f"n_{tally_key}"] += change
+        if tally_key == "done":
+            self.steps_done += change * steps
+
+    def set_activity(self, activity: str, cause: Cause | UnsetType = Cause.OTHER) -> None:
+        if self.level < TYPED_FIELDS:
+            cause = released.cause_of(activity)  # as it will be when the row is loaded again
+        self.activity, self.cause = activity, cause or Cause.OTHER
 
     def derive_status(self) -> JobStatus:
-        """Return the status that follows from the other columns."""
         return job_status(
             complete=self.complete,
             desired=DesiredState.CANCELED if self.deleted else self.desired,
             failed=self.given_up >= self.since,
             started=self.started >= self.requeued,
-            tally=Tally(**self.tally),
+            tally=self.tally,
         )
 
     def save(self, db: sqlite3.Connection) -> None:
-        """Save the row."""
-        t = self.tally
-        db.execute(
-            JOBS["save"],
-            (
-                self.mod, self.desired, self.desired_stamp, self.priority, self.priority_stamp,
-                self.tag, self.tag_stamp, self.deleted, self.deleted_stamp,
-                format_json(self.overrides), self.overrides_stamp, self.complete,
-                self.delete_requested_ms, self.epoch, self.requeued, self.started, self.given_up,
-                self.since, self.dismissed, self.activity, self.updated_ms, self.slices,
-                self.arrived, self.status,
-                t["total"], t["ready"], t["active"], t["done"], t["failed"], t["canceled"],
-                self.steps_total, self.steps_done, self.id,
-            ),
-        )  # fmt: skip
+        """Write the fields that have changed; most decisions change a few of sixty."""
+        before, self._saved = self._saved, _job_values(vars(self))
+        changed = tuple(compress(self.FIELDS, map(is_not, before, self._saved)))
+        self.write(db, changed if "mod" in changed else ("mod", *changed))
+        if self.level < TYPED_FIELDS and ("device" in changed or "chosen_blender" in changed):
+            released.save_needs(db, self.id, self.spec)
 
     def ended_ms(self, db: sqlite3.Connection) -> int | None:
         """Return when the job ended, if it has; its last change if nothing else tells the time."""
         if (action := JOB_END_ACTIONS.get(self.status)) is not None:
             id_ = job_end_id(self.id, self.since, action)
-            if (entry := db.execute(JOURNAL["place_of"], (id_,)).fetchone()) is not None:
+            if (entry := db.execute(FARM["place_of"], (id_,)).fetchone()) is not None:
                 return int(entry[0]) >> 16
         elif self.status is JobStatus.CANCELED and self.desired is DesiredState.CANCELED:
-            return min(stamps.time_of(self.desired_stamp), self.updated_ms)
+            return min(stamps.time_of(self.stamp_of("desired")), self.updated_ms)
         return self.updated_ms if self.status in ENDED_STATUSES else None
 
     def record(self, db: sqlite3.Connection) -> Job:
-        """Return the farm's record of the job."""
-        # These values may have changed since the spec was loaded.
-        spec = msgspec.structs.replace(
-            self.spec, priority=self.priority, desired=self.desired, worker_tag=self.tag,
-            overrides=self.overrides,
-        )  # fmt: skip
-        return Job(
-            id=self.id, spec=spec, status=self.status, priority=self.priority,
-            desired=self.desired, tally=Tally(**self.tally), created_ms=self.created_ms,
-            updated_ms=self.updated_ms, activity=self.activity, steps_total=self.steps_total,
-            steps_done=self.steps_done, epoch=self.epoch, requeued=self.requeued,
-            complete=self.complete, delete_requested_ms=self.delete_requested_ms,
-            deleted_ms=stamps.time_of(self.deleted_stamp) if self.deleted else None,
-            dismissed=self.dismissed >= self.epoch, conditions=self.conditions,
+        conditions = self._record(Conditions)
+        return self._record(
+            Job,
+            spec=self.spec,
+            tally=self.tally,
+            conditions=NO_CONDITIONS if conditions == NO_CONDITIONS else conditions,
+            dismissed=self.dismissed >= self.epoch,
+            deleted_ms=stamps.time_of(self.stamp_of("deleted")) if self.deleted else None,
             ended_ms=self.ended_ms(db),
-        )  # fmt: skip
+        )
+
+    def blocks(self, db: sqlite3.Connection, worker: WorkerId, task_type: str) -> bool:
+        values = (self.id, worker, task_type, self.requeued)
+        return db.execute(JOBS["is_blocked"], values).fetchone() is not None
+
+    def task(self, db: sqlite3.Connection, no: int) -> TaskRow | None:
+        stored = db.execute(layout(TaskRow, self.level).select, (self.id, no)).fetchone()
+        return None if stored is None else TaskRow(self, stored)
 
 
-class TaskRow(msgspec.Struct, eq=False):
-    """A task's row, for the only writing thread; from `name` to `failed_at` as in `for_apply`."""
+class TaskRow(schema.Tasks, LoadedRow):
+    """Loaded by `JobRow.task`, as saving it updates the tally of that row."""
 
-    job: JobRow
-    no: int
-    name: str
-    type: str
-    priority: int
-    steps: int
-    since: int
-    epoch: int
-    state: TaskState
-    done: bytes | None
-    lost: int
-    stopped: int
-    stopped_as: TaskState
-    worker: WorkerId | None
-    attempt: AttemptId | None
-    activity: str
-    updated_ms: int
-    touched_ms: int | None
-    before: int
-    unmet: int
-    failed_at: int
-    last_status: TaskStatus = TaskStatus.QUEUED
-    _tally_key: str = ""
+    def __init__(self, job: JobRow, stored: Sequence[Any]) -> None:
+        super().__init__(job.level, stored)
+        self.job, self.key = job, TaskKey(job.id, self.no)
+        self._tally_key, self.last_status = self.tally_key(), self.status(job.status)
 
-    def __post_init__(self) -> None:
-        self.state, self.stopped_as = TaskState(self.state), TaskState(self.stopped_as)
-        self._tally_key, self.last_status = self.tally_key(), self.status(self.job.status)
-
-    @classmethod
-    def load(cls, db: sqlite3.Connection, job: JobRow, no: int) -> TaskRow | None:
-        """Return the task's row, or None."""
-        columns = db.execute(TASKS["for_apply"], (job.id, no)).fetchone()
-        return None if columns is None else cls(job, no, *columns)
-
-    @property
-    def key(self) -> TaskKey:
-        """The task's key in the farm."""
-        return TaskKey(self.job.id, self.no)
+    def set_activity(self, activity: str, cause: Cause | UnsetType = Cause.OTHER) -> None:
+        self.activity, self.repeats_test = activity, cause is Cause.TEST_REPEATED
 
     def begin_round(self, now_ms: int) -> None:
         """Start a new round of the task, so that its earlier result no longer counts."""
         self.since = max(now_ms, self.since + 1, self.stopped)
 
-    def stop(self, state: TaskState, now_ms: int) -> None:
-        """Record that a person has canceled or failed the task."""
-        self.stopped, self.stopped_as, self.lost = max(now_ms, self.since + 1), state, 0
-
     def is_untried(self) -> bool:
         """Return whether no worker has tried the task in its present round."""
         return self.state is TaskState.WAITING and self.attempt is None and not self.failed_at
+
+    def was_failed_by(self, db: sqlite3.Connection, worker: WorkerId) -> bool:
+        return bool(db.execute(TASKS["has_failed"], (*self.key, worker, self.epoch)).fetchone())
 
     def tally_key(self) -> str:
         """Return the tally in which the task counts; "" if it waits for others."""
@@ -243,165 +258,408 @@ class TaskRow(msgspec.Struct, eq=False):
         """Save the row and update the job's tally; return whether the task has become ready."""
         before, now = self._tally_key, self.tally_key()
         if before != now:
-            tally = self.job.tally
-            if before:
-                tally[before] -= 1
-            if now:
-                tally[now] += 1
-            if before == "done":
-                self.job.steps_done -= self.steps
-            if now == "done":
-                self.job.steps_done += self.steps
-            self._tally_key = now
-        db.execute(
-            TASKS["save"],
-            (
-                mod, self.since, self.epoch, self.state, self.done, self.lost, self.stopped,
-                self.stopped_as, self.worker, self.attempt, self.activity, self.updated_ms,
-                self.touched_ms, self.before, self.unmet, self.failed_at, now == "ready",
-                self.state is TaskState.DONE, self.job.id, self.no,
-            ),
-        )  # fmt: skip
-        return now == "ready" and before != "ready"
+            self.job.count(before, self.steps, -1)
+            self.job.count(now, self.steps, 1)
+        self._tally_key, self.mod, self.ready = now, mod, int(now == "ready")
+        if before == "done" != now:
+            self.away = 0
+            self.write(db, ("away",))
+        self.write(db, _TASK_CHANGES)
+        return now == "ready" != before
 
-
-class WorkerRow:
-    """A worker's row, for the only writing thread."""
-
-    def __init__(self, worker_id: WorkerId, columns: tuple[Any, ...]) -> None:
-        self.id = worker_id
-        self.mod = 0  # log index of its last change; 0: it was only read
-        self.secret_digest: bytes
-        self.platform: str
-        self.name: str
-        self.address: str
-        self.software: str
-        self.node: NodeId | None
-        self.stamp: bytes
-        self.status_stamp: bytes
-        self.requested_stamp: bytes
-        self.tags_stamp: bytes
-        self.sleep_stamp: bytes
-        self.deleted_ms: int | None
-        self.updated_ms: int
-        (
-            self.secret_digest, self.platform, self.name, self.address, self.software, types,
-            can_restart, blenders, can_fetch, self.node, self.stamp, status, self.status_stamp,
-            requested, lazy, self.requested_stamp, tags, self.tags_stamp, sleep, self.sleep_stamp,
-            self.deleted_ms, self.updated_ms,
-        ) = columns  # fmt: skip
-        self.task_types = tuple(t for t in str(types).split(",") if t)
-        self.can_restart = bool(can_restart)
-        self.can_fetch = bool(can_fetch)
-        self.blenders = _blenders.decode(blenders)
-        self.status = WorkerStatus(status)
-        self.requested = (
-            StatusRequest(status=WorkerStatus(requested), is_lazy=bool(lazy)) if requested else None
-        )
-        self.tags = frozenset(TagId(tags[at : at + 16]) for at in range(0, len(tags), 16))
-        self.sleep = _schedule.decode(sleep) if sleep else None
-
-    @classmethod
-    def load(cls, db: sqlite3.Connection, worker_id: WorkerId) -> WorkerRow | None:
-        """Return the worker's row, or None."""
-        columns = db.execute(WORKERS["for_apply"], (worker_id,)).fetchone()
-        return None if columns is None else cls(worker_id, columns)
-
-    def save(self, db: sqlite3.Connection) -> None:
-        """Save the row."""
-        requested = self.requested
-        db.execute(
-            WORKERS["save"],
-            (
-                self.mod, self.name, self.address, self.software, ",".join(self.task_types),
-                self.can_restart, msgspec.json.encode(self.blenders), self.can_fetch, self.node,
-                self.stamp,
-                self.status, self.status_stamp, requested.status if requested else "",
-                requested.is_lazy if requested else False, self.requested_stamp,
-                b"".join(sorted(self.tags)), self.tags_stamp,
-                "" if self.sleep is None else msgspec.json.encode(self.sleep).decode(),
-                self.sleep_stamp, self.deleted_ms, self.updated_ms, self.id,
-            ),
+    def record(self, commands: bytes = b"[]") -> Task:
+        return self._record(
+            Task, key=self.key, status=self.last_status, commands=commands, steps_total=self.steps,
+            steps_done=self.steps if self.state is TaskState.DONE else 0,
+            created_ms=self.job.created_ms,
         )  # fmt: skip
 
-    def open_request(self, *, last_write_wins: bool) -> StatusRequest | None:
+
+class WorkerRow(schema.Workers, LoadedRow):
+    @property
+    def request(self) -> StatusRequest | None:
+        """What people last requested, also if the worker has that status by now."""
+        status = self.requested_status
+        return StatusRequest(status=status, is_lazy=self.lazy) if status else None
+
+    def set_request(self, request: StatusRequest | None, stamp: bytes) -> None:
+        request = request or StatusRequest(status=WorkerStatus.NEW)
+        self.requested_status, self.lazy = request.status, request.is_lazy
+        self.requested_stamp = stamp
+
+    def open_request(self) -> StatusRequest | None:
         """Return the requested status; None if the worker has it.
 
         The request stays stored, since the worker may have another status in another branch of
-        history. Without `last_write_wins` (see `UnitOfWork`) a stored request is always open.
+        history. Below `LAST_WRITE_WINS`, a stored request is always open.
         """
-        if self.requested is None or not last_write_wins:
-            return self.requested
-        return request_after_change(self.status, self.requested)
+        if (request := self.request) is None or self.level < LAST_WRITE_WINS:
+            return request
+        return request_after_change(self.status, request)
 
-    def record(self, *, last_write_wins: bool) -> Worker:
-        """Return the farm's record of the worker; see `open_request`."""
-        requested = self.open_request(last_write_wins=last_write_wins)
-        return Worker(
-            id=self.id, name=self.name, secret_digest=self.secret_digest, platform=self.platform,
-            address=self.address, software=self.software, task_types=self.task_types,
-            status=self.status, requested=requested, can_restart=self.can_restart,
-            updated_ms=self.updated_ms, blenders=self.blenders, can_fetch=self.can_fetch,
-            node=self.node, tags=self.tags, status_set_ms=stamps.time_of(self.status_stamp),
-            sleep=self.sleep, sleep_set_ms=stamps.time_of(self.sleep_stamp),
-            requested_ms=stamps.time_of(self.requested_stamp), deleted_ms=self.deleted_ms,
-        )  # fmt: skip
+    def save(self, db: sqlite3.Connection) -> None:
+        self.write(db, tuple(self.FIELDS))
 
-
-# --- The columns of a job's conditions: a register for each one.
-
-_LINK_BYTES: Final = 17  # a job's id, and whether it is frame by frame
+    def record(self) -> Worker:
+        return self._record(
+            Worker,
+            requested=self.open_request(),
+            requested_ms=stamps.time_of(self.requested_stamp),
+            status_set_ms=stamps.time_of(self.stamp_of("status")),
+            sleep_set_ms=stamps.time_of(self.stamp_of("sleep")),
+        )
 
 
-def parse_conditions(columns: Sequence[Any]) -> Conditions:
-    """Return the conditions in `after_jobs`, `not_before`, `max_machines` and `limits`."""
-    if not any(columns):
-        return NO_CONDITIONS
-    after, not_before_ms, max_machines, limits = columns
-    links = (after[at : at + _LINK_BYTES] for at in range(0, len(after), _LINK_BYTES))
-    return Conditions(
-        after=tuple(Link(JobId(link[:-1]), bool(link[-1])) for link in links),
-        not_before_ms=not_before_ms,
-        max_machines=max_machines,
-        limits=tuple(filter(None, limits.split(","))),
-    )
+class UnitOfWork:
+    """Cached rows, and the events to publish."""
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        self.db = db
+        self.mod = 0
+        self.hlc = 0
+        self.place_ms = 0  # the decision's place in the farm's order; never goes back
+        self.time = self.now_ms = 0  # the time of day: also as the `hlc` of the journal
+        self.stamp = b""
+        self._jobs: dict[JobId, JobRow | None] = {}
+        self._workers: dict[WorkerId, WorkerRow | None] = {}
+        self._unsaved: dict[JobId | WorkerId, JobRow | WorkerRow] = {}
+        self._tasks: list[TaskRow] = []
+        self._touched: dict[JobId, JobRow] = {}
+        self._ready: dict[JobId, list[tuple[str, int, int]]] = {}
+        self._refresh: set[JobId] = set()
+        self._unannounced: dict[JobId, JobRow] = {}  # changed without an event of their own
+        self._events: list[Event] = []
+        self.has_effect = True  # whether the decision changes something
+        self.level = 0  # of the tables
+        self._knows_level = False
+        self.last_write_wins = False  # without it, rows change as older members expect
+        self.fair_failures = False
+        self.hash_requested = False  # the hash of the rows after this entry
+
+    def read_level(self) -> None:
+        """Bring the level and its features up to date."""
+        if not self._knows_level:
+            self.level, self._knows_level = level_of(self.db), True
+            self.last_write_wins = self.level >= LAST_WRITE_WINS
+            self.fair_failures = self.level >= FAIR_FAILURES
+
+    def begin_decision(self, index: int, node: NodeId, envelope: Envelope) -> None:
+        """Start a decision: its log index, the node that proposed it, and its envelope."""
+        self.has_effect = True
+        self.read_level()
+        ahead_ms = envelope.ahead_ms if self.fair_failures else 0  # older members ignore it
+        self.mod, self.hlc = index, envelope.hlc
+        self.place_ms = envelope.hlc >> 16
+        self.time = envelope.hlc - (ahead_ms << 16)
+        self.now_ms = self.time >> 16
+        self.stamp = stamps.new_stamp(envelope.hlc, node, ahead_ms)
+
+    def has_changed(self, before: object, after: object) -> bool:
+        """Return whether a decision changes a value; older versions assume that each one does."""
+        return before != after or not self.last_write_wins
+
+    def time_or_epoch(self, epoch: int) -> int:
+        """Return the value of `since` and `given_up` for now; in older versions it is an epoch."""
+        return self.place_ms if self.last_write_wins else epoch
+
+    def derived_stamp(self, stamp: bytes) -> bytes:
+        """Return the stamp for what follows by itself from the decision with the given stamp.
+
+        It is only just later, so that people's decisions in another branch of history win.
+        """
+        if not self.last_write_wins or len(stamp) < stamps.LENGTH:
+            return self.stamp
+        return stamps.just_after(stamp)
+
+    def begin_round(self, job: JobRow) -> None:
+        """Start a new round of a job, so that an earlier failure no longer counts."""
+        job.since = max(self.time_or_epoch(job.epoch), job.since + 1, job.given_up + 1)
+
+    def stop(self, task: TaskRow, state: TaskState) -> None:
+        """Record that a person has canceled or failed the task."""
+        if self.last_write_wins:
+            task.stopped, task.stopped_as, task.lost = max(self.place_ms, task.since + 1), state, 0
+
+    def insert(
+        self,
+        table: type[Table],
+        on_conflict: Literal["ABORT", "IGNORE", "REPLACE"] = "ABORT",
+        /,
+        **fields: object,
+    ) -> bool:
+        """Insert a row whose other fields have their defaults; return whether it was inserted."""
+        fields["mod"] = self.mod
+        how = statement(table.TABLE, self.level, tuple(fields), on_conflict)
+        return _execute(self.db, how, fields).rowcount > 0
+
+    def update(self, table: type[Table], /, **fields: object) -> None:
+        """Change fields of the row whose key is among them."""
+        fields["mod"] = self.mod
+        _execute(self.db, statement(table.TABLE, self.level, tuple(fields)), fields)
+
+    def job(self, job_id: JobId) -> JobRow:
+        """Return the job's row. Raises `Unknown`."""
+        if (row := self.find_job(job_id)) is None:
+            raise Unknown(
+                "There is no such job.",
+                remedy="It may have been deleted; look at the list of jobs.",
+            )
+        return row
+
+    def find_job(self, job_id: JobId) -> JobRow | None:
+        """Return the job's row, or None."""
+        if (row := self._jobs.get(job_id)) is None:
+            row = self._jobs[job_id] = JobRow.load(self.db, job_id)
+        return row
+
+    def mark_changed(self, job: JobRow, *, refresh_tasks: bool = False) -> None:
+        """Note that this decision changes the job."""
+        job.updated_ms = self.now_ms
+        self.mark_dirty(job, refresh_tasks=refresh_tasks)
+
+    def mark_dirty(self, job: JobRow, *, refresh_tasks: bool = False) -> None:
+        """Save the job and derive its status, without a new time of change."""
+        job.mod = self.mod
+        self._touched[job.id] = job
+        if refresh_tasks:
+            self._refresh.add(job.id)
+
+    def record_unchanged(self, row: JobRow | WorkerRow) -> None:
+        """Save a decision that changes nothing here, but may do so in another branch of history.
+
+        It has no event and no journal entry.
+        """
+        self.has_effect = False
+        row.mod = self.mod
+        self._unsaved[row.id] = row
+
+    def save_job(self, job: JobRow, *, is_change: bool, refresh_tasks: bool) -> None:
+        """Save a job after a decision that may only have confirmed its values."""
+        if is_change:
+            self.mark_changed(job, refresh_tasks=refresh_tasks)
+        else:
+            self.record_unchanged(job)
+
+    def mark_failed(self, job: JobRow) -> None:
+        """Mark the job as failed, until somebody starts it again."""
+        job.given_up = max(job.given_up, job.since, self.time_or_epoch(job.epoch))
+
+    def evict_job(self, job_id: JobId) -> None:
+        """Forget the cached row of a job that was deleted, or changed by SQL."""
+        self._jobs.pop(job_id, None)
+        self._unsaved.pop(job_id, None)
+        self._touched.pop(job_id, None)
+        self._unannounced.pop(job_id, None)
+        self._ready.pop(job_id, None)
+        self._tasks = [task for task in self._tasks if task.job.id != job_id]
+
+    def task(self, key: TaskKey) -> TaskRow:
+        """Return the task's row. Raises `Unknown`."""
+        row = self.job(key.job).task(self.db, key.no)
+        if row is None:
+            raise Unknown("There is no such task.", remedy="Its job may have been deleted.")
+        return row
+
+    def save_task(self, task: TaskRow) -> None:
+        """Save a changed task; `finish_decision` updates its job and emits events."""
+        task.updated_ms = self.now_ms
+        self.write_task(task)
+        self._tasks.append(task)
+        self.mark_changed(task.job)
+
+    def write_task(self, task: TaskRow) -> None:
+        """Save a task without events, except that it has become ready."""
+        if task.save(self.db, self.mod):
+            self.announce_ready(task)
+        self.mark_dirty(task.job)
+
+    def announce_ready(self, task: TaskRow) -> None:
+        """Tell the scheduler after the decision that a task can be assigned."""
+        self._ready.setdefault(task.job.id, []).append((task.type, task.priority, task.no))
+
+    def release_dependents(self, task: TaskRow, now_ms: int | None = None) -> None:
+        """Reduce the number of unfinished tasks that the dependents of a finished one wait for.
+
+        This is one statement, since a hundred thousand tasks may wait for the same one. They need
+        no events: people see them as queued before and after. `now_ms`: when the task finished, if
+        that was not decided now.
+        """
+        job = task.job
+        released = self.db.execute(
+            TASKS["release_dependents"],
+            (self.mod, self.now_ms if now_ms is None else now_ms, job.id, task.no),
+        ).fetchall()
+        ready = [(type_, priority, no) for type_, priority, no, is_ready in released if is_ready]
+        if ready:
+            job.n_ready += len(ready)
+            self._ready.setdefault(job.id, []).extend(ready)
+
+    def hold_dependents(self, task: TaskRow, now_ms: int | None = None) -> list[int]:
+        """Let the dependents of a task wait for it again; one statement, as above.
+
+        Returns the numbers of those that had begun and must be requeued, too.
+        """
+        job = task.job
+        held = self.db.execute(
+            TASKS["hold_dependents"],
+            (self.mod, self.now_ms if now_ms is None else now_ms, job.id, task.no),
+        ).fetchall()
+        begun = []
+        for no, state, attempt, unmet in held:
+            if state != TaskState.WAITING or attempt is not None:
+                begun.append(no)
+            elif unmet == 1:
+                job.n_ready -= 1
+        return sorted(begun)
+
+    def worker(self, worker_id: WorkerId) -> WorkerRow:
+        """Return the row of a worker that was not deleted. Raises `Unknown`."""
+        row = self.find_worker(worker_id)
+        if row is None or row.deleted_ms is not None:
+            raise Unknown("There is no such worker.", remedy="It may have been deleted.")
+        return row
+
+    def find_worker(self, worker_id: WorkerId) -> WorkerRow | None:
+        if (row := self._workers.get(worker_id)) is None:
+            row = self._workers[worker_id] = WorkerRow.load(self.db, worker_id)
+        return row
+
+    def evict_worker(self, worker_id: WorkerId) -> None:
+        """Forget the cached row of a worker that was changed by SQL."""
+        self._workers.pop(worker_id, None)
+
+    def save_worker(self, worker: WorkerRow, previous: WorkerStatus | None = None) -> None:
+        """Save a changed worker at the end of the decision, and emit an event."""
+        worker.updated_ms, worker.mod = self.now_ms, self.mod
+        self._unsaved[worker.id] = worker
+        if previous is worker.status:
+            previous = None
+        record = worker.record()
+        self.emit(WorkerChanged(worker=record, previous=previous))
+
+    def end_lease(self, task: TaskRow, outcome: AttemptOutcome, message: str = "") -> None:
+        """Take a task from the worker that has it; the caller saves the task."""
+        if task.attempt is None or task.worker is None:
+            return
+        self.db.execute(
+            TASKS["end_attempts"],
+            (self.mod, self.now_ms, outcome, task.job.id, task.no, task.attempt, message),
+        )
+        task.attempt = None
+        self.emit(TaskLeaseChanged(worker=task.worker, task=task.key))
+
+    def end_leases_of(self, job: JobRow, message: str = "") -> None:
+        for (no,) in self.db.execute(TASKS["held_of_job"], (job.id,)).fetchall():
+            task = self.task(TaskKey(job.id, no))
+            self.end_lease(task, AttemptOutcome.CANCELED, message)
+            self.save_task(task)
+
+    def emit(self, event: Event) -> None:
+        """Publish an event once the transaction is committed."""
+        self._events.append(event)
+
+    def finish_decision(self) -> None:
+        """Derive what follows from the decision, save its rows, and emit its events."""
+        touched, self._touched = self._touched, {}
+        for job in touched.values():
+            previous, now = job.status, job.derive_status()
+            if now is not previous and now in (JobStatus.CANCELED, JobStatus.FAILED):
+                self.end_leases_of(job)
+                self._touched.clear()
+                now = job.derive_status()
+            # Not for merged rows: what follows was decided where they come from.
+            if now is not previous and self.fair_failures and job.updated_ms == self.now_ms:
+                self._end_job(job, now)
+            if _waiting_task_status(previous) is not _waiting_task_status(now):
+                self._refresh.add(job.id)
+            job.status = now
+            self._unsaved[job.id] = job
+        for row in self._unsaved.values():
+            row.save(self.db)
+        self._unsaved.clear()
+        self._emit_task_events()
+        for job in touched.values():
+            self._emit_job_event(job)
+
+    def _end_job(self, job: JobRow, status: JobStatus) -> None:
+        """Let a failed job say why: as its first failed task, unless it was stopped.
+
+        A completed one ends the need for attention of earlier failures of its file.
+        """
+        if status is JobStatus.FAILED and job.given_up < job.since:
+            first = self.db.execute(TASKS["first_failure"], (job.id,)).fetchone()
+            error = "" if first is None else first[0].removeprefix(FAILED)
+            job.set_activity(FAILED + error, Cause.FAILED_TASK)
+        elif status is JobStatus.COMPLETED:
+            for (id_,) in self.db.execute(JOBS["failed_before"], (job.id,)).fetchall():
+                earlier = self.job(JobId(id_))
+                earlier.dismissed, earlier.mod = earlier.epoch, self.mod
+                self._unsaved[earlier.id] = self._unannounced[earlier.id] = earlier
+
+    def _emit_task_events(self) -> None:
+        tasks, self._tasks = self._tasks, []
+        for task in tasks:
+            now = task.status(task.job.status)
+            if now is task.last_status:
+                continue
+            self.emit(
+                TaskChanged(
+                    key=task.key,
+                    name=task.name,
+                    status=now,
+                    previous=task.last_status,
+                    activity=task.activity,
+                    steps_done=task.steps if task.done is not None else 0,
+                    steps_total=task.steps,
+                    updated_ms=task.updated_ms,
+                    worker=task.worker,
+                )
+            )
+            task.last_status = now
+        ready, self._ready = self._ready, {}
+        for job_id, which in ready.items():
+            self.emit(TasksReady(job=job_id, tasks=tuple(which)))
+
+    def _emit_job_event(self, job: JobRow) -> None:
+        refresh = job.id in self._refresh
+        self._refresh.discard(job.id)
+        if not job.complete:
+            return  # it is not visible yet
+        if job.last_announced is job.status and not refresh:
+            self._unannounced[job.id] = job
+            return  # only its tally changed: `finish_transaction` emits one event
+        previous, job.last_announced = job.last_announced, job.status
+        # Not for merged rows: the journal entry came with them.
+        is_decided_here = previous not in (None, job.status) and job.updated_ms == self.now_ms
+        if is_decided_here and not job.deleted and (deed := JOB_END_ACTIONS.get(job.status)):
+            self.insert(
+                schema.JournalEntries, "IGNORE", id=job_end_id(job.id, job.since, deed),
+                hlc=self.time, deed=deed, about=job.id, name=job.name,
+            )  # fmt: skip
+        self._unannounced.pop(job.id, None)
+        self.emit(JobChanged(job=job.record(self.db), previous=previous, refresh_tasks=refresh))
+
+    def finish_transaction(self) -> None:
+        """Emit an event for each job that has changed since its last one."""
+        for job in self._unannounced.values():
+            self.emit(JobChanged(job=job.record(self.db)))
+        self._unannounced.clear()
+        self._knows_level = False
+        if len(self._jobs) + len(self._workers) > MAX_CACHED:
+            self.forget_rows()
+
+    def forget_rows(self) -> None:
+        """Load all rows and the level again when they are next needed."""
+        self._knows_level = False
+        self._jobs.clear()
+        self._workers.clear()
+
+    def take_events(self) -> list[Event]:
+        """Return the events to publish after the commit."""
+        events, self._events = self._events, []
+        return events
 
 
-def format_conditions(conditions: Conditions) -> tuple[bytes, int, int, str]:
-    """Return what `parse_conditions` reads."""
-    after = b"".join(link.job + bytes([link.by_frame]) for link in conditions.after)
-    return after, conditions.not_before_ms, conditions.max_machines, ",".join(conditions.limits)
-
-
-def write_line(
-    db: sqlite3.Connection, mod: int, stamp: bytes, hlc: int, envelope: Envelope, level: int
-) -> None:
-    """Write the journal entry of an applied decision, if it has one. `hlc`: its time of day."""
-    action = journal_action(envelope.decision, level, by_person=envelope.asker is not None)
-    if action is None:
-        return
-    requester = envelope.asker or Requester("", "")
-    name, submitter = db.execute(JOURNAL["name_of"], (action.about,)).fetchone() or ("", "")
-    claimed = requester.name or (submitter if action.deed == "submitted" else "")
-    texts = (
-        claimed,
-        requester.place,
-        action.deed,
-        action.about,
-        action.name or name,
-        action.detail,
-    )
-    db.execute(JOURNAL["insert"], (stamp, mod, hlc, *texts))
-
-
-def write_job_end(db: sqlite3.Connection, mod: int, hlc: int, job: JobRow) -> None:
-    """Write that a job has ended, if it has done so by itself; once per round."""
-    if (action := JOB_END_ACTIONS.get(job.status)) is not None and not job.deleted:
-        id_ = job_end_id(job.id, job.since, action)
-        texts = ("", "", action, job.id, job.spec.name, "")
-        db.execute(JOURNAL["insert"], (id_, mod, hlc, *texts))
-
-
-def forget_oldest(db: sqlite3.Connection) -> None:
-    """Delete the entries beyond `MAX_ENTRIES`."""
-    db.execute(JOURNAL["forget_oldest"], (MAX_ENTRIES,))
+def _waiting_task_status(job: JobStatus) -> TaskStatus:
+    """Return the status of waiting tasks in a job with this status."""
+    return task_status(state=TaskState.WAITING, leased=False, failed_workers=0, job=job)

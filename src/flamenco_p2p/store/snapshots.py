@@ -17,10 +17,11 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p.raft.types import HardState, Lineage, SnapshotMetadata
-from flamenco_p2p.store.applied_state import load_metadata
 from flamenco_p2p.store.database import check_version, open_reader, require_damage
+from flamenco_p2p.store.farm_state import load_metadata
 from flamenco_p2p.store.quarantine import move_to_quarantine, unused_name
 from flamenco_p2p.store.raft_log import RaftLog
+from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.system.disk import flush, rename_durably, sqlite_side_files
 
 log = logging.getLogger(__name__)
@@ -109,7 +110,7 @@ def check_snapshot(path: Path, sha256: str) -> SnapshotMetadata:
     try:
         with closing(open_reader(path)) as db:
             _check_pages(db)
-            check_version(db, "farm")
+            check_version(db, "farm", newest_level())
             base = load_metadata(db)
     except (sqlite3.DatabaseError, msgspec.MsgspecError) as error:
         raise DamagedDatabase(f"{path.name}: {error}") from error

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.farm.activity import Cause, cause_of, failure_message, scene_failure
+from flamenco_p2p.farm.activity import Cause, failure_message, scene_failure
+from flamenco_p2p.store.released import cause_of
 
 STOPPED = "All its tasks fail alike, on anna and bert: Error: no camera"
 

@@ -14,9 +14,10 @@ from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.raft.types import Entry, EntryKind
-from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES
-from flamenco_p2p.store.database import level_of
+from flamenco_p2p.store.fields import layout
 from flamenco_p2p.store.payloads import MAX_BYTES, collect_changes, latest_hlc
+from flamenco_p2p.store.rows import level_of
+from flamenco_p2p.store.schema import TABLES
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 from tests.unit.store.in_memory_farm import BEGINNING_MS, GID, FarmOnPaper
 
@@ -89,12 +90,13 @@ def replicated_rows(branch: FarmOnPaper, *, without: Collection[str] = ()) -> Ta
     `without`: columns of tasks to leave out.
     """
     rows: Tables = {}
-    for table, join in TABLE_MERGES.items():
+    for table, declared in TABLES.items():
+        join = layout(declared, level_of(branch.reader))
         left_out = {*BOOKKEEPING, *(without if table == "tasks" else ())}
-        columns = [c for c in (*join.columns, *join.derived) if c not in left_out]
+        columns = [c for c in join.stored if c not in left_out]
         complete = ""
         if table != "removed_jobs" and join.key[0] == "job_id":
             complete = "WHERE job_id IN (SELECT job_id FROM jobs WHERE complete = 1)"
-        sql = f"SELECT {', '.join(columns)} FROM {table} {complete} ORDER BY {', '.join(join.key)}"  # noqa: S608 -- names from rules/cluster/row_merge
+        sql = f"SELECT {', '.join(columns)} FROM {table} {complete} ORDER BY {', '.join(join.key)}"  # noqa: S608 -- names from the schema
         rows[table] = branch.query(sql)
     return rows

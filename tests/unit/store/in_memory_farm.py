@@ -33,16 +33,10 @@ from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId, SnapshotMetadata
-from flamenco_p2p.store.applied_state import open_pinned, save_metadata, state_hash
-from flamenco_p2p.store.database import (
-    last_write_wins,
-    newest_level,
-    open_database,
-    open_reader,
-    raise_level,
-)
-from flamenco_p2p.store.farm_state import DecisionResult, FarmState
+from flamenco_p2p.store.database import open_reader
+from flamenco_p2p.store.farm_state import DecisionResult, FarmState, open_pinned, save_metadata
 from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
+from flamenco_p2p.store.tables import newest_level, open_tables, raise_level, state_hash
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 from tests.unit.store.new_tables import create_farm_tables
 
@@ -77,7 +71,7 @@ def packed(
 
 def write_history(path: Path, base: SnapshotMetadata) -> None:
     """Give a new database the history of a farm."""
-    with closing(open_database(path, "farm", durable=False)) as db:
+    with closing(open_tables(path)) as db:
         save_metadata(db, base, SnapshotMetadata())
 
 
@@ -311,12 +305,12 @@ class FarmOnPaper:
         """Return a worker from its row."""
         row = WorkerRow.load(self.reader, worker)
         assert row is not None
-        return row.record(last_write_wins=last_write_wins(self.reader))
+        return row.record()
 
     def task_row(self, job: JobId, no: int) -> TaskRow:
         """Return a task from its row."""
         job_row = JobRow.load(self.reader, job)
-        row = TaskRow.load(self.reader, job_row, no) if job_row else None
+        row = job_row.task(self.reader, no) if job_row else None
         assert row is not None
         return row
 

@@ -7,9 +7,13 @@ from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from flamenco_p2p.store.database import newest_level, open_database, raise_level
+from flamenco_p2p.store.database import open_database
+from flamenco_p2p.store.fields import layout
+from flamenco_p2p.store.schema import TABLES
+from flamenco_p2p.store.tables import newest_level, open_tables, raise_level
 
 SHIPPED_LEVEL = newest_level()  # some tests add levels, which must not be cached
+LAYOUTS = {name: layout(table, SHIPPED_LEVEL) for name, table in TABLES.items()}
 
 
 def create_farm_tables(path: Path, level: int = 0) -> None:
@@ -26,6 +30,7 @@ def create_log(path: Path) -> None:
 def _empty_database(kind: str, level: int = 0) -> bytes:
     with TemporaryDirectory() as folder:
         path = Path(folder) / "new.db"
-        with closing(open_database(path, kind, durable=False)) as db:
+        db = open_tables(path) if kind == "farm" else open_database(path, kind, durable=False)
+        with closing(db):
             raise_level(db, level)
         return path.read_bytes()

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import shutil
-from pathlib import Path
-
 import pytest
 
-from flamenco_p2p.store import database
+from flamenco_p2p.store.schema import SCRIPTS
+from flamenco_p2p.store.tables import newest_level
 
-NEWEST = database.newest_level()
+NEWEST = newest_level()
 A_COLUMN = """-- A comment; with a semicolon.
 ALTER TABLE nodes ADD COLUMN colour TEXT NOT NULL DEFAULT 'red; green';
 CREATE TABLE flags (
@@ -19,11 +17,9 @@ CREATE TABLE flags (
 NOTHING = "-- From here on the log may hold a decision that older programs do not know.\n"
 
 
-def knows(folder: Path, patch: pytest.MonkeyPatch, *more: str) -> None:
-    """Add migrations of the farm's tables to those that this program knows."""
-    steps = folder / "migrations"
-    shutil.rmtree(steps, ignore_errors=True)
-    shutil.copytree(database.HERE / "migrations", steps)
-    for number, script in enumerate(more, start=NEWEST + 1):
-        (steps / "farm" / f"{number:04d}_more.sql").write_text(script, encoding="utf-8")
-    patch.setattr(database, "MIGRATIONS", steps)
+def knows(patch: pytest.MonkeyPatch, *more: str) -> None:
+    """Let this program know a further level for each of these scripts, and no others."""
+    for level in [level for level in SCRIPTS if level > NEWEST]:
+        patch.delitem(SCRIPTS, level)
+    for level, script in enumerate(more, start=NEWEST + 1):
+        patch.setitem(SCRIPTS, level, script)

@@ -22,7 +22,6 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.store.database import last_write_wins
 from flamenco_p2p.store.rows import JobRow, WorkerRow
 
 WAITING, CANCELED, FAILED, DONE = range(4)
@@ -63,7 +62,7 @@ def recalculate(db: sqlite3.Connection, *, joined: bool = False) -> VisibleState
     for (worker_id,) in db.execute("SELECT worker_id FROM workers").fetchall():
         worker = WorkerRow.load(db, worker_id)
         assert worker is not None
-        seen.workers[worker_id] = worker.record(last_write_wins=last_write_wins(db))
+        seen.workers[worker_id] = worker.record()
     for holder in seen.leases.values():
         assert seen.workers[holder].deleted_ms is None
         assert seen.workers[holder].status in ("awake", "starting")

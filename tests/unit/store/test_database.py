@@ -22,6 +22,7 @@ from flamenco_p2p.store.database import (
     open_reader,
     queries,
 )
+from flamenco_p2p.store.tables import open_tables
 
 KINDS = ["farm", "log", "outbox", "homes"]
 
@@ -31,7 +32,8 @@ def test_every_kind_of_database_opens_new_and_again(tmp_path: Path, kind: str) -
     path = tmp_path / "folder" / "x.db"
     schemas = []
     for _ in range(2):
-        with closing(open_database(path, kind, durable=True)) as db:
+        db = open_tables(path) if kind == "farm" else open_database(path, kind, durable=True)
+        with closing(db):
             schemas.append(db.execute("SELECT sql FROM sqlite_schema ORDER BY name").fetchall())
     assert schemas[0] == schemas[1] != []
 
@@ -72,15 +74,12 @@ def test_a_database_of_a_newer_version_is_not_changed(tmp_path: Path) -> None:
 def test_a_failed_migration_changes_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    steps = tmp_path / "migrations" / "toy"
-    steps.mkdir(parents=True)
-    (steps / "0001_first.sql").write_text("CREATE TABLE kept (x);")
-    (steps / "0002_second.sql").write_text("CREATE TABLE half (x);\nCREATE TABLE kept (x);")
-    monkeypatch.setattr(database, "MIGRATIONS", tmp_path / "migrations")
+    steps = {"1": "CREATE TABLE kept (x);", "2": "CREATE TABLE half (x);\nCREATE TABLE kept (x);"}
+    monkeypatch.setattr(database, "queries", lambda *_: steps)
     path = tmp_path / "x.db"
     with pytest.raises(sqlite3.OperationalError, match="already exists"):
         open_database(path, "toy", durable=False)
-    (steps / "0002_second.sql").write_text("ALTER TABLE kept ADD COLUMN y;")
+    steps["2"] = "ALTER TABLE kept ADD COLUMN y;"
     with closing(open_database(path, "toy", durable=False)) as db:
         tables = db.execute("SELECT name FROM sqlite_schema").fetchall()
         assert tables == [("kept",)]

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.farm.errors import FarmError, NodeRestarting
-from flamenco_p2p.store.database import open_database
 from flamenco_p2p.store.integrity_check import IntegrityCheck, find_damage
 from flamenco_p2p.store.reads.farm import FarmReads
+from flamenco_p2p.store.tables import open_tables
 
 MINUTE_S = 60.0
 
@@ -58,7 +58,7 @@ async def test_an_intact_database_is_not_reported(node: Node) -> None:
 @pytest.fixture
 def farm_db(tmp_path: Path) -> Path:
     """The database of a new farm."""
-    open_database(tmp_path / "farm.db", "farm", durable=False).close()
+    open_tables(tmp_path / "farm.db").close()
     return tmp_path / "farm.db"
 
 

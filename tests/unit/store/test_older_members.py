@@ -20,9 +20,9 @@ from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule, StatusRequest
-from flamenco_p2p.store.applied_state import state_hash
 from flamenco_p2p.store.payloads import collect_changes
 from flamenco_p2p.store.reads.history import TaskHistory
+from flamenco_p2p.store.tables import state_hash
 from tests.unit.store.branches import Branch
 from tests.unit.store.in_memory_farm import FarmOnPaper
 from tests.unit.store.reads.test_task_history import run_query

@@ -12,7 +12,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, new_job_id
-from flamenco_p2p.store.database import MIGRATIONS
+from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.system.disk import mount_of
 
@@ -67,8 +67,8 @@ def test_both_the_old_and_the_new_file_may_be_there_until_a_delivery_ends(tmp_pa
 def test_files_of_older_versions_belong_to_the_jobs_of_that_time(tmp_path: Path) -> None:
     older = sqlite3.connect(tmp_path / "homes.db", isolation_level=None)
     with closing(older) as db:
-        for migration in sorted((MIGRATIONS / "homes").glob("000[12]*.sql")):
-            db.executescript(migration.read_text())
+        for version in "12":
+            db.executescript(queries("homes", "migration")[version])
         db.execute("PRAGMA user_version = 2")
         db.execute("INSERT INTO delivered VALUES (?, '0001.png', ?, ?)", (str(tmp_path), *OLD))
     hour_ms = 3_600_000

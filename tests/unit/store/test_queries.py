@@ -10,13 +10,14 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.store import database
-from flamenco_p2p.store.database import newest_level, open_database, queries, raise_level
+from flamenco_p2p.store.database import open_database, queries
+from flamenco_p2p.store.tables import newest_level, open_tables, raise_level
 
 # Those for the database of Flamenco's manager run in the tests of `import` and `export`.
 NOUNS = sorted({path.stem for path in (database.HERE / "sql").glob("*.sql")} - {"flamenco"})
 NAMES = [(noun, name) for noun in NOUNS for name in queries(noun)]
 # All others belong to the farm's database.
-ELSEWHERE = {kind: kind for kind in ("log", "outbox", "digests")} | {"output_folders": "homes"}
+ELSEWHERE = {kind: kind for kind in database.LOCAL_KINDS}
 
 GROWS = {
     "jobs", "tasks", "task_commands", "dependencies", "attempts", "failures", "blocks", "outputs",
@@ -33,36 +34,37 @@ SCANS_ALLOWED = {
     "lists.count_jobs": "as above",
     "lists.updated_jobs": "as above",
     "lists.deleted_before": "as above",
-    "cells.jobs_since": "as above, for a page that was offline",
-    "cells.removed_since": "as above",
-    "timeline.attempts": "as above",
-    "timeline.recent_jobs": "the newest ones; it stops after a few",
+    "lists.jobs_since": "as above, for a page that was offline",
+    "lists.removed_since": "as above",
+    "history.timeline": "as above",
+    "history.recent_jobs": "the newest ones; it stops after a few",
     "history.job_before": "each job may match, as for the lists",
     "reads.commands_of_others": "jobs, not tasks; when a person opens a shared frame",
     "reads.uses_of": "once for a job that is deleted; there are thousands, not millions",
-    "failures.needing_attention": "once, when a node starts",
+    "history.needing_attention": "once, when a node starts",
     "jobs.failed_before": "once for a job that is completed, as above",
     "jobs.unfinished": "only jobs that have not ended, by a partial index",
     "files.holders_of_inputs": "a row per job and node that has its files, by a partial index",
     "files.travelling": "jobs, not tasks; there are thousands, not millions",
     "files.lost": "only requeued tasks, by a partial index",
-    "queue.jobs_at_work": "jobs, not tasks; when a node starts, and after a merge",
-    "queue.ended_unfinished": "once, when a node starts",
-    "queue.waiting_for": "only jobs that have not ended, by a partial index",
+    "history.jobs_at_work": "jobs, not tasks; when a node starts, and after a merge",
+    "history.ended_unfinished": "once, when a node starts",
+    "jobs.waiting_for": "only jobs that have not ended, by a partial index",
     "hooks.changed_jobs": "jobs, not tasks; only with a hook, and for a tenth of the time at most",
     "hooks.of_jobs": "as above; the journal has a limit",
-    "journal.forget_oldest": "runs rarely, and only reads the entries that are kept",
+    "farm.forget_oldest": "runs rarely, and only reads the entries that are kept",
 }
 # Queries that may read all tasks of a job, and why they must.
 WHOLE_JOBS_ALLOWED = {
     "jobs.": "by the key of a job, or to delete all its rows",
     "tasks.rerun_all": "all tasks are requeued",
-    "timeline.recent_jobs": "stops at the first range of an image; else reads its few results",
-    "timeline.names": "only the job's own row",
-    "journal.name_of": "as above",
+    "tasks.end_repeated_test": "as above",
+    "history.recent_jobs": "stops at the first range of an image; else reads its few results",
+    "history.names": "only the job's own row",
+    "farm.name_of": "as above",
     "merge.is_in_jobs": "as above",
-    "timeline.attempts": "any attempt may belong to that time",
-    "timeline.frame_times": "the last attempts; it stops after a few",
+    "history.timeline": "any attempt may belong to that time",
+    "history.frame_times": "the last attempts; it stops after a few",
     "reads.commands_of_others": "only jobs of the same minutes, for a file with a doubtful time",
     "reads.precedes_overrides": "only the job's own row",
     "reads.commands_before": "once for a task that makes a video of the frames",
@@ -76,7 +78,7 @@ WHOLE_JOBS_ALLOWED = {
     "history.failed_in_a_row": "reads the job's attempts only while a failed task waits",
     "history.unmet_before": "by the key of a job; stops after a few",
     "history.troubled_before": "only tasks that failed or were canceled",
-    "more_frames.by_name": "only when a person requests frames; names have no index",
+    "lists.by_name": "only when a person requests frames; names have no index",
     "files.awaited": "has a row per undelivered result, when a person asks",
     "files.lost": "only the job's own row, for each such task",
     "files.away": "as above",
@@ -88,17 +90,16 @@ WHOLE_JOBS_ALLOWED = {
     "files.waiting": "only for a job of which delivered results are missing here",
     "files.results_at": "only for a name that an unknown file in the output folder has",
     "files.dependencies": "once for a task with dependencies",
-    "failures.any_done": "stops at the first; else only if many tasks failed and none succeeded",
-    "failures.tries_of_type": "only while no task of the job is completed, which soon ends it",
-    "queue.past_work": "only jobs of the last days; when a node starts, and after a merge",
-    "queue.stamps_of_conditions": "only the job's own row",
-    "queue.set_conditions": "as above",
-    "queue.task_frames": "once for a job that follows another one frame by frame",
+    "history.any_done": "stops at the first; else only if many tasks failed and none succeeded",
+    "history.tries_of_type": "only while no task of the job is completed, which soon ends it",
+    "history.past_work": "only jobs of the last days; when a node starts, and after a merge",
+    "history.task_frames": "once for a job that follows another one frame by frame",
     "hooks.of_tasks": "once for 200 events, and for a tenth of the time at most",
     "hooks.completion": "as above, and only after a merge",
     "hooks.is_arriving": "only the job's own row",
     "hooks.any_undelivered": "stops at the first, by a partial index",
-    "migration.": "the job's own row, or once for a page of its tasks when a person exports",
+    "lists.is_known": "only the job's own row",
+    "lists.dependencies": "once for a page of its tasks, when a person exports",
     "merge.open_attempts": "only the job's own row, for each open attempt",
 }
 
@@ -107,8 +108,8 @@ WHOLE_JOBS_ALLOWED = {
 def databases(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, sqlite3.Connection]]:
     """An empty database of each kind."""
     folder: Path = tmp_path_factory.mktemp("queries")
-    kinds = ("farm", "log", "outbox", "homes", "digests")
-    opened = {kind: open_database(folder / f"{kind}.db", kind, durable=False) for kind in kinds}
+    opened = {kind: open_database(folder / f"{kind}.db", kind, durable=False) for kind in ELSEWHERE}
+    opened["farm"] = open_tables(folder / "farm.db")
     raise_level(opened["farm"], newest_level())
     yield opened
     for db in opened.values():

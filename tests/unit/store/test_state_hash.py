@@ -9,19 +9,22 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 
-from flamenco_p2p.store import applied_state as module
-from flamenco_p2p.store.applied_state import (
-    DERIVED_COLUMNS,
-    LOCAL_TABLES,
-    hashes_conflict,
-    open_pinned,
-    state_hash,
-)
-from flamenco_p2p.store.database import level_of, raise_level
-from flamenco_p2p.store.farm_state import FarmState
+from flamenco_p2p.store import tables as module
+from flamenco_p2p.store.farm_state import FarmState, open_pinned
+from flamenco_p2p.store.rows import level_of
+from flamenco_p2p.store.tables import hashes_conflict, raise_level, state_hash
 from tests.unit.store.in_memory_farm import FarmOnPaper, hash_at
 from tests.unit.store.random_history import MOVES, Move, RandomHistory
 from tests.unit.store.test_random_history import apply_moves, farm_with_history
+
+LOCAL_TABLES = {"meta"}
+DERIVED_COLUMNS = {
+    "jobs": {
+        "slices", "arrived", "status", "n_total", "n_ready", "n_active", "n_done", "n_failed",
+        "n_canceled", "steps_total", "steps_done",
+    },
+    "tasks": {"before", "unmet", "failed_at", "ready", "away"},
+}  # fmt: skip
 
 
 @pytest.fixture

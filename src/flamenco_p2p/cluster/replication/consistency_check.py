@@ -23,7 +23,7 @@ from flamenco_p2p.farm.events import StateHashAgreed
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft.effects import MemberRole
 from flamenco_p2p.raft.types import node_id_of
-from flamenco_p2p.store.applied_state import hashes_conflict
+from flamenco_p2p.store.tables import hashes_conflict
 from flamenco_p2p.wire.cluster.peer_protocol import StateHash
 
 log = logging.getLogger(__name__)

@@ -35,6 +35,7 @@ from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import GenerationId, MemberId, SnapshotMetadata, node_id_of
+from flamenco_p2p.store import released
 from flamenco_p2p.store.database import ReaderLock
 from flamenco_p2p.store.payloads import clamp_timestamps, latest_hlc
 from flamenco_p2p.store.reads.farm import FarmReads
@@ -147,6 +148,8 @@ class Replica:
 
     async def propose(self, decision: AnyDecision, *, request: RequestId | None = None) -> Applied:
         """See `Proposer.propose`. Raises `NotManager` on a node that does not manage."""
+        if type(decision) in released.DECISION_FIELDS:
+            decision = released.write_decision(decision, await self._reads.level())
         if self._broken is not None:
             raise self._broken
         if self.disk_full:

@@ -12,7 +12,7 @@ import hmac
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from itertools import chain, starmap
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 from msgspec import Struct
@@ -31,7 +31,7 @@ from flamenco_p2p.features.lock.records import (
     Role,
     link_in,
 )
-from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, TABLE_MERGES, Row
+from flamenco_p2p.rules.cluster.row_merge import Row
 
 Rows = dict[str, str]
 
@@ -374,7 +374,7 @@ def presumed_record(access: Access, node: NodeId, *, is_member: bool) -> tuple[s
 
 
 class NewcomerRows:
-    """Selects from one payload of a newcomer; tables come in the order of `TABLE_MERGES`.
+    """Selects from one payload of a newcomer; tables come in the order of `store/schema`.
 
     `exists`: whether the farm has a job, a worker or a tag, by table and id. `arriving`: the jobs
     that earlier payloads have begun, which do not exist yet.
@@ -389,30 +389,26 @@ class NewcomerRows:
 
     def select(self, table: str, rows: list[Row]) -> list[Row]:
         """Return the rows that are merged: its own jobs, and tags and workers, which jobs name."""
-        if table in ("jobs", "workers", "worker_tags"):
-            rows = [row for row in rows if not self._exists(table, row[0])]
+        if key := {"jobs": "job_id", "workers": "worker_id", "worker_tags": "tag_id"}.get(table):
+            rows = [row for row in rows if not self._exists(table, row[key])]
         if table == "jobs":
             # A deleted one may be the farm's, which only another of its branches has so far.
-            self.jobs -= {row[0] for row in rows}
-            self.jobs |= {row[0] for row in rows if not _is_deleted(_named(table, row))}
-        if table in JOB_TABLES:
-            return [row for row in rows if row[0] in self.jobs]
+            self.jobs -= {row["job_id"] for row in rows}
+            self.jobs |= {row["job_id"] for row in rows if not _is_deleted(row)}
         if table == "journal":
-            return [row for row in rows if _named(table, row)["about"] in self.jobs]
+            return [row for row in rows if row["about"] in self.jobs]
         if table == "workers":
-            return [self._worker(_named(table, row)) for row in rows]
-        return rows if table == "worker_tags" else []
+            return [self._worker(row) for row in rows]
+        if table == "worker_tags":
+            return rows
+        return [row for row in rows if table != "removed_jobs" and row.get("job_id") in self.jobs]
 
-    def _worker(self, worker: dict[str, Any]) -> Row:
+    def _worker(self, worker: Row) -> Row:
         """Return the worker of another machine as deleted: its password must not let it in."""
         if worker["node_id"] != self._node and worker["deleted_ms"] is None:
-            worker["deleted_ms"] = worker["updated_ms"]
-        return tuple(worker.values())
+            return worker | {"deleted_ms": worker["updated_ms"]}
+        return worker
 
 
-def _named(table: str, row: Row) -> dict[str, Any]:
-    return dict(zip(TABLE_MERGES[table].columns, row, strict=True))
-
-
-def _is_deleted(job: dict[str, Any]) -> bool:
+def _is_deleted(job: Row) -> bool:
     return bool(job["binned"] or job["delete_requested_ms"])

@@ -13,7 +13,7 @@ from contextlib import suppress
 import msgspec
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.activity import TEST_REPEATED
+from flamenco_p2p.farm.activity import TEST_REPEATED, Cause
 from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AnyDecision, Proposer
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
@@ -130,14 +130,16 @@ class JobControl(ManagerPart):
         if action is JobAction.REQUEUE:
             await self.requeue(job_id, activity, request)
             return
-        approves = action is JobAction.RUN and job.activity == TEST_REPEATED
+        approves = action is JobAction.RUN and job.cause is Cause.TEST_REPEATED
         if approves and (pause := await self._reads.pending_pause(job_id)):
             key, approval = TaskKey(job_id, pause.no), derive_request_id(request, b"approval")
             await self.set_task_status(key, TaskStatus.COMPLETED, "", approval)
         if action is JobAction.FAIL:
-            decision = FailJob(job=job_id, epoch=job.epoch, activity=activity)
+            decision = FailJob(job=job_id, epoch=job.epoch, activity=activity, cause=Cause.OTHER)
         else:
-            decision = SetDesiredState(job=job_id, desired=DESIRED[action], activity=activity)
+            decision = SetDesiredState(
+                job=job_id, desired=DESIRED[action], activity=activity, cause=Cause.OTHER
+            )
         await self._proposer.propose(decision, request=request)
 
     async def requeue(self, job_id: JobId, activity: str, request: RequestId) -> None:
@@ -359,8 +361,9 @@ class JobControl(ManagerPart):
             for _ in range(MAX_ATTEMPTS):
                 epoch = (await self.job(job_id)).epoch + 1
                 decision = RequeueTasks(
-                    job=job_id, tasks=tasks, epoch=epoch, activity=reason, confirms=confirms
-                )
+                    job=job_id, tasks=tasks, epoch=epoch, activity=reason, confirms=confirms,
+                    cause=Cause.TEST_REPEATED if pauses else Cause.OTHER,
+                )  # fmt: skip
                 try:
                     await self._proposer.propose(decision, request=request)
                 except Conflict:
@@ -444,16 +447,12 @@ class JobRemoval(ManagerPart):
             await self._logs.delete_job(self._removed.pop())
 
 
-# --- Lets a job that waits for approval render test frames again.
-# They are requeued together with their pause, whose activity `TEST_REPEATED` makes it pause the job
-# once more. Then the job is resumed.
-
-
 async def resume_for_test(proposer: Proposer, job: JobId, request: RequestId) -> None:
-    """Resume a job whose test frames and pause were requeued."""
+    """Resume a job whose test frames and pause were requeued; it pauses again after them."""
     decision = SetDesiredState(
-        job=job, desired=DesiredState.ACTIVE, activity=TEST_REPEATED, by_itself=True
-    )
+        job=job, desired=DesiredState.ACTIVE, activity=TEST_REPEATED, by_itself=True,
+        cause=Cause.TEST_REPEATED,
+    )  # fmt: skip
     token = CURRENT_REQUESTER.set(None)  # in the journal, a person's resuming reads as approval
     try:
         await proposer.propose(decision, request=derive_request_id(request, b"test"))

@@ -16,7 +16,7 @@ import msgspec
 from msgspec import structs
 
 from flamenco_p2p.compiler.job_compiler import JobCompiler, UnknownJobType
-from flamenco_p2p.farm.activity import TEST_REPEATED
+from flamenco_p2p.farm.activity import TEST_REPEATED, Cause
 from flamenco_p2p.farm.errors import Conflict, Refused, TooLarge
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
@@ -80,9 +80,11 @@ class Rerendering(ManagerPart):
             plan = plan_rerender(tasks, {task.name for task in other_tasks}, existing, first)
             job = await find_job(self._reads, job_id)  # it may have been approved meanwhile
             tests: set[int] = set()
+            cause = Cause.OTHER
             if is_in_review(job):
                 tests = await self._tests_of(job_id, set(wanted), plan.requeued)
                 activity = TEST_REPEATED if tests else job.activity
+                cause = Cause.TEST_REPEATED if tests else job.cause
             elif len(wanted) == 1:
                 activity = f"Frame {text} was requested"
             else:
@@ -90,7 +92,7 @@ class Rerendering(ManagerPart):
             for number, page in enumerate(plan.pages):
                 requeued = () if number else tuple(sorted({*plan.requeued, *tests}))
                 part_request = derive_request_id(request, number.to_bytes(4, "big"))
-                await self._extend(job_id, page, requeued, activity, part_request)
+                await self._extend(job_id, page, requeued, activity, cause, part_request)
             if tests:
                 await resume_for_test(self._proposer, job_id, request)
             return RerenderResult(
@@ -144,6 +146,7 @@ class Rerendering(ManagerPart):
         page: TaskPage,
         requeued: tuple[int, ...],
         activity: str,
+        cause: Cause,
         request: RequestId,
     ) -> None:
         payload = msgspec.msgpack.encode(page)
@@ -154,7 +157,7 @@ class Rerendering(ManagerPart):
                 await self._proposer.propose(
                     ExtendJob(
                         job=job_id, payload=payload, again=requeued, epoch=job.epoch + 1,
-                        activity=activity,
+                        activity=activity, cause=cause,
                     ),
                     request=request,
                 )  # fmt: skip

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import msgspec
 
-from flamenco_p2p.farm.activity import TEST_FRAMES_READY, TEST_REPEATED, failure_message
+from flamenco_p2p.farm.activity import TEST_FRAMES_READY, Cause, failure_message
 from flamenco_p2p.farm.events import JobChanged, TasksReady
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_decisions import FailJob, SetDesiredState, SetPriority, SetTaskOutcome
@@ -59,7 +59,11 @@ class PauseTasks(ManagerPart):
                 activity = "Nobody reviewed its test frames in time, so it was resumed"
                 await self._proposer.propose(
                     SetDesiredState(
-                        job=job.id, desired=DesiredState.ACTIVE, activity=activity, by_itself=True
+                        job=job.id,
+                        desired=DesiredState.ACTIVE,
+                        activity=activity,
+                        cause=Cause.OTHER,
+                        by_itself=True,
                     )
                 )
 
@@ -73,7 +77,7 @@ class PauseTasks(ManagerPart):
             if failed := [one.activity for one in pause.tasks if one.state == TaskState.FAILED]:
                 activity = f"A test frame has failed: {failure_message(failed[0])}"
                 await self._proposer.propose(
-                    FailJob(job=job_id, epoch=job.epoch, activity=activity)
+                    FailJob(job=job_id, epoch=job.epoch, activity=activity, cause=Cause.OTHER)
                 )
                 return
             reached = [pause.no]  # people have canceled the test frames that are missing
@@ -83,13 +87,14 @@ class PauseTasks(ManagerPart):
             task = task_and_job[0]
             if task.epoch == 1 and job.desired is DesiredState.ACTIVE:
                 await self._lower_priority(job, task)  # first: a paused job is skipped
-            is_test = task.epoch == 1 or task.activity == TEST_REPEATED
+            is_test = task.epoch == 1 or task.repeats_test
             if is_test and _can_wait(self._live_state.jobs.get(job_id, job)):
                 await self._proposer.propose(
                     SetDesiredState(
                         job=job_id,
                         desired=DesiredState.PAUSED,
                         activity=TEST_FRAMES_READY,
+                        cause=Cause.TEST_FRAMES,
                         by_itself=True,
                     )
                 )

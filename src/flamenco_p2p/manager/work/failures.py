@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.activity import failure_message, scene_failure
+from flamenco_p2p.farm.activity import Cause, failure_message, scene_failure
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
@@ -84,6 +84,7 @@ class Failures(ManagerPart):
                     task_type=task.type, hard=verdict.hard, block=verdict.block,
                     epoch=job.epoch + 1, retry=await self._to_retry(worker, task, verdict),
                     fail_job=why, activity=activity, timed_out=timed_out,
+                    cause=Cause.SCENE if why else Cause.OTHER,
                 ),
                 request=request,
             )  # fmt: skip

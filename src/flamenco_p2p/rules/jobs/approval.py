@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from msgspec import json
 
-from flamenco_p2p.farm.activity import TEST_REPEATED, Cause
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import DesiredState, TaskState
@@ -32,7 +32,7 @@ def holds_later_tasks(job: Job) -> bool:
 def is_in_review(job: Job) -> bool:
     """Return whether a job waits for approval, or repeats test frames for it."""
     waits = job.cause is Cause.TEST_FRAMES and job.desired is DesiredState.PAUSED
-    return (waits or job.activity == TEST_REPEATED) and job.status not in ENDED_STATUSES
+    return (waits or job.cause is Cause.TEST_REPEATED) and job.status not in ENDED_STATUSES
 
 
 class ReviewedTask(NamedTuple):
@@ -53,6 +53,7 @@ class EarlyTask(NamedTuple):
     is_ready: bool
     is_active: bool
     activity: str
+    repeats_test: bool
 
 
 class PendingPause(NamedTuple):
@@ -67,7 +68,7 @@ class PendingPause(NamedTuple):
 
     def holds(self, job: Job) -> bool:
         """Return whether its job's later tasks wait for it."""
-        return self.tasks[-1].activity == TEST_REPEATED or holds_later_tasks(job)
+        return self.tasks[-1].repeats_test or holds_later_tasks(job)
 
     @property
     def is_stuck(self) -> bool:

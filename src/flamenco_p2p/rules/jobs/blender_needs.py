@@ -1,7 +1,7 @@
 """What a job needs of a worker's Blender: its version, and the devices that the scene uses.
 
-Both are stored as one text. Needs of devices only grow, and of two chosen Blenders the later one
-counts, so those of two branches of history can be joined.
+Needs of devices only grow, and of two chosen Blenders the later one counts, so those of two
+branches of history can be joined.
 """
 
 from __future__ import annotations
@@ -17,18 +17,6 @@ from flamenco_p2p.farm.workers import InstalledBlender
 
 BEST_BLENDER: Final = ("blender", "blender.exe")
 """They stand for the best Blender for the job; a person may choose another program instead."""
-
-_GPU: Final = "gpu"
-_CPU_ALLOWED: Final = "cpu"
-_EEVEE: Final = "eevee"
-_LARGER_THAN: Final = ">"
-_MEMORY_OVER: Final = "memory>"
-_PLATFORM: Final = "on:"
-_FEATURES: Final = "uses:"
-_SECONDARY: Final = "also:"
-_UNFIT: Final = "not:"
-_CHOSEN: Final = "with:"
-_COMPLETE: Final = "+"
 
 
 def version_fits(need: BlenderNeed | None, blender: InstalledBlender) -> bool:
@@ -145,99 +133,5 @@ def common_device_need(one: DeviceNeed, other: DeviceNeed) -> DeviceNeed:
     )
 
 
-def format_needs(blender: BlenderNeed | None, device: DeviceNeed) -> str:
-    """Return the stored form, such as "3.4+ gpu >8192": 3.4 or newer, and a card with over 8 GiB.
-
-    Without "+" only that series is suitable. The version is left out if it is unknown. Features of
-    Blender follow: "uses:CYCLES,WEBP". Last comes the Blender that was chosen for all frames, with
-    the epoch of that choice: "with:5.0@1".
-    """
-    if blender is None:
-        return " ".join(["", *_device_words(device)])
-    version = f"{blender.major}.{blender.minor}{'+' if blender.newer_allowed else ''}"
-    return " ".join([version, *_device_words(device), *_chosen_words(blender.chosen)])
-
-
-def parse_needs(text: str) -> tuple[BlenderNeed | None, DeviceNeed]:
-    """Return what `format_needs` has written."""
-    version, *words = text.split(" ")
-    blender = None
-    if version:
-        major, minor = version.rstrip("+").split(".")
-        blender = BlenderNeed(
-            major=int(major), minor=int(minor), newer_allowed=version.endswith("+"),
-            chosen=_parse_chosen(words),
-        )  # fmt: skip
-    return blender, _parse_device_words(words)
-
-
-def join_stored_needs(one: str, other: str) -> str:
-    """Return the stored form of two needs together. The version is the same everywhere."""
-    (version, *words), (other_version, *other_words) = one.split(" "), other.split(" ")
-    device = join_device_needs(_parse_device_words(words), _parse_device_words(other_words))
-    choices = filter(None, (_parse_chosen(words), _parse_chosen(other_words)))
-    return " ".join(
-        [
-            min(version, other_version),
-            *_device_words(device),
-            *_chosen_words(max(choices, default=None)),
-        ]
-    )
-
-
-def _chosen_words(chosen: ChosenBlender | None) -> list[str]:
-    if chosen is None:
-        return []
-    complete = _COMPLETE if chosen.complete else ""
-    return [f"{_CHOSEN}{chosen.series}@{chosen.epoch}{complete}"]
-
-
-def _parse_chosen(words: Sequence[str]) -> ChosenBlender | None:
-    if not (value := _value_in(words, _CHOSEN)):
-        return None
-    version, epoch = value.removesuffix(_COMPLETE).split("@")
-    major, minor = version.split(".")
-    return ChosenBlender(
-        epoch=int(epoch), major=int(major), minor=int(minor), complete=value.endswith(_COMPLETE)
-    )
-
-
-def _device_words(need: DeviceNeed) -> list[str]:
-    words = [
-        (_GPU, need.gpu),
-        (_CPU_ALLOWED, need.cpu_allowed),
-        (_EEVEE, need.eevee),
-        (f"{_LARGER_THAN}{need.larger_than_mib}", need.larger_than_mib),
-        (f"{_MEMORY_OVER}{need.memory_over_mib}", need.memory_over_mib),
-        (f"{_PLATFORM}{need.platform}", need.platform),
-        (f"{_FEATURES}{','.join(need.features)}", need.features),
-        (f"{_SECONDARY}{','.join(need.secondary)}", need.secondary),
-        (f"{_UNFIT}{','.join(need.unfit)}", need.unfit),
-    ]
-    return [word for word, is_needed in words if is_needed]
-
-
-def _parse_device_words(words: Sequence[str]) -> DeviceNeed:
-    return DeviceNeed(
-        gpu=_GPU in words,
-        cpu_allowed=_CPU_ALLOWED in words,
-        larger_than_mib=_size_in(words, _LARGER_THAN),
-        eevee=_EEVEE in words,
-        memory_over_mib=_size_in(words, _MEMORY_OVER),
-        platform=_value_in(words, _PLATFORM),
-        features=_values_in(words, _FEATURES),
-        secondary=_values_in(words, _SECONDARY),
-        unfit=_values_in(words, _UNFIT),
-    )
-
-
-def _size_in(words: Sequence[str], prefix: str) -> int:
-    return int(_value_in(words, prefix) or 0)
-
-
-def _values_in(words: Sequence[str], prefix: str) -> tuple[str, ...]:
-    return tuple(filter(None, _value_in(words, prefix).split(",")))
-
-
-def _value_in(words: Sequence[str], prefix: str) -> str:
-    return next((word.removeprefix(prefix) for word in words if word.startswith(prefix)), "")
+def later_choice(one: ChosenBlender | None, other: ChosenBlender | None) -> ChosenBlender | None:
+    return max(filter(None, (one, other)), default=None)

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from flamenco_p2p.farm.activity import TEST_REPEATED, Cause, failure_message, stop_text
+from flamenco_p2p.farm.activity import Cause, failure_message, stop_text
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobGroup, JobState, JobSummary
@@ -58,7 +58,7 @@ class _Frames(NamedTuple):
 
         The pause after the test frames is a step, too, and frames of a small test do not count.
         """
-        is_repeated, lacks_frame = job.activity == TEST_REPEATED, self.lacks_test_frame(job)
+        is_repeated, lacks_frame = job.cause is Cause.TEST_REPEATED, self.lacks_test_frame(job)
         pause = 0 if is_repeated or lacks_frame else 1
         if self.test == "small":
             steps -= _TEST_FRAMES + pause
@@ -102,7 +102,7 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         reason=_stop_reason(job.activity) if is_stopped else "",
         can_retry=(is_stopped or job.tally.failed > 0) and not is_final,
         failure=failure, repair=repair,
-        is_test=job.status in SCHEDULABLE and (is_first_test or job.activity == TEST_REPEATED),
+        is_test=job.status in SCHEDULABLE and (is_first_test or job.cause is Cause.TEST_REPEATED),
         needs_attention=obstacle is not None
         or (job.status is JobStatus.FAILED and not job.dismissed),
     )  # fmt: skip

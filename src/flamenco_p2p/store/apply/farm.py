@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Mapping
 
 from msgspec import UNSET, structs
 
@@ -20,37 +21,43 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.ids import TagId
 from flamenco_p2p.farm.levels import DEVICE_NEEDS
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.workers import TEMPORARY_MARK, InstalledBlender, StatusRequest, Tag
+from flamenco_p2p.farm.workers import InstalledBlender, StatusRequest, Tag
 from flamenco_p2p.features.hooks.records import PROGRESS_PREFIX
+from flamenco_p2p.rules.journal import MAX_ENTRIES
 from flamenco_p2p.rules.workers import worker_status as rules
+from flamenco_p2p.store import released, schema
 from flamenco_p2p.store.apply.tasks import return_tasks
-from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
-from flamenco_p2p.store.database import level_of, newest_level, queries, raise_level
-from flamenco_p2p.store.rows import WorkerRow, forget_oldest
+from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.fields import STAMP
+from flamenco_p2p.store.rows import LoadedRow, UnitOfWork, WorkerRow
+from flamenco_p2p.store.tables import newest_level, raise_level
 
 FARM = queries("farm")
 HOOKS = queries("hooks")
-WORKERS = queries("workers")
+
+
+class _TagRow(schema.Tags, LoadedRow):
+    pass
 
 
 def found_farm(work: UnitOfWork, decision: d.CreateFarm | d.AcceptFarmMerge) -> None:
     """Record the id of this farm, or of one that was merged into it."""
-    work.db.execute(FARM["insert_farm"], (decision.farm, work.mod, decision.name, work.now_ms))
+    work.insert(
+        schema.Farms, "IGNORE", farm_id=decision.farm, name=decision.name, founded_ms=work.now_ms
+    )
     work.emit(FarmIdAdded(farm=decision.farm, name=decision.name))
 
 
 def admit_node(work: UnitOfWork, decision: d.AdmitNode) -> None:
     """Record a machine and its public key."""
-    work.db.execute(
-        FARM["insert_node"],
-        (decision.node, work.mod, decision.name, decision.public_key, work.stamp),
-    )
-    work.emit(NodeChanged(node=decision.node, name=decision.name, public_key=decision.public_key))
+    node, name, key = decision.node, decision.name, decision.public_key
+    work.insert(schema.Nodes, "REPLACE", node_id=node, name=name, public_key=key, stamp=work.stamp)
+    work.emit(NodeChanged(node=node, name=name, public_key=key))
 
 
 def add_trusted_network(work: UnitOfWork, decision: d.AddTrustedNetwork) -> None:
     """Record a network on which new nodes may join by themselves."""
-    work.db.execute(FARM["insert_trusted_network"], (decision.fingerprint, work.mod))
+    work.insert(schema.TrustedNetworks, "IGNORE", fingerprint=decision.fingerprint)
     work.emit(TrustedNetworkAdded(fingerprint=decision.fingerprint))
 
 
@@ -60,7 +67,8 @@ def raise_farm_level(work: UnitOfWork, decision: d.RaiseLevel) -> None:
         raise ProgramTooOld("The farm has been taken into use by a newer version of this program.")
     raise_level(work.db, decision.level)
     work.forget_rows()  # a migration may have changed them
-    work.emit(LevelRaised(level=level_of(work.db)))
+    work.read_level()
+    work.emit(LevelRaised(level=work.level))
 
 
 def check_state(work: UnitOfWork, decision: d.CheckConsistency) -> None:
@@ -74,8 +82,7 @@ def check_state(work: UnitOfWork, decision: d.CheckConsistency) -> None:
 def change_settings(work: UnitOfWork, decision: d.ChangeSettings) -> None:
     """Store settings; keys and values are not checked here."""
     stored = dict(work.db.execute(FARM["settings"]).fetchall())
-    for key, value in sorted(decision.values.items()):
-        work.db.execute(FARM["set_setting"], (key, work.mod, value, work.stamp))
+    _store_settings(work, decision.values)
     work.has_effect = work.has_changed(
         {key: stored.get(key) for key in decision.values}, decision.values
     )
@@ -85,8 +92,7 @@ def change_settings(work: UnitOfWork, decision: d.ChangeSettings) -> None:
 
 def change_access(work: UnitOfWork, decision: d.ChangeAccess) -> None:
     """Store who may use the farm."""
-    for key, value in sorted(decision.rows.items()):
-        work.db.execute(FARM["set_setting"], (key, work.mod, value, work.stamp))
+    _store_settings(work, decision.rows)
     for key in decision.deleted:
         work.db.execute(FARM["delete_setting"], (key,))
     work.emit(SettingsChanged(values={**decision.rows, **dict.fromkeys(decision.deleted)}))
@@ -101,7 +107,12 @@ def save_hook_progress(work: UnitOfWork, decision: d.SaveHookProgress) -> None:
         return
     if decision.previous not in (b"", hashlib.sha256((stored or "").encode()).digest()):
         raise Conflict("The hook has gone on elsewhere.")
-    work.db.execute(FARM["set_setting"], (key, work.mod, decision.progress, work.stamp))
+    _store_settings(work, {key: decision.progress})
+
+
+def _store_settings(work: UnitOfWork, values: Mapping[str, str | None]) -> None:
+    for key, value in values.items():
+        work.insert(schema.Settings, "REPLACE", key=key, value=value, stamp=work.stamp)
 
 
 def forget_requests(work: UnitOfWork, decision: d.ForgetRequests) -> None:
@@ -109,28 +120,19 @@ def forget_requests(work: UnitOfWork, decision: d.ForgetRequests) -> None:
     if decision.before > work.hlc:
         raise Refused("A request cannot be forgotten before it was made.")
     work.db.execute(FARM["forget_requests"], (decision.before,))
-    forget_oldest(work.db)
+    work.db.execute(FARM["forget_oldest"], (MAX_ENTRIES,))
     if work.fair_failures:
-        work.db.execute(WORKERS["forget_temporary"], (decision.before >> 16, TEMPORARY_MARK))
+        forget = released.query_at(work.level, FARM["forget_temporary"])
+        work.db.execute(forget, (decision.before >> 16,))
         work.forget_rows()
-
-
-# --- How decisions about workers and tags change the tables.
 
 
 def register_worker(work: UnitOfWork, decision: d.RegisterWorker) -> None:
     """Add a worker; it has no status until it signs on."""
-    if WorkerRow.load(work.db, decision.worker) is not None:
-        return
-    work.db.execute(
-        WORKERS["insert"],
-        (
-            decision.worker, work.mod, decision.secret_digest, decision.platform, decision.name,
-            decision.address, ",".join(decision.task_types), b"[]", decision.node, work.stamp,
-            work.now_ms,
-        ),
-    )  # fmt: skip
-    work.save_worker(work.worker(decision.worker))
+    fields = structs.asdict(decision)
+    fields |= {name: work.stamp for name, one in WorkerRow.FIELDS.items() if one.kind is STAMP}
+    if work.insert(WorkerRow, "IGNORE", id=fields.pop("worker"), blenders=(), **fields):
+        work.save_worker(work.worker(decision.worker))
 
 
 def sign_on_worker(work: UnitOfWork, decision: d.SignOnWorker) -> None:
@@ -141,9 +143,9 @@ def sign_on_worker(work: UnitOfWork, decision: d.SignOnWorker) -> None:
     worker.software, worker.task_types = decision.software, decision.task_types
     worker.can_restart = decision.can_restart
     worker.blenders = tuple(_known_to_all(work, one) for one in decision.blenders)
-    worker.can_fetch = decision.can_fetch
+    worker.can_fetch, worker.is_temporary = decision.can_fetch, bool(decision.is_temporary)
     worker.node, worker.stamp = decision.node, work.stamp
-    worker.status, worker.status_stamp = WorkerStatus.STARTING, work.stamp
+    worker.set(work.stamp, status=WorkerStatus.STARTING)
     work.save_worker(worker, before)
 
 
@@ -159,8 +161,8 @@ def set_worker_status(work: UnitOfWork, decision: d.SetWorkerStatus) -> None:
     """Record the status that a worker reports, or that it has stopped reporting."""
     worker = work.worker(decision.worker)
     before = worker.status
-    worker.status, worker.status_stamp = decision.status, work.stamp
-    request = rules.request_after_report(decision.status, worker.requested)
+    worker.set(work.stamp, status=decision.status)
+    request = rules.request_after_report(decision.status, worker.request)
     if decision.status is WorkerStatus.ERROR and not work.last_write_wins:
         request = None
     _update_request(work, worker, request)
@@ -171,17 +173,16 @@ def set_worker_status(work: UnitOfWork, decision: d.SetWorkerStatus) -> None:
 
 def _update_request(work: UnitOfWork, worker: WorkerRow, request: StatusRequest | None) -> None:
     """Set what remains of a request; people's request in another branch of history wins."""
-    if request != worker.requested:
-        worker.requested = request
-        worker.requested_stamp = work.derived_stamp(worker.requested_stamp)
+    if request != worker.request:
+        worker.set_request(request, work.derived_stamp(worker.requested_stamp))
 
 
 def sign_off_worker(work: UnitOfWork, decision: d.SignOffWorker) -> None:
     """Record that a worker leaves, and the status that it takes when it is back."""
     worker = work.worker(decision.worker)
     before = worker.status
-    _update_request(work, worker, rules.request_after_sign_off(before, worker.requested))
-    worker.status, worker.status_stamp = WorkerStatus.OFFLINE, work.stamp
+    _update_request(work, worker, rules.request_after_sign_off(before, worker.request))
+    worker.set(work.stamp, status=WorkerStatus.OFFLINE)
     return_tasks(work, worker.id, decision.activity)
     work.save_worker(worker, before)
 
@@ -195,14 +196,10 @@ def request_worker_status(work: UnitOfWork, decision: d.RequestWorkerStatus) -> 
             remedy="Start it under a service manager, with a restart exit code.",
         )
     request = StatusRequest(status=decision.status, is_lazy=decision.is_lazy)
-    before = worker.open_request(last_write_wins=work.last_write_wins)
-    worker.requested = (
-        request if work.last_write_wins else rules.request_after_change(worker.status, request)
-    )
-    worker.requested_stamp = work.stamp
-    work.has_effect = work.has_changed(
-        before, worker.open_request(last_write_wins=work.last_write_wins)
-    )
+    before = worker.open_request()
+    kept = request if work.last_write_wins else rules.request_after_change(worker.status, request)
+    worker.set_request(kept, work.stamp)
+    work.has_effect = work.has_changed(before, worker.open_request())
     work.save_worker(worker)
 
 
@@ -225,7 +222,7 @@ def set_worker_tags(work: UnitOfWork, decision: d.SetWorkerTags) -> None:
         | {tag for tag in worker.tags if not _tag_exists(work, tag)}
     )
     is_change = work.has_changed(worker.tags, tags)
-    worker.tags, worker.tags_stamp = tags, work.stamp
+    worker.set(work.stamp, tags=tags)
     if is_change:
         work.save_worker(worker)
     else:
@@ -233,34 +230,31 @@ def set_worker_tags(work: UnitOfWork, decision: d.SetWorkerTags) -> None:
 
 
 def _tag_exists(work: UnitOfWork, tag: TagId) -> bool:
-    row = work.db.execute(WORKERS["tag"], (tag,)).fetchone()
-    return row is not None and row[2] is None
+    row = _TagRow.load(work.db, tag)
+    return row is not None and row.deleted_ms is None
 
 
 def set_sleep_schedule(work: UnitOfWork, decision: d.SetSleepSchedule) -> None:
     """Set when a worker sleeps."""
     worker = work.worker(decision.worker)
     work.has_effect = work.has_changed(worker.sleep, decision.schedule)
-    worker.sleep, worker.sleep_stamp = decision.schedule, work.stamp
+    worker.set(work.stamp, sleep=decision.schedule)
     work.save_worker(worker)
 
 
 def save_tag(work: UnitOfWork, decision: d.SaveTag) -> None:
     """Create or rename a tag. Its name must be unique at that time."""
-    stored = work.db.execute(WORKERS["tag"], (decision.tag,)).fetchone()
-    if stored is not None and stored[2] is not None:
+    stored = _TagRow.load(work.db, decision.tag)
+    if stored is not None and stored.deleted_ms is not None:
         raise Conflict("This tag was deleted.", remedy="Create a new one.")
-    if work.db.execute(WORKERS["tag_by_name"], (decision.name, decision.tag)).fetchone():
+    if work.db.execute(FARM["tag_by_name"], (decision.name, decision.tag)).fetchone():
         raise Conflict(f"There is a tag “{decision.name}” already.", remedy="Choose another name.")
-    work.db.execute(
-        WORKERS["save_tag"],
-        (decision.tag, work.mod, decision.name, decision.description, work.stamp),
-    )
-    previous = stored[:2] if stored is not None else None
+    texts = {"name": decision.name, "description": decision.description}
+    work.insert(schema.Tags, "REPLACE", tag_id=decision.tag, stamp=work.stamp, **texts)
+    previous = (stored.name, stored.description) if stored is not None else None
     work.has_effect = work.has_changed(previous, (decision.name, decision.description))
     if work.has_effect:
-        tag = Tag(id=decision.tag, name=decision.name, description=decision.description)
-        work.emit(TagChanged(tag=tag))
+        work.emit(TagChanged(tag=Tag(id=decision.tag, **texts)))
 
 
 def remove_tag(work: UnitOfWork, decision: d.RemoveTag) -> None:
@@ -268,8 +262,8 @@ def remove_tag(work: UnitOfWork, decision: d.RemoveTag) -> None:
 
     Jobs that require it still run only on the workers that had it.
     """
-    stored = work.db.execute(WORKERS["tag"], (decision.tag,)).fetchone()
-    if stored is None or stored[2] is not None:
+    stored = _TagRow.load(work.db, decision.tag)
+    if stored is None or stored.deleted_ms is not None:
         raise Unknown("There is no such tag.", remedy="Look at the list of tags.")
-    work.db.execute(WORKERS["remove_tag"], (work.mod, work.now_ms, decision.tag))
-    work.emit(TagChanged(tag=Tag(id=decision.tag, name=stored[0]), removed=True))
+    work.update(schema.Tags, tag_id=decision.tag, deleted_ms=work.now_ms)
+    work.emit(TagChanged(tag=Tag(id=decision.tag, name=stored.name), removed=True))

@@ -9,29 +9,27 @@ import msgspec
 from msgspec import structs
 
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.activity import AWAITED_JOB_DELETED
+from flamenco_p2p.farm.activity import AWAITED_JOB_DELETED, Cause
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Unfitting
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, TaskKey
-from flamenco_p2p.farm.jobs import Conditions
-from flamenco_p2p.farm.levels import OVERRIDES
+from flamenco_p2p.farm.levels import OVERRIDES, TYPED_FIELDS
 from flamenco_p2p.farm.patterns import lazy_pattern
-from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus
-from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES
-from flamenco_p2p.rules.jobs.blender_needs import format_needs, join_device_needs
-from flamenco_p2p.store.apply.tasks import record_input_location
-from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
+from flamenco_p2p.farm.statuses import DesiredState, JobStatus
+from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
+from flamenco_p2p.store import released, schema
+from flamenco_p2p.store.apply.tasks import record_input_location, set_block
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.rows import JobRow, format_conditions, format_json
+from flamenco_p2p.store.rows import JobRow, UnitOfWork
+from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS
 
 JOBS = queries("jobs")
 TASKS = queries("tasks")
 
 _SERIES = lazy_pattern(r"[0-9]{1,4}\.[0-9]{1,4}")
 
-MERGE_IN_PROGRESS = -1  # in `slices`: the job is being merged from another branch of history
 
 unpack_tasks = msgspec.msgpack.Decoder(
     tuple[list[tuple[int, str, str, int, int, bytes]], list[tuple[int, list[tuple[int, int]]]]]
@@ -51,33 +49,31 @@ def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
             return
         _refuse_during_merge(job)
         _drop_rows(work, decision.job)
-    spec = decision.spec
-    device = _storable(work, spec.device)
-    later = format_json(spec.overrides), work.stamp, format_json(spec.warnings)
-    if work.level < OVERRIDES:  # older members do not know them
-        device, later = NO_DEVICE_NEED, ("", b"", "")
-    work.db.execute(
-        JOBS["insert"],
-        (
-            decision.job, work.mod, spec.name, spec.type, spec.settings,
-            msgspec.json.encode(spec.metadata), spec.submitter_platform, spec.submitter,
-            spec.owner, spec.comment, spec.time_zone, spec.shaman_checkout_id,
-            format_needs(spec.blender, device), format_json(spec.checkout),
-            decision.created_ms or work.now_ms, spec.desired,
-            work.stamp, spec.priority, spec.worker_tag, *later,
-        ),
+    spec = structs.replace(decision.spec, device=_storable(work, decision.spec.device))
+    registers = ["desired", "priority", "worker_tag"]
+    if work.level >= OVERRIDES:
+        registers.append("overrides")
+    else:  # older members do not know these
+        spec = structs.replace(spec, device=NO_DEVICE_NEED, overrides={}, warnings=())
+    created_ms = decision.created_ms or work.now_ms
+    work.insert(
+        JobRow, id=decision.job, created_ms=created_ms, updated_ms=created_ms,
+        chosen_blender=None if spec.blender is None else spec.blender.chosen,
+        **structs.asdict(spec), **{f"{name}_stamp": work.stamp for name in registers},
     )  # fmt: skip
+    if work.level < TYPED_FIELDS:
+        released.save_needs(work.db, decision.job, spec)
 
 
 def _storable(work: UnitOfWork, device: DeviceNeed) -> DeviceNeed:
     """Return a need with what can be stored of Blender's features; older members know none."""
     if not work.fair_failures:
-        return msgspec.structs.replace(device, features=(), secondary=(), unfit=())
+        return structs.replace(device, features=(), secondary=(), unfit=())
 
     def identifiers(features: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(sorted({one for one in features if one.isascii() and one.isidentifier()}))
 
-    return msgspec.structs.replace(
+    return structs.replace(
         device,
         features=identifiers(device.features),
         secondary=identifiers(device.secondary),
@@ -100,7 +96,7 @@ def add_tasks(work: UnitOfWork, decision: jd.AddTasks) -> None:
     if decision.slice <= job.slices:
         return
     tasks, dependencies = unpack_tasks(decision.payload)
-    first_no = job.tally["total"] + 1
+    first_no = job.n_total + 1
     numbers = range(first_no, first_no + len(tasks))
     if (
         decision.slice != job.slices + 1
@@ -124,8 +120,8 @@ def add_tasks(work: UnitOfWork, decision: jd.AddTasks) -> None:
         )  # fmt: skip
         commands.append((job.id, no, work.mod, text))
         job.steps_total += steps
-        job.tally["ready"] += before == 0
-    job.tally["total"] += len(rows)
+        job.n_ready += before == 0
+    job.n_total += len(rows)
     work.db.executemany(TASKS["insert"], rows)
     work.db.executemany(TASKS["insert_commands"], commands)
     work.db.executemany(TASKS["insert_dependency"], pairs)
@@ -144,11 +140,11 @@ def complete_job(work: UnitOfWork, decision: jd.CompleteJob) -> None:
     if job.complete:
         return
     _refuse_during_merge(job)
-    if job.tally["total"] != decision.task_count:
+    if job.n_total != decision.task_count:
         raise Conflict("A part of the job is missing.", remedy="Submit the job again.")
     job.complete, job.arrived = True, work.mod
     work.mark_changed(job)
-    checkout = job.spec.checkout
+    checkout = job.checkout
     if checkout is not None and checkout.submitting_node is not None:
         record_input_location(work, job.id, checkout.submitting_node, ReplicaState.HELD)
 
@@ -163,16 +159,15 @@ def abandon_job(work: UnitOfWork, decision: jd.AbandonJob) -> None:
 def remove_job(work: UnitOfWork, decision: jd.RemoveJob) -> None:
     """Delete a job with all its rows, and record that it was deleted."""
     drop_job(work, decision.job)
-    work.db.execute(JOBS["insert_removed"], (decision.job, work.mod, work.hlc))
+    work.insert(schema.RemovedJobs, "IGNORE", job_id=decision.job, hlc=work.hlc)
 
 
 def drop_job(work: UnitOfWork, job: JobId) -> None:
     """Delete a job with all its rows, if it exists."""
     if (row := work.find_job(job)) is None:
         return
-    pause_waiting_jobs(work, row)
-    for (no,) in work.db.execute(TASKS["held_of_job"], (job,)).fetchall():
-        work.end_lease(work.task(TaskKey(job, no)), AttemptOutcome.CANCELED)
+    _pause_waiting_jobs(work, row)
+    work.end_leases_of(row)
     _drop_rows(work, job)
     work.emit(JobRemoved(job=job))
 
@@ -202,7 +197,7 @@ def set_deleted(work: UnitOfWork, decision: jd.SetDeleted) -> None:
     is_change = job.deleted is not decision.deleted
     if not is_change and not work.last_write_wins:
         return
-    job.deleted, job.deleted_stamp = decision.deleted, work.stamp
+    job.set(work.stamp, deleted=decision.deleted)
     if is_change:
         work.mark_changed(job, refresh_tasks=True)
     elif job.deleted:
@@ -218,53 +213,48 @@ def set_desired(work: UnitOfWork, decision: jd.SetDesiredState) -> None:
     if job.status is JobStatus.COMPLETED:
         raise Unfitting("The job has just completed.", remedy="Requeue it to render it again.")
     is_change = work.has_changed(job.desired, decision.desired)
-    job.desired = decision.desired
-    if decision.by_itself:
-        job.desired_stamp = work.derived_stamp(job.desired_stamp)
-    else:
-        job.desired_stamp = work.stamp
-        wanted = job.desired is DesiredState.ACTIVE and job.status is not JobStatus.FAILED
-        if wanted and work.last_write_wins:
-            job.since = max(job.since, work.place_ms)  # another branch may have marked it as failed
+    stamp = work.derived_stamp(job.stamp_of("desired")) if decision.by_itself else work.stamp
+    job.set(stamp, desired=decision.desired)
+    wanted = job.desired is DesiredState.ACTIVE and job.status is not JobStatus.FAILED
+    if wanted and not decision.by_itself and work.last_write_wins:
+        job.since = max(job.since, work.place_ms)  # another branch may have marked it as failed
     if is_change:
-        job.activity = decision.activity
+        job.set_activity(decision.activity, decision.cause)
     work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
 def set_priority(work: UnitOfWork, decision: jd.SetPriority) -> None:
-    """Set the job's priority."""
     job = work.job(decision.job)
-    is_change = work.has_changed(job.priority, decision.priority)
-    job.priority = decision.priority
-    job.priority_stamp = (
-        work.derived_stamp(job.priority_stamp) if decision.by_itself else work.stamp
-    )
-    work.save_job(job, is_change=is_change, refresh_tasks=False)
+    stamp = work.derived_stamp(job.stamp_of("priority")) if decision.by_itself else work.stamp
+    _set_registers(work, job, stamp, priority=decision.priority)
 
 
 def set_job_tag(work: UnitOfWork, decision: jd.SetJobTag) -> None:
-    """Give the job only to workers with a tag, or to all."""
-    job = work.job(decision.job)
-    is_change = work.has_changed(job.tag, decision.tag)
-    job.tag, job.tag_stamp = decision.tag, work.stamp
-    work.save_job(job, is_change=is_change, refresh_tasks=True)
+    _set_registers(work, work.job(decision.job), work.stamp, worker_tag=decision.tag)
 
 
 def set_overrides(work: UnitOfWork, decision: jd.SetOverrides) -> None:
-    """Render what is left of the job with other overrides."""
+    _set_registers(work, work.job(decision.job), work.stamp, overrides=decision.overrides)
+
+
+def _set_registers(work: UnitOfWork, job: JobRow, stamp: bytes, **values: object) -> None:
+    is_change = job.set(stamp, **values) or not work.last_write_wins
+    work.save_job(job, is_change=is_change, refresh_tasks="worker_tag" in values)
+
+
+def set_conditions(work: UnitOfWork, decision: jd.SetConditions) -> None:
+    """Set some conditions of a job; of a new one before it is complete."""
     job = work.job(decision.job)
-    is_change = work.has_changed(job.overrides, decision.overrides)
-    job.overrides, job.overrides_stamp = decision.overrides, work.stamp
-    work.save_job(job, is_change=is_change, refresh_tasks=False)
+    values = {name: new for name, new in structs.asdict(decision.change).items() if new is not None}
+    work.save_job(job, is_change=job.set(work.stamp, **values) and job.complete, refresh_tasks=True)
 
 
 def add_device_need(work: UnitOfWork, decision: jd.AddDeviceNeed) -> None:
     """Add to what the job needs of devices, or allow processors."""
     job = work.job(decision.job)
-    device = join_device_needs(job.spec.device, _storable(work, decision.device))
-    if work.has_changed(job.spec.device, device):
-        job.spec = msgspec.structs.replace(job.spec, device=device)
-        work.db.execute(JOBS["set_needs"], (format_needs(job.spec.blender, device), job.id))
+    device = join_device_needs(job.device, _storable(work, decision.device))
+    if work.has_changed(job.device, device):
+        job.device = device
         work.mark_changed(job, refresh_tasks=True)
     else:
         work.record_unchanged(job)
@@ -288,48 +278,24 @@ def fail_job(work: UnitOfWork, decision: jd.FailJob) -> None:
     is_change = work.has_changed(job.status, JobStatus.FAILED)
     work.mark_failed(job)
     if is_change:
-        job.activity = decision.activity
+        job.set_activity(decision.activity, decision.cause)
     work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
 def clear_block(work: UnitOfWork, decision: jd.ClearBlock) -> None:
     """Let a worker have tasks of a type in the job again."""
     job = work.job(decision.job)
-    key = (job.id, decision.worker, decision.task_type)
-    blocked = work.db.execute(JOBS["is_blocked"], (*key, job.requeued)).fetchone()
-    is_change = work.has_changed(blocked, None)
-    work.db.execute(JOBS["insert_block"], (*key, work.mod, job.epoch, False, work.stamp))
+    is_change = work.has_changed(job.blocks(work.db, decision.worker, decision.task_type), False)
+    set_block(work, job, decision.worker, decision.task_type, blocked=False)
     work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
-# --- How decisions change what a job waits for, and its limits.
-
-QUEUE = queries("queue")
-
-
-def set_conditions(work: UnitOfWork, decision: jd.SetConditions) -> None:
-    """Set some conditions of a job; of a new one before it is complete."""
-    job = work.job(decision.job)
-    before = job.conditions
-    changes = structs.astuple(decision.change)
-    old_stamps = work.db.execute(QUEUE["stamps_of_conditions"], (job.id,)).fetchone()
-    stamps = [
-        old if new is None else work.stamp for old, new in zip(old_stamps, changes, strict=True)
-    ]
-    values = dict(zip(Conditions.__struct_fields__, changes, strict=True))
-    job.conditions = structs.replace(
-        before, **{name: value for name, value in values.items() if value is not None}
-    )
-    work.db.execute(QUEUE["set_conditions"], (*format_conditions(job.conditions), *stamps, job.id))
-    work.save_job(job, is_change=job.complete and job.conditions != before, refresh_tasks=True)
-
-
-def pause_waiting_jobs(work: UnitOfWork, removed: JobRow) -> None:
+def _pause_waiting_jobs(work: UnitOfWork, removed: JobRow) -> None:
     """Pause the jobs that wait for one that is removed unfinished; else they would start."""
     if not removed.complete or removed.status is JobStatus.COMPLETED:
         return
-    for (job_id,) in work.db.execute(QUEUE["waiting_for"], (removed.id,)).fetchall():
+    for (job_id,) in work.db.execute(JOBS["waiting_for"], (removed.id,)).fetchall():
         job = work.job(JobId(job_id))
-        job.desired, job.activity = DesiredState.PAUSED, AWAITED_JOB_DELETED
-        job.desired_stamp = work.derived_stamp(job.desired_stamp)
+        job.set(work.derived_stamp(job.stamp_of("desired")), desired=DesiredState.PAUSED)
+        job.set_activity(AWAITED_JOB_DELETED, Cause.AWAITED_JOB_DELETED)
         work.mark_changed(job, refresh_tasks=True)

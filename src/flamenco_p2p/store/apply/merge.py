@@ -7,50 +7,53 @@ the payload and not on the size of its jobs, except when many tasks depend on th
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections import defaultdict
 from typing import Final
 
 from flamenco_p2p.farm import decisions as d
+from flamenco_p2p.farm import events
 from flamenco_p2p.farm.errors import Conflict, Refused
-from flamenco_p2p.farm.events import (
-    AttemptsMerged,
-    FarmIdAdded,
-    FileLocationChanged,
-    NodeChanged,
-    SettingsChanged,
-    TagChanged,
-    TaskLeaseChanged,
-    TrustedNetworkAdded,
-    WorkerChanged,
-)
 from flamenco_p2p.farm.files import JOB_INPUTS, ReplicaState
-from flamenco_p2p.farm.ids import AttemptId, FarmId, JobId, NodeId, TagId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag
-from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, LEGACY_TABLE_MERGES, TABLE_MERGES, Row
-from flamenco_p2p.store.apply.jobs import MERGE_IN_PROGRESS, drop_job
-from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
+from flamenco_p2p.rules.cluster.row_merge import Row
+from flamenco_p2p.store import released
+from flamenco_p2p.store.apply.farm import raise_farm_level
+from flamenco_p2p.store.apply.jobs import drop_job
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.payloads import COMPLETED_JOBS, Section, latest_hlc_in, unpack
-from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
+from flamenco_p2p.store.fields import EARLY_LEVEL, insert_sql, layout, update_sql
+from flamenco_p2p.store.payloads import COMPLETED_JOBS, latest_hlc, unpack
+from flamenco_p2p.store.rows import TASK_DEFINITION, TaskRow, UnitOfWork
+from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS, TABLES
 
-FARM = queries("farm")
-JOBS = queries("jobs")
+FARM, FILES, JOBS, MERGE = map(queries, ("farm", "files", "jobs", "merge"))
 
-COMPLETE_COLUMN: Final = TABLE_MERGES["jobs"].columns.index("complete")
+_OF_JOBS: Final = JOB_TABLES | {COMPLETED_JOBS}
+_KEEP_TIMESTAMP: Final = 0  # a time that does not change the task's own
 
 
 def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
-    """Merge the rows of a payload into those here.
+    """Refused, without any change, if an earlier payload is missing: the transfer starts over.
 
-    Refused, without any change, if an earlier payload is missing: the transfer starts over.
+    Rows that need columns which do not exist yet raise the level, so that nothing is lost. Members
+    that are too old for it cannot read these rows anyway.
     """
-    sections = unpack(decision.payload)
-    if latest_hlc_in(sections) > work.hlc:
+    if latest_hlc(decision.payload) > work.hlc:
         # Later changes here would have an earlier stamp, and be lost in the next merge.
         raise Refused("Rows cannot be merged before they were written.")
-    merge = _PayloadMerge(work, sections)
-    for table, _, rows in sections:
+    sections = unpack(decision.payload)
+    own_level = max(work.level, EARLY_LEVEL)
+    level = max([own_level, *(section.level for section in sections)])
+    tables: dict[str, list[Row]] = defaultdict(list)
+    for section in sections:
+        tables[section.table] += section.rows(level)
+    merge = _Merge(work, level)
+    if not merge.follows_earlier_rows(tables):
+        raise Conflict("Rows of another branch of the farm came before those they build on.")
+    if level > own_level:
+        raise_farm_level(work, d.RaiseLevel(level=level))
+    for table, rows in tables.items():
         merge.merge_table(table, rows)
         if rows and table in ("attempts", "journal"):  # hooks may have got them in that branch
             work.db.execute(FARM["set_meta"], ("events_merged_index", work.mod))
@@ -58,310 +61,196 @@ def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
     merge.update_derived()
 
 
-class _Statements:
-    """The SQL that merges rows of one table."""
+class _Merge:
+    """Merges one payload, whose rows have the columns of `level`."""
 
-    def __init__(self, table: str, **new: str) -> None:
-        merge = TABLE_MERGES[table]
-        key = " AND ".join(f"{column} = ?" for column in merge.key)
-        columns = ", ".join((*merge.columns, "mod", *new))
-        values = ", ".join(["?"] * (len(merge.columns) + 1) + list(new.values()))
-        merged = ", ".join(f"{column} = ?" for column in (*merge.merged_columns, "mod"))
-        names = ", ".join(merge.columns)
-        self.here = f"SELECT {names} FROM {table} WHERE {key}"  # noqa: S608 -- all names are ours
-        self.insert = f"INSERT INTO {table} ({columns}) VALUES ({values})"  # noqa: S608
-        self.update = f"UPDATE {table} SET {merged} WHERE {key}"  # noqa: S608
-
-
-STATEMENTS: Final = {table: _Statements(table) for table in TABLE_MERGES} | {
-    "jobs": _Statements("jobs", status="'under-construction'", slices=str(MERGE_IN_PROGRESS))
-}
-
-
-class _PayloadMerge:
-    """Merges one payload. Raises `Conflict` if an earlier one is missing."""
-
-    def __init__(self, work: UnitOfWork, sections: list[Section]) -> None:
-        self._work = work
-        self._tasks = TaskMerge(work)
+    def __init__(self, work: UnitOfWork, level: int) -> None:
+        self._work, self._db, self._level = work, work.db, level
         self._jobs: set[JobId] = set()
         self._removed_jobs: set[JobId] = set()
-        coming = {row[0] for table, _, rows in sections if table == "jobs" for row in rows}
-        for table, _, rows in sections:
-            if table in JOB_TABLES or table == COMPLETED_JOBS:
-                self._check_jobs({row[0] for row in rows}, coming)
-        for table, _, rows in sections:
-            if table in ("jobs", COMPLETED_JOBS):
-                self._check_order(table, rows)
-        tasks = {row[:2] for table, _, rows in sections if table == "tasks" for row in rows}
-        for table, _, rows in sections:
-            if table == "dependencies":
-                ends = {
-                    (row[0], no)
-                    for row in rows
-                    if row[0] not in self._removed_jobs
-                    for no in row[1:]
-                }
-                if not self._tasks.all_exist(ends - tasks):
-                    raise _missing_rows()
+        self._new_tasks: set[TaskKey] = set()  # of jobs that were here already
+        # The tasks whose derived columns must be updated, by the table that has changed.
+        self._affected: dict[str, set[TaskKey]] = {
+            table: set() for table in ("attempts", "failures", "results", "holdings")
+        }
 
-    def _check_jobs(self, jobs: set[JobId], coming: set[JobId]) -> None:
-        for job in jobs:
-            if self._work.db.execute(JOBS["is_removed"], (job,)).fetchone() is not None:
-                self._removed_jobs.add(job)
-            elif job not in coming and self._work.find_job(job) is None:
-                raise _missing_rows()
-
-    def _check_order(self, table: str, rows: list[Row]) -> None:
-        for row in rows:
-            if row[0] in self._removed_jobs:
+    def follows_earlier_rows(self, tables: dict[str, list[Row]]) -> bool:
+        """Return whether all jobs and tasks on which these rows build are here, or among them."""
+        ids = {row["job_id"] for table in _OF_JOBS for row in tables.get(table, ())}
+        self._removed_jobs = {
+            job for job in ids if self._db.execute(JOBS["is_removed"], (job,)).fetchone()
+        }
+        ids -= self._removed_jobs
+        is_complete = {row["job_id"]: row["complete"] for row in tables.get("jobs", ())}
+        totals = {row["job_id"]: row["n_total"] for row in tables.get(COMPLETED_JOBS, ())}
+        for job_id in ids:
+            job = self._work.find_job(job_id)
+            if job is not None and job.complete:
                 continue
-            job = self._work.find_job(row[0])
-            is_complete = job is not None and job.complete
-            if table == "jobs":
-                in_order = is_complete or not row[COMPLETE_COLUMN]
-            else:
-                in_order = is_complete or (
-                    job is not None
-                    and job.slices == MERGE_IN_PROGRESS
-                    and job.tally["total"] >= row[1]
-                )
-            if not in_order:
-                raise _missing_rows()
+            if is_complete.get(job_id) or (job is None and job_id not in is_complete):
+                return False
+            if job_id in totals and (
+                job is None or job.slices != MERGE_IN_PROGRESS or job.n_total < totals[job_id]
+            ):
+                return False
+        ends = {
+            TaskKey(row["job_id"], row[end])
+            for row in tables.get("dependencies", ())
+            for end in ("before_no", "task_no")
+            if row["job_id"] in ids
+        }
+        ends -= {*map(_task_of, tables.get("tasks", ()))}
+        return all(self._db.execute(MERGE["task_state"], key).fetchone() for key in ends)
 
     def merge_table(self, table: str, rows: list[Row]) -> None:
-        """Merge the rows of one table."""
-        if table in JOB_TABLES or table == COMPLETED_JOBS:
-            rows = [row for row in rows if row[0] not in self._removed_jobs]
-            self._jobs.update(JobId(row[0]) for row in rows)
-        handlers: dict[str, Callable[[list[Row]], None]] = {
+        if table in _OF_JOBS:
+            rows = [row for row in rows if row["job_id"] not in self._removed_jobs]
+            self._jobs.update(row["job_id"] for row in rows)
+        if table in self._affected:
+            self._affected[table].update(map(_task_of, rows))
+        handlers = {
             "workers": self._merge_workers, "removed_jobs": self._merge_removed_jobs,
-            "jobs": self._merge_jobs, "tasks": self._tasks.merge_tasks,
-            "dependencies": self._tasks.merge_dependencies, COMPLETED_JOBS: self._complete_jobs,
+            "jobs": self._merge_jobs, "tasks": self._merge_tasks,
+            "dependencies": self._merge_dependencies, COMPLETED_JOBS: self._complete_jobs,
         }  # fmt: skip
-        if (handler := handlers.get(table)) is not None:
-            handler(rows)
+        if table in handlers:
+            handlers[table](rows)
             return
-        for row in self._merge_rows(table, rows):
-            self._emit_event(table, row)
+        changed = self._merge_rows(table, rows)
+        if changed and table == "attempts":
+            self._work.emit(events.AttemptsMerged())
+        for event in filter(None, (_event_of(table, row) for row in changed)):
+            self._work.emit(event)
 
-    def _emit_event(self, table: str, row: Row) -> None:
-        match table:
-            case "farms":
-                self._work.emit(FarmIdAdded(farm=FarmId(row[0]), name=row[2]))
-            case "nodes":
-                self._work.emit(NodeChanged(node=NodeId(row[0]), name=row[2], public_key=row[3]))
-            case "homes":
-                self._work.emit(TrustedNetworkAdded(fingerprint=row[0]))
-            case "settings":
-                self._work.emit(SettingsChanged(values={row[0]: row[2]}))
-            case "worker_tags":
-                tag = Tag(id=TagId(row[0]), name=row[2], description=row[3])
-                self._work.emit(TagChanged(tag=tag, removed=row[4] is not None))
-            case "holdings" if row[1] == JOB_INPUTS:
-                how = ReplicaState(row[5])
-                self._work.emit(
-                    FileLocationChanged(job=JobId(row[0]), node=NodeId(row[2]), how=how)
-                )
-            case _:
-                pass  # the event of its job covers it
-
-    def _merge_rows(self, table: str, rows: list[Row]) -> list[Row]:
+    def _merge_rows(self, table: str, rows: list[Row], **if_new: int) -> list[Row]:
         """Merge rows into those here; return those that are new or have changed."""
+        shape, mod = layout(TABLES[table], self._level), self._work.mod
+        rules = released.merge_rules(table, self._work.level)
+        values = [column for column in shape.sent if column not in shape.key]
+        select = f"SELECT {', '.join(shape.sent)} FROM {table} WHERE {shape.by_key}"
+        insert = insert_sql(shape, ("mod", *shape.sent, *if_new))
+        update = update_sql(shape, ("mod", *values))
         changed = []
-        sql, db, mod = STATEMENTS[table], self._work.db, self._work.mod
-        merge = (TABLE_MERGES if self._work.last_write_wins else LEGACY_TABLE_MERGES)[table]
-        width = len(merge.key)
         for row in rows:
-            current = db.execute(sql.here, row[:width]).fetchone()
-            if current is None:
-                merged = row
-                db.execute(sql.insert, (*row, mod))
-            else:
-                merged = merge.merge_rows(current, row)
-                db.execute(sql.update, (*merged[width:], mod, *row[:width]))
+            key = [row[column] for column in shape.key]
+            if (stored := self._db.execute(select, key).fetchone()) is None:
+                self._db.execute(insert, (mod, *row.values(), *if_new.values()))
+                changed.append(row)
+                continue
+            current = dict(zip(shape.sent, stored, strict=True))
+            merged = shape.merge(current, row, rules)
+            self._db.execute(update, (mod, *[merged[column] for column in values], *key))
             if merged != current:
                 changed.append(merged)
-        if table == "attempts":
-            if changed:
-                self._work.emit(AttemptsMerged())
-            self._tasks.attempts_changed.update(TaskKey(row[0], row[1]) for row in rows)
-        elif table == "failures":
-            self._tasks.failures_changed.update(TaskKey(row[0], row[1]) for row in rows)
-        elif table in ("results", "holdings"):
-            self._tasks.results_changed.update(TaskKey(row[0], row[1]) for row in rows)
         return changed
 
     def _merge_workers(self, rows: list[Row]) -> None:
-        db = self._work.db
         for row in rows:
-            worker_id = WorkerId(row[0])
-            before = WorkerRow.load(db, worker_id)
+            before = self._work.find_worker(row["worker_id"])
             self._merge_rows("workers", [row])
-            self._work.evict_worker(worker_id)
-            after = WorkerRow.load(db, worker_id)
-            if after is None:
-                continue
-            last_write_wins = self._work.last_write_wins
-            record = after.record(last_write_wins=last_write_wins)
-            if before is not None and before.record(last_write_wins=last_write_wins) == record:
-                continue
-            previous = before.status if before is not None else after.status
-            self._work.emit(
-                WorkerChanged(
-                    worker=record, previous=None if previous is after.status else previous
-                )
-            )
+            self._work.evict_worker(row["worker_id"])
+            after = self._work.find_worker(row["worker_id"])
+            if after is not None and (before is None or before.record() != after.record()):
+                previous = before.status if before and before.status is not after.status else None
+                self._work.emit(events.WorkerChanged(worker=after.record(), previous=previous))
 
     def _merge_removed_jobs(self, rows: list[Row]) -> None:
         self._merge_rows("removed_jobs", rows)
         for row in rows:
-            drop_job(self._work, JobId(row[0]))
-            self._removed_jobs.add(JobId(row[0]))
+            drop_job(self._work, row["job_id"])
+            self._removed_jobs.add(row["job_id"])
 
     def _merge_jobs(self, rows: list[Row]) -> None:
         for row in rows:
-            job_id = JobId(row[0])
-            job = self._work.find_job(job_id)
+            job = self._work.find_job(row["job_id"])
             if job is not None and not job.complete and job.slices != MERGE_IN_PROGRESS:
-                drop_job(self._work, job_id)  # begun here, too, and not visible yet
-            self._merge_rows("jobs", [row])
-            self._work.evict_job(job_id)
+                drop_job(self._work, job.id)  # begun here, too, and not visible yet
+            self._work.evict_job(row["job_id"])
+        self._merge_rows("jobs", rows, slices=MERGE_IN_PROGRESS)
 
     def _complete_jobs(self, rows: list[Row]) -> None:
-        for job_id, _ in rows:
-            if not self._work.job(job_id).complete:
-                self._work.db.execute(JOBS["set_whole"], (self._work.mod, job_id))
-                self._work.evict_job(job_id)
-                self._work.job(job_id).last_announced = None  # it was not visible before
-
-    def update_derived(self) -> None:
-        """Update everything that follows from the merged rows, and emit events."""
-        self._tasks.update_derived()
-        for job_id in sorted(self._jobs | self._tasks.jobs):
-            self._work.mark_dirty(self._work.job(job_id), refresh_tasks=True)
-
-
-def _missing_rows() -> Conflict:
-    return Conflict("Rows of another branch of the farm came before those they build on.")
-
-
-# --- Merges tasks and dependencies of another branch of history, and derives leases and tallies.
-# Leases follow from the open attempts: each worker is at its youngest one, and of several workers
-# at the same task, the smallest attempt id gets it. The other attempts stay open, since ending them
-# here would depend on the order of merges; they end when their task or worker is next assigned
-# (apply/tasks).
-
-FILES = queries("files")
-MERGE = queries("merge")
-
-KEEP_TIMESTAMP = 0  # a time that does not change the task's own
-
-
-class TaskMerge:
-    """Merges the tasks of one payload, and updates those that it affects."""
-
-    def __init__(self, work: UnitOfWork) -> None:
-        self._work = work
-        self._db = work.db
-        self.failures_changed: set[TaskKey] = set()
-        self.attempts_changed: set[TaskKey] = set()
-        self.jobs: set[JobId] = set()  # of tasks whose lease began or ended
-        self.new_tasks: set[TaskKey] = set()  # of jobs that were here already
-        self.results_changed: set[TaskKey] = set()  # whose results or their locations have changed
-
-    # --- rows
-
-    def merge_tasks(self, rows: list[Row]) -> None:
-        """Merge tasks into those here."""
         for row in rows:
-            job = self._work.job(JobId(row[0]))
-            task = TaskRow.load(self._db, job, row[1])
-            if task is None:
-                self._insert(job, row)
-            else:
-                self._merge_row(task, row)
+            if not (job := self._work.job(row["job_id"])).complete:
+                job.complete, job.arrived, job.slices = True, self._work.mod, 0
+                job.save(self._db)  # leases are derived by SQL
 
-    def _insert(self, job: JobRow, row: Row) -> None:
-        steps, state = row[5], TaskState(row[7])
-        is_ready = state is TaskState.WAITING
-        self._db.execute(MERGE["insert_task"], (*row, self._work.mod, is_ready))
-        job.tally["total"] += 1
-        job.tally["ready" if is_ready else state.name.lower()] += 1
-        job.steps_total += steps
-        job.steps_done += steps if state is TaskState.DONE else 0
-        if job.complete:
-            self.new_tasks.add(TaskKey(job.id, row[1]))
+    def _merge_tasks(self, rows: list[Row]) -> None:
+        shape = layout(TaskRow, self._level)
+        insert = insert_sql(shape, ("mod", "ready", *shape.sent))
+        for row in rows:
+            job = self._work.job(row["job_id"])
+            if (task := job.task(self._db, row["task_no"])) is not None:
+                self._merge_task(task, row)
+                continue
+            is_ready = row["state"] == TaskState.WAITING
+            self._db.execute(insert, (self._work.mod, is_ready, *row.values()))
+            job.n_total += 1
+            job.steps_total += row["steps"]
+            job.count(
+                "ready" if is_ready else TaskState(row["state"]).name.lower(), row["steps"], 1
+            )
+            if job.complete:
+                self._new_tasks.add(_task_of(row))
 
-    def _merge_row(self, task: TaskRow, row: Row) -> None:
-        current = (
-            *task.key, task.name, task.type, task.priority, task.steps, task.since, task.state,
-            task.epoch, task.done, task.lost, task.stopped, task.stopped_as, task.updated_ms,
-            task.activity,
-        )  # fmt: skip
-        merged = TABLE_MERGES["tasks"].merge_rows(current, row)
-        if merged == current:
-            self._db.execute(MERGE["stamp_task"], (self._work.mod, *task.key))
+    def _merge_task(self, task: TaskRow, row: Row) -> None:
+        shape = layout(TaskRow, self._level)
+        current = {
+            column: field.kind.stored(getattr(task, field.name))
+            for column, field in shape.sent.items()
+        }
+        merged, was_done = shape.merge(current, row), task.state is TaskState.DONE
+        changed = [field for name, field in shape.sent.items() if merged[name] != current[name]]
+        for field in changed:
+            setattr(task, field.name, field.kind.read(merged[field.column]))
+        task.mod = self._work.mod
+        task.write(self._db, ("mod", *(one.name for one in changed if one.name in TASK_DEFINITION)))
+        if not changed:
             return
-        if merged[2:6] != current[2:6]:
-            self._redefine(task, merged[2:6])
-        was_done, epoch = task.state is TaskState.DONE, task.epoch
-        task.since, state, task.epoch, task.done, task.lost, task.stopped, *changed = merged[6:]
-        stopped_as, task.updated_ms, task.activity = changed
-        task.state, task.stopped_as = TaskState(state), TaskState(stopped_as)
-        if task.epoch != epoch:
-            self.failures_changed.add(task.key)
-            self.results_changed.add(task.key)
+        task.job.steps_total += task.steps - current["steps"]
+        task.job.steps_done += task.steps - current["steps"] if was_done else 0
+        if task.epoch != current["epoch"]:
+            self._affected["failures"].add(task.key)
+            self._affected["results"].add(task.key)
         self._work.write_task(task)
         if was_done and task.state is not TaskState.DONE:
-            self._work.hold_dependents(task, KEEP_TIMESTAMP)
+            self._work.hold_dependents(task, _KEEP_TIMESTAMP)
         elif not was_done and task.state is TaskState.DONE:
-            self._work.release_dependents(task, KEEP_TIMESTAMP)
+            self._work.release_dependents(task, _KEEP_TIMESTAMP)
 
-    def _redefine(self, task: TaskRow, definition: Row) -> None:
-        more = -task.steps
-        task.name, task.type, task.priority, task.steps = definition
-        more += task.steps
-        task.job.steps_total += more
-        task.job.steps_done += more if task.state is TaskState.DONE else 0
-        self._db.execute(MERGE["redefine_task"], (*definition, *task.key))
-
-    def all_exist(self, keys: Iterable[tuple[bytes, int]]) -> bool:
-        """Return whether all these tasks exist here."""
-        return all(self._db.execute(MERGE["task_state"], key).fetchone() for key in keys)
-
-    def merge_dependencies(self, rows: list[Row]) -> None:
-        """Merge dependencies; the tasks at both ends were merged before."""
-        new_dependencies: dict[TaskKey, list[bool]] = {}
-        for row in rows:
-            if self._db.execute(MERGE["insert_dependency"], (*row, self._work.mod)).rowcount == 0:
-                self._db.execute(MERGE["stamp_dependency"], (*row, self._work.mod))
-                continue
-            job_id, before, no = row
-            (state,) = self._db.execute(MERGE["task_state"], (job_id, before)).fetchone()
-            new_dependencies.setdefault(TaskKey(job_id, no), []).append(state != TaskState.DONE)
-        for key, are_open in new_dependencies.items():
+    def _merge_dependencies(self, rows: list[Row]) -> None:
+        """The tasks at both ends were merged before."""
+        added: dict[TaskKey, list[bool]] = defaultdict(list)
+        for row in self._merge_rows("dependencies", rows):
+            before = (row["job_id"], row["before_no"])
+            (state,) = self._db.execute(MERGE["task_state"], before).fetchone()
+            added[_task_of(row)].append(state != TaskState.DONE)
+        for key, are_open in added.items():
             task = self._work.task(key)
             task.before += len(are_open)
             task.unmet += sum(are_open)
             self._work.write_task(task)
 
-    # --- what follows
-
     def update_derived(self) -> None:
-        """Update what follows from the merged rows."""
-        self._db.executemany(MERGE["recount_failures"], sorted(self.failures_changed))
+        """Update everything that follows from the merged rows, and emit events."""
+        affected = self._affected
+        self._db.executemany(MERGE["recount_failures"], sorted(affected["failures"]))
         self._update_leases()
-        for key in sorted(self.new_tasks):
-            task = self._work.task(key)
+        for task in map(self._work.task, sorted(self._new_tasks)):
             if task.tally_key() == "ready":
                 self._work.announce_ready(task)
-        self._db.executemany(MERGE["last_holder"], sorted(self.attempts_changed))
-        self._db.executemany(
-            FILES["derive_away"], sorted(self.results_changed | self.attempts_changed)
-        )
+        self._db.executemany(MERGE["last_holder"], sorted(affected["attempts"]))
+        with_results = affected["attempts"] | affected["results"] | affected["holdings"]
+        self._db.executemany(FILES["derive_away"], sorted(with_results))
+        for job_id in sorted(self._jobs):
+            self._work.mark_dirty(self._work.job(job_id), refresh_tasks=True)
 
     def _update_leases(self) -> None:
+        """Derive the leases from the open attempts.
+
+        Each worker is at its youngest one, and of several workers at the same task, the smallest
+        attempt id gets it. The other attempts stay open, since ending them here would depend on the
+        order of merges; they end when their task or worker is next assigned.
+        """
         holders = self._lease_holders()
         held = {TaskKey(job, no): attempt for job, no, attempt in self._db.execute(MERGE["held"])}
         for key in sorted(held):
@@ -385,11 +274,11 @@ class TaskMerge:
     def _end_lease(self, key: TaskKey) -> None:
         task = self._work.task(key)
         assert task.worker is not None  # noqa: S101 -- it was found as held
-        self._work.emit(TaskLeaseChanged(worker=task.worker, task=key))
+        self._work.emit(events.TaskLeaseChanged(worker=task.worker, task=key))
         task.attempt = None
         self._work.write_task(task)
-        self.attempts_changed.add(key)
-        self.jobs.add(key.job)
+        self._affected["attempts"].add(key)
+        self._jobs.add(key.job)
 
     def _begin_lease(
         self, key: TaskKey, attempt: AttemptId, worker: WorkerId, started_ms: int
@@ -397,9 +286,35 @@ class TaskMerge:
         task = self._work.task(key)
         task.attempt, task.worker, task.touched_ms = attempt, worker, started_ms
         self._work.write_task(task)
-        self.jobs.add(key.job)
+        self._jobs.add(key.job)
         self._work.emit(
-            TaskLeaseChanged(
+            events.TaskLeaseChanged(
                 worker=worker, task=key, attempt=attempt, name=task.name, steps_total=task.steps
             )
         )
+
+
+def _task_of(row: Row) -> TaskKey:
+    return TaskKey(row["job_id"], row["task_no"])
+
+
+def _event_of(table: str, row: Row) -> events.Event | None:
+    """Return the event about a changed row; None if that of its job covers it."""
+    match table:
+        case "farms":
+            return events.FarmIdAdded(farm=row["farm_id"], name=row["name"])
+        case "nodes":
+            key = row["public_key"]
+            return events.NodeChanged(node=row["node_id"], name=row["name"], public_key=key)
+        case "homes":
+            return events.TrustedNetworkAdded(fingerprint=row["fingerprint"])
+        case "settings":
+            return events.SettingsChanged(values={row["key"]: row["value"]})
+        case "worker_tags":
+            tag = Tag(id=row["tag_id"], name=row["name"], description=row["description"])
+            return events.TagChanged(tag=tag, removed=row["deleted_ms"] is not None)
+        case "holdings" if row["task_no"] == JOB_INPUTS:
+            how = ReplicaState(row["how"])
+            return events.FileLocationChanged(job=row["job_id"], node=row["node_id"], how=how)
+        case _:
+            return None

@@ -7,50 +7,47 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from msgspec import structs
-
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Conflict, Refused
+from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, TaskKey
+from flamenco_p2p.farm.levels import TYPED_FIELDS
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
-from flamenco_p2p.rules.jobs.blender_needs import format_needs
+from flamenco_p2p.rules.jobs.rerendering import PackedTask
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
+from flamenco_p2p.store import schema
 from flamenco_p2p.store.apply.jobs import unpack_tasks
-from flamenco_p2p.store.apply.tasks import complete_task, insert_results
-from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
+from flamenco_p2p.store.apply.tasks import (
+    begin_attempt,
+    complete_task,
+    insert_results,
+    require_copied_files,
+    set_block,
+)
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.rows import JobRow, TaskRow
+from flamenco_p2p.store.rows import JobRow, TaskRow, UnitOfWork
 
-JOBS = queries("jobs")
 TASKS = queries("tasks")
-
-PackedTask = tuple[int, str, str, int, int, bytes]
-Dependencies = list[tuple[int, list[int]]]  # a task, and those that it depends on
 
 
 def choose_blender(work: UnitOfWork, decision: jd.ChooseBlender) -> None:
     """Let the job's frames come from one series of Blender; all of them, if they begin anew."""
     job, chosen = work.job(decision.job), decision.blender
-    need = job.spec.blender
     if (
-        need is None
+        job.blender is None
         or job.status in ENDED_STATUSES
         or chosen.epoch < job.requeued
-        or (need.chosen is not None and need.chosen.epoch >= chosen.epoch)
+        or (job.chosen_blender is not None and job.chosen_blender.epoch >= chosen.epoch)
     ):
         raise Conflict("The job has changed meanwhile.")
     if decision.why_again:
         _refuse_used_epoch(job, chosen.epoch)
-        for (no,) in work.db.execute(TASKS["held_of_job"], (job.id,)).fetchall():
-            task = work.task(TaskKey(job.id, no))
-            work.end_lease(task, AttemptOutcome.CANCELED, decision.why_again)
-            work.save_task(task)
+        work.end_leases_of(job, decision.why_again)
         _rerun_all(work, job, chosen.epoch, decision.why_again)
-        job.requeued, job.activity = chosen.epoch, decision.why_again
+        job.requeued = chosen.epoch
+        job.set_activity(decision.why_again)
         work.begin_round(job)
     job.epoch = max(job.epoch, chosen.epoch)
-    job.spec = structs.replace(job.spec, blender=structs.replace(need, chosen=chosen))
-    work.db.execute(JOBS["set_needs"], (format_needs(job.spec.blender, job.spec.device), job.id))
+    job.chosen_blender = chosen
     work.mark_changed(job, refresh_tasks=True)
 
 
@@ -66,29 +63,29 @@ def requeue_job(work: UnitOfWork, decision: jd.RequeueJob) -> None:
         numbers = work.db.execute(TASKS["in_trouble"], (job.id,)).fetchall()
         for (no,) in numbers:
             task = work.task(TaskKey(job.id, no))
-            _reset_task(work, task, decision.epoch, decision.activity)
+            _reset_task(work, task, decision.epoch)
+            task.set_activity(decision.activity)
             work.save_task(task)
     job.epoch = job.requeued = decision.epoch
     work.begin_round(job)
-    job.desired, job.desired_stamp = DesiredState.ACTIVE, work.stamp
-    job.activity = decision.activity
+    job.set(work.stamp, desired=DesiredState.ACTIVE)
+    job.set_activity(decision.activity)
     work.mark_changed(job, refresh_tasks=True)
 
 
 def _rerun_all(work: UnitOfWork, job: JobRow, epoch: int, activity: str) -> None:
     since = work.time_or_epoch(epoch)
     work.db.execute(TASKS["rerun_all"], (work.mod, epoch, activity, work.now_ms, job.id, since))
-    total = job.tally["total"]
-    (ready,) = work.db.execute(TASKS["count_ready"], (job.id,)).fetchone()
-    job.tally = dict.fromkeys(job.tally, 0) | {"total": total, "ready": ready}
-    job.steps_done = 0
+    if work.level >= TYPED_FIELDS:
+        work.db.execute(TASKS["end_repeated_test"], (job.id,))
+    (job.n_ready,) = work.db.execute(TASKS["count_ready"], (job.id,)).fetchone()
+    job.n_active = job.n_done = job.n_failed = job.n_canceled = job.steps_done = 0
 
 
-def _reset_task(work: UnitOfWork, task: TaskRow, epoch: int, activity: str) -> None:
+def _reset_task(work: UnitOfWork, task: TaskRow, epoch: int) -> None:
     task.begin_round(work.time_or_epoch(epoch))
-    task.epoch = epoch
-    task.state, task.done, task.lost = TaskState.WAITING, None, 0
-    task.failed_at, task.activity = 0, activity
+    task.epoch, task.state, task.done = epoch, TaskState.WAITING, None
+    task.lost = task.failed_at = 0
 
 
 def _refuse_used_epoch(job: JobRow, epoch: int) -> None:
@@ -131,7 +128,7 @@ def requeue_tasks(work: UnitOfWork, decision: jd.RequeueTasks) -> None:
 def _reactivate_completed_job(work: UnitOfWork, job: JobRow) -> None:
     if job.status is JobStatus.COMPLETED:
         # It may have completed after a request to pause or cancel it, which is now obsolete.
-        job.desired, job.desired_stamp = DesiredState.ACTIVE, work.stamp
+        job.set(work.stamp, desired=DesiredState.ACTIVE)
 
 
 def _requeue_with_dependents(
@@ -149,7 +146,8 @@ def _requeue_with_dependents(
         was_done = task.state is TaskState.DONE
         if task.attempt is not None:
             work.end_lease(task, AttemptOutcome.CANCELED, decision.activity)
-        _reset_task(work, task, decision.epoch, decision.activity)
+        _reset_task(work, task, decision.epoch)
+        task.set_activity(decision.activity, decision.cause)
         work.save_task(task)
         if was_done:
             pending.extend(work.hold_dependents(task))
@@ -172,7 +170,9 @@ def extend_job(work: UnitOfWork, decision: jd.ExtendJob) -> None:
         for no, ranges in dependencies
     ]
     new = _new_tasks(work, job, tasks)
-    _refuse_missing(work, job, decision, waiting, {task[0] for task in new})
+    named = {*decision.again, *(one for no, before in waiting for one in (no, *before))}
+    for no in named - {task[0] for task in new}:
+        work.task(TaskKey(job.id, no))  # raises `Unknown`
     _reactivate_completed_job(work, job)
     for task in new:
         _insert_task(work, job, task, decision.epoch)
@@ -186,7 +186,7 @@ def extend_job(work: UnitOfWork, decision: jd.ExtendJob) -> None:
             work.announce_ready(task_row)
     job.epoch = decision.epoch
     work.begin_round(job)
-    job.activity = decision.activity
+    job.set_activity(decision.activity, decision.cause)
     work.mark_changed(job, refresh_tasks=True)
 
 
@@ -202,23 +202,15 @@ def _new_tasks(work: UnitOfWork, job: JobRow, tasks: list[PackedTask]) -> list[P
     return list(new.values())
 
 
-def _refuse_missing(
-    work: UnitOfWork, job: JobRow, decision: jd.ExtendJob, waiting: Dependencies, new: set[int]
-) -> None:
-    named = {*decision.again, *(no for no, predecessors in waiting for no in (no, *predecessors))}
-    for no in named - new:
-        work.task(TaskKey(job.id, no))  # raises `Unknown`
-
-
 def _insert_task(work: UnitOfWork, job: JobRow, task: PackedTask, epoch: int) -> None:
     no, name, type_, priority, steps, commands = task
-    work.db.execute(
-        TASKS["insert_added"],
-        (job.id, no, work.mod, name, type_, priority, steps, epoch, work.now_ms),
-    )
-    work.db.execute(TASKS["insert_commands"], (job.id, no, work.mod, commands))
-    job.tally["total"] += 1
-    job.tally["ready"] += 1  # until its dependencies are added
+    work.insert(
+        TaskRow, job_id=job.id, no=no, name=name, type=type_, priority=priority, steps=steps,
+        since=epoch, epoch=epoch, updated_ms=work.now_ms, ready=1,
+    )  # fmt: skip
+    work.insert(schema.TaskCommands, job_id=job.id, task_no=no, commands=commands)
+    job.n_total += 1
+    job.n_ready += 1  # until its dependencies are added
     job.steps_total += steps
 
 
@@ -227,17 +219,13 @@ def _add_dependencies(work: UnitOfWork, job: JobRow, no: int, predecessors: list
     task = work.task(TaskKey(job.id, no))
     new_count = 0
     for before in predecessors:
-        added = work.db.execute(TASKS["add_dependency"], (job.id, before, no, work.mod))
-        if added.rowcount:
+        if work.insert(schema.Dependencies, "IGNORE", job_id=job.id, before_no=before, task_no=no):
             (_, state) = work.db.execute(TASKS["name_and_state"], (job.id, before)).fetchone()
             task.before += 1
             task.unmet += state != TaskState.DONE
             new_count += 1
     work.write_task(task)
     return new_count > 0
-
-
-# --- How the result of a second attempt replaces that of the first one.
 
 
 def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
@@ -249,8 +237,7 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
     task = work.task(key)
     if work.db.execute(TASKS["attempt"], (*key, decision.attempt)).fetchone() is not None:
         return  # this decision is repeated
-    if task.job.spec.checkout is None:
-        raise Refused("The files of this job do not travel; its paths are real ones.")
+    require_copied_files(task.job)
     work.worker(decision.worker)
     if task.state is TaskState.DONE:
         again = jd.RequeueTasks(
@@ -262,8 +249,7 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
     elif task.attempt is not None:
         work.end_lease(task, AttemptOutcome.CANCELED, decision.why)
         work.save_task(task)
-    started = (decision.attempt, work.mod, decision.epoch, decision.worker, decision.started_ms)
-    work.db.execute(TASKS["insert_attempt"], (*key, *started))
+    begin_attempt(work, work.task(key), decision.attempt, decision.worker, decision.started_ms)
     insert_results(work, task, decision.attempt, decision.files)
     completion = jd.CompleteTask(
         job=key.job, task=key.no, worker=decision.worker, attempt=decision.attempt,
@@ -271,6 +257,28 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
     )  # fmt: skip
     complete_task(work, completion)
     if decision.blocked is not None:
-        epoch = work.job(key.job).epoch
-        block = (key.job, decision.blocked, task.type, work.mod, epoch, True, work.stamp)
-        work.db.execute(JOBS["insert_block"], block)
+        set_block(work, task.job, decision.blocked, task.type, blocked=True)
+
+
+def lose_results(work: UnitOfWork, decision: jd.RequeueLostResults) -> None:
+    """Requeue tasks whose results no node has any more.
+
+    Tasks that used them stay as they are. `lost` records which results these were, so that they can
+    be restored if they reappear first.
+    """
+    job = work.job(decision.job)
+    if decision.epoch <= job.epoch:
+        raise Conflict("The job has been requeued meanwhile.")
+    for no, epoch in decision.tasks:
+        task = job.task(work.db, no)
+        if task is None or task.state is not TaskState.DONE or task.epoch != epoch:
+            continue
+        _reset_task(work, task, decision.epoch)
+        task.lost = epoch
+        task.set_activity(decision.activity)
+        work.save_task(task)
+        work.hold_dependents(task)
+    job.epoch = decision.epoch
+    work.begin_round(job)
+    job.set_activity(decision.activity)
+    work.mark_changed(job)

@@ -1,4 +1,4 @@
-"""How decisions about single tasks change the tables.
+"""How decisions about tasks and their results change the tables.
 
 The manager may have chosen from an outdated view, so every node checks the choice again here.
 """
@@ -7,25 +7,22 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from msgspec import UNSET, json
-
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered, TaskLeaseChanged
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, ReplicaState, TaskResult
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, JobId, NodeId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import Assignment, Tally
+from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.levels import DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE, too_many_failed
-from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
+from flamenco_p2p.store import schema
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
+from flamenco_p2p.store.rows import JobRow, TaskRow, UnitOfWork
 
 FILES = queries("files")
-JOBS = queries("jobs")
 TASKS = queries("tasks")
 
 FINAL_STATES = {
@@ -46,12 +43,12 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     held = work.db.execute(TASKS["held_by_worker"], (worker.id,)).fetchall()
     if (
         worker.status is not WorkerStatus.AWAKE
-        or worker.open_request(last_write_wins=work.last_write_wins) is not None
+        or worker.open_request() is not None
         or job.status not in SCHEDULABLE
         or job.delete_requested_ms is not None
         or task.tally_key() != "ready"
-        or (task.failed_at and not may_repeat and _has_failed(work, task, worker.id))
-        or _is_blocked(work, task, worker.id)
+        or (task.failed_at and not may_repeat and task.was_failed_by(work.db, worker.id))
+        or job.blocks(work.db, worker.id, task.type)
         or len(held) >= (decision.at_once if work.level >= SEVERAL_TASKS else 1)
         or work.db.execute(TASKS["attempt"], (job.id, task.no, decision.attempt)).fetchone()
     ):
@@ -63,10 +60,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
         work.db.execute(TASKS["end_attempts_of_worker"], (work.mod, work.now_ms, worker.id))
     task.worker, task.attempt = worker.id, decision.attempt
     task.touched_ms = work.now_ms
-    work.db.execute(
-        TASKS["insert_attempt"],
-        (job.id, task.no, decision.attempt, work.mod, task.epoch, worker.id, work.now_ms),
-    )
+    begin_attempt(work, task, decision.attempt, worker.id, work.now_ms)
     job.started = max(job.started, job.requeued)
     work.save_task(task)
     work.emit(
@@ -78,6 +72,34 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     return _assignment(work, task)
 
 
+def begin_attempt(
+    work: UnitOfWork, task: TaskRow, attempt: AttemptId, worker: WorkerId, started_ms: int
+) -> None:
+    work.insert(
+        schema.Attempts, job_id=task.job_id, task_no=task.no, attempt_id=attempt, epoch=task.epoch,
+        worker_id=worker, started_ms=started_ms,
+    )  # fmt: skip
+
+
+def _end_attempt(work: UnitOfWork, task: TaskRow, attempt: AttemptId, **ending: object) -> None:
+    key = {"job_id": task.job_id, "task_no": task.no, "attempt_id": attempt}
+    work.update(schema.Attempts, outcome="completed", **key, **ending)
+
+
+def set_block(
+    work: UnitOfWork, job: JobRow, worker: WorkerId, task_type: str, *, blocked: bool
+) -> None:
+    work.insert(
+        schema.Blocks, "REPLACE", job_id=job.id, worker_id=worker, task_type=task_type,
+        epoch=job.epoch, blocked=blocked, stamp=work.stamp,
+    )  # fmt: skip
+
+
+def require_copied_files(job: JobRow) -> None:
+    if job.checkout is None:
+        raise Refused("The files of this job do not travel; its paths are real ones.")
+
+
 def newest_assignment(work: UnitOfWork, worker: WorkerId) -> Assignment | None:
     """Return a worker's newest assignment as it was first given to it; None if it has no task."""
     work.read_level()  # no decision has begun
@@ -87,37 +109,25 @@ def newest_assignment(work: UnitOfWork, worker: WorkerId) -> Assignment | None:
     return None if newest is None else _assignment(work, newest)
 
 
-def _has_failed(work: UnitOfWork, task: TaskRow, worker: WorkerId) -> bool:
-    cursor = work.db.execute(TASKS["has_failed"], (task.job.id, task.no, worker, task.epoch))
-    return cursor.fetchone() is not None
-
-
-def _is_blocked(work: UnitOfWork, task: TaskRow, worker: WorkerId) -> bool:
-    cursor = work.db.execute(
-        JOBS["is_blocked"], (task.job.id, worker, task.type, task.job.requeued)
-    )
-    return cursor.fetchone() is not None
-
-
 def _assignment(work: UnitOfWork, task: TaskRow) -> Assignment:
-    job = task.job
+    job, spec = task.job, task.job.spec
     (commands,) = work.db.execute(TASKS["commands"], (job.id, task.no)).fetchone()
     stale = ()
-    if task.epoch > 1 and job.spec.checkout is None:
+    if task.epoch > 1 and job.checkout is None:
         outputs = work.db.execute(TASKS["outputs"], (job.id, task.no)).fetchall()
         stale = tuple(path for path, epoch in outputs if epoch < task.epoch)
     renders = task.type == BLENDER_TASK_TYPE
-    blender = job.spec.blender_of_frames if renders else job.spec.blender
+    blender = spec.blender_of_frames if renders else spec.blender
     assert task.attempt is not None  # noqa: S101 -- the caller has just assigned it
     return Assignment(
         task=task.key, attempt=task.attempt, epoch=task.epoch, name=task.name, type=task.type,
         priority=task.priority, steps_total=task.steps, commands=commands,
-        job_priority=job.priority, job_type=job.spec.type, blender=blender,
-        device=job.spec.device_of_frames if work.level >= DEVICE_NEEDS else CPU_ALLOWED,
+        job_priority=job.priority, job_type=spec.type, blender=blender,
+        device=spec.device_of_frames if work.level >= DEVICE_NEEDS else CPU_ALLOWED,
         overrides=job.overrides,
         outputs_stale=stale,
-        from_scratch=task.no >= FIRST_ADDED_TASK and job.spec.checkout is None,
-        checkout=job.spec.checkout,
+        from_scratch=task.no >= FIRST_ADDED_TASK and job.checkout is None,
+        checkout=job.checkout,
     )  # fmt: skip
 
 
@@ -144,14 +154,14 @@ def complete_task(work: UnitOfWork, decision: jd.CompleteTask) -> None:
         raise Conflict("The task was requeued meanwhile; this result is of an earlier round.")
     if task.state is TaskState.DONE:
         return
-    complete_attempt(work, task, decision.worker, attempt, decision, work.now_ms)
+    _complete_attempt(work, task, decision.worker, attempt, decision, work.now_ms)
     work.db.executemany(
         TASKS["insert_output"],
         [(task.job.id, task.no, path, work.mod, epoch, attempt) for path in decision.outputs],
     )
 
 
-def complete_attempt(
+def _complete_attempt(
     work: UnitOfWork,
     task: TaskRow,
     worker: WorkerId,
@@ -160,20 +170,20 @@ def complete_attempt(
     ended_ms: int,
 ) -> None:
     """Complete a task with an attempt of its present epoch, whoever has it now."""
-    is_stored = work.fair_failures and report.completion is not UNSET
-    completion = json.encode(report.completion).decode() if is_stored else ""
-    ending = (work.mod, ended_ms, report.activity, completion)
-    work.db.execute(TASKS["complete_attempt"], (*ending, *task.key, attempt))
+    completion = (report.completion or None) if work.fair_failures else None
+    _end_attempt(
+        work, task, attempt, ended_ms=ended_ms, message=report.activity, completion=completion
+    )
     work.end_lease(task, AttemptOutcome.CANCELED, "Another worker had finished it")
     task.worker, task.touched_ms = worker, ended_ms
     _mark_done(work, task, report.activity, worker)
-    record_new_results(work, task, worker)
+    _record_new_results(work, task, worker)
 
 
 def _mark_done(work: UnitOfWork, task: TaskRow, activity: str, worker: bytes) -> None:
     task.state = TaskState.DONE
     task.done = work.hlc.to_bytes(8, "big") + worker
-    task.activity = activity
+    task.set_activity(activity)
     work.save_task(task)
     work.release_dependents(task)
 
@@ -194,15 +204,12 @@ def fail_task(work: UnitOfWork, decision: jd.FailTask) -> None:
     (task.failed_at,) = work.db.execute(
         TASKS["count_failures"], (job.id, task.no, epoch)
     ).fetchone()
-    task.activity = decision.activity
+    task.set_activity(decision.activity)
     if decision.hard:
         task.state = TaskState.FAILED
     work.save_task(task)
     if decision.block:
-        work.db.execute(
-            JOBS["insert_block"],
-            (job.id, decision.worker, decision.task_type, work.mod, job.epoch, True, work.stamp),
-        )
+        set_block(work, job, decision.worker, decision.task_type, blocked=True)
     if decision.retry:
         job.epoch = max(job.epoch, decision.epoch)
     for no in decision.retry:
@@ -213,7 +220,7 @@ def fail_task(work: UnitOfWork, decision: jd.FailTask) -> None:
             work.save_task(retried)
     if decision.fail_job:
         work.mark_failed(job)
-        job.activity = decision.fail_job
+        job.set_activity(decision.fail_job, decision.cause)
         work.mark_changed(job, refresh_tasks=True)
     _fail_job_with_too_many_failures(work, job)
 
@@ -222,9 +229,9 @@ def _fail_job_with_too_many_failures(work: UnitOfWork, job: JobRow) -> None:
     """Fail a job as older members do."""
     if work.fair_failures:
         return
-    if job.given_up < job.since and too_many_failed(Tally(**job.tally)):
+    if job.given_up < job.since and too_many_failed(job.tally):
         work.mark_failed(job)
-        job.activity = f"{job.tally['failed']} of {job.tally['total']} tasks have failed"
+        job.set_activity(f"{job.n_failed} of {job.n_total} tasks have failed")
 
 
 def settle_task(work: UnitOfWork, decision: jd.SetTaskOutcome) -> None:
@@ -251,7 +258,8 @@ def settle_task(work: UnitOfWork, decision: jd.SetTaskOutcome) -> None:
     if state is TaskState.DONE:
         _mark_done(work, task, decision.activity, b"")
         return
-    task.state, task.activity = state, decision.activity
+    task.state = state
+    task.set_activity(decision.activity)
     work.save_task(task)
     if state is TaskState.FAILED:
         _fail_job_with_too_many_failures(work, task.job)
@@ -265,7 +273,8 @@ def cancel_tasks(work: UnitOfWork, decision: jd.CancelTasks) -> None:
     for task in tasks:
         if task.state is TaskState.WAITING:
             work.end_lease(task, AttemptOutcome.CANCELED, decision.activity)
-            task.state, task.activity = TaskState.CANCELED, decision.activity
+            task.state = TaskState.CANCELED
+            task.set_activity(decision.activity)
             work.stop(task, task.state)
             work.save_task(task)
         elif task.state is TaskState.CANCELED and work.last_write_wins:
@@ -289,13 +298,10 @@ def return_tasks(
         if attempt not in (None, task.attempt):
             continue
         work.end_lease(task, AttemptOutcome.HANDED_BACK, activity)
-        task.activity = activity
+        task.set_activity(activity)
         work.save_task(task)
     if attempt is None:
         work.db.execute(TASKS["end_attempts_of_worker"], (work.mod, work.now_ms, worker))
-
-
-# --- How a task is completed together with its results, and with the other tasks of its batch.
 
 
 def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) -> None:
@@ -308,8 +314,7 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
     was_given = bool(decision.reserved_epoch) if row is None else row[0] == decision.worker
     if not was_given:
         raise Conflict("This task was never given to this worker.")
-    if first.job.spec.checkout is None:
-        raise Refused("The files of this job do not travel; its paths are real ones.")
+    require_copied_files(first.job)
     if row is None:
         _complete_reserved(work, first, decision)
         return
@@ -319,7 +324,7 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
     ended_ms = work.now_ms - each_ms * len(others)
     insert_results(work, first, decision.attempt, decision.files)
     if epoch == first.epoch and first.state is not TaskState.DONE:
-        complete_attempt(work, first, decision.worker, decision.attempt, decision, ended_ms)
+        _complete_attempt(work, first, decision.worker, decision.attempt, decision, ended_ms)
     for task, result in others:
         _complete_unassigned(work, task, decision.worker, result, ended_ms, ended_ms + each_ms)
         ended_ms += each_ms
@@ -342,46 +347,44 @@ def _complete_unassigned(
     work: UnitOfWork, task: TaskRow, worker: WorkerId, result: TaskResult, began_ms: int,
     ended_ms: int,
 ) -> None:  # fmt: skip
-    begun = (result.attempt, work.mod, task.epoch, worker, began_ms)
-    work.db.execute(TASKS["insert_attempt"], (*task.key, *begun))
+    begin_attempt(work, task, result.attempt, worker, began_ms)
     insert_results(work, task, result.attempt, result.files)
-    complete_attempt(work, task, worker, result.attempt, result, ended_ms)
+    _complete_attempt(work, task, worker, result.attempt, result, ended_ms)
 
 
 def _still_wanted(
     work: UnitOfWork, first: TaskRow, result: TaskResult
 ) -> tuple[TaskRow, TaskResult] | None:
     """Return the task of a result, unless it has ended or was requeued meanwhile."""
-    task = TaskRow.load(work.db, first.job, result.task)
+    task = first.job.task(work.db, result.task)
     if task is None or task.state is not TaskState.WAITING or task.epoch != result.epoch:
         return None
     is_known = work.db.execute(TASKS["attempt"], (*task.key, result.attempt)).fetchone()
     return None if is_known or task.before else (task, result)
 
 
-def record_new_results(work: UnitOfWork, task: TaskRow, worker: WorkerId) -> None:
+def _record_new_results(work: UnitOfWork, task: TaskRow, worker: WorkerId) -> None:
     """Record that the node of the worker that finished a task has its results."""
-    if task.job.spec.checkout is None:
+    if task.job.checkout is None:
         return
-    known = WorkerRow.load(work.db, worker)
+    known = work.find_worker(worker)
     if known is not None and known.node is not None:
-        record_result_location(work, task, known.node, ReplicaState.HELD)
-    update_undelivered(work, task)
+        _locate(work, task.key, task.epoch, known.node, ReplicaState.HELD)
+    _update_undelivered(work, task)
 
 
-def record_result_location(
-    work: UnitOfWork, task: TaskRow, node: NodeId, how: ReplicaState
-) -> None:
-    """Record what a node has of a task's present results."""
-    row = (task.job.id, task.no, node, work.mod, task.epoch, how, work.stamp)
-    work.db.execute(FILES["hold"], row)
+def _locate(work: UnitOfWork, task: TaskKey, epoch: int, node: NodeId, how: ReplicaState) -> None:
+    work.insert(
+        schema.FileLocations, "REPLACE", job_id=task.job, task_no=task.no, node_id=node,
+        epoch=epoch, how=how, stamp=work.stamp,
+    )  # fmt: skip
 
 
-def update_undelivered(work: UnitOfWork, task: TaskRow) -> None:
+def _update_undelivered(work: UnitOfWork, task: TaskRow) -> None:
     """Update whether a task has undelivered results; if so, emit an event."""
     work.db.execute(FILES["derive_away"], task.key)
     (is_undelivered,) = work.db.execute(FILES["is_away"], task.key).fetchone()
-    checkout = task.job.spec.checkout
+    checkout = task.job.checkout
     if is_undelivered and checkout is not None:
         work.emit(ResultsUndelivered(task=task.key, checkout=checkout))
 
@@ -392,8 +395,7 @@ def record_results(work: UnitOfWork, decision: jd.RecordResults) -> None:
     row = work.db.execute(TASKS["attempt"], (*task.key, decision.attempt)).fetchone()
     if row is None or row[1] != decision.worker:
         raise Conflict("This task was never given to this worker.")
-    if task.job.spec.checkout is None:
-        raise Refused("The files of this job do not travel; its paths are real ones.")
+    require_copied_files(task.job)
     insert_results(work, task, decision.attempt, decision.files)
 
 
@@ -401,8 +403,9 @@ def insert_results(
     work: UnitOfWork, task: TaskRow, attempt: AttemptId, files: Sequence[OutputFile]
 ) -> None:
     """Record files of an attempt that exists."""
-    rows = [(*task.key, attempt, file.path, work.mod, file.sha, file.size) for file in files]
-    work.db.executemany(FILES["insert_result"], rows)
+    key = {"job_id": task.job_id, "task_no": task.no, "attempt_id": attempt}
+    for file in files:
+        work.insert(schema.Results, "IGNORE", path=file.path, sha=file.sha, size=file.size, **key)
 
 
 def hold_files(work: UnitOfWork, decision: jd.UpdateFileLocations) -> None:
@@ -412,13 +415,13 @@ def hold_files(work: UnitOfWork, decision: jd.UpdateFileLocations) -> None:
             continue
         if location.task == JOB_INPUTS:
             record_input_location(work, job.id, decision.node, location.how)
-        elif (task := TaskRow.load(work.db, job, location.task)) is not None:
+        elif (task := job.task(work.db, location.task)) is not None:
             _record_result_location(work, decision.node, task, location)
 
 
 def record_input_location(work: UnitOfWork, job: JobId, node: NodeId, how: ReplicaState) -> None:
     """Record what a node has of the files that a job brings along."""
-    work.db.execute(FILES["hold"], (job, JOB_INPUTS, node, work.mod, 0, how, work.stamp))
+    _locate(work, TaskKey(job, JOB_INPUTS), 0, node, how)
     work.emit(FileLocationChanged(job=job, node=node, how=how))
 
 
@@ -430,34 +433,9 @@ def _record_result_location(
     before = work.db.execute(FILES["holding"], (*task.key, node)).fetchone()
     if before == (task.epoch, ReplicaState.DELIVERED):
         return  # delivered files stay delivered, even if the node deletes its copy
-    record_result_location(work, task, node, location.how)
+    _locate(work, task.key, task.epoch, node, location.how)
     if location.how is ReplicaState.DELIVERED:
-        update_undelivered(work, task)
-
-
-def lose_results(work: UnitOfWork, decision: jd.RequeueLostResults) -> None:
-    """Requeue tasks whose results no node has any more.
-
-    Tasks that used them stay as they are. `lost` records which results these were, so that they can
-    be restored if they reappear first.
-    """
-    job = work.job(decision.job)
-    if decision.epoch <= job.epoch:
-        raise Conflict("The job has been requeued meanwhile.")
-    for no, epoch in decision.tasks:
-        task = TaskRow.load(work.db, job, no)
-        if task is None or task.state is not TaskState.DONE or task.epoch != epoch:
-            continue
-        task.state, task.done, task.lost = TaskState.WAITING, None, task.epoch
-        task.begin_round(work.time_or_epoch(decision.epoch))
-        task.epoch = decision.epoch
-        task.failed_at, task.activity = 0, decision.activity
-        work.save_task(task)
-        work.hold_dependents(task)
-    job.epoch = decision.epoch
-    work.begin_round(job)
-    job.activity = decision.activity
-    work.mark_changed(job)
+        _update_undelivered(work, task)
 
 
 def reclaim_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> None:
@@ -472,18 +450,16 @@ def reclaim_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> None:
     ):
         raise Conflict("These results are not missed any more.")
     _, epoch, worker, started_ms = attempt
-    again = (*task.key, decision.again)
-    work.db.execute(TASKS["insert_attempt"], (*again, work.mod, task.epoch, worker, started_ms))
-    work.db.execute(
-        TASKS["complete_attempt"], (work.mod, work.now_ms, decision.activity, "", *again)
-    )
+    begin_attempt(work, task, decision.again, worker, started_ms)
+    _end_attempt(work, task, decision.again, ended_ms=work.now_ms, message=decision.activity)
     work.db.execute(FILES["copy_results"], (*task.key, decision.attempt, decision.again, work.mod))
     moved = (work.mod, task.epoch, work.stamp, *task.key, epoch)
     work.db.execute(FILES["move_holdings"], moved)
-    task.state, task.activity = TaskState.DONE, decision.activity
+    task.state = TaskState.DONE
+    task.set_activity(decision.activity)
     task.done = work.hlc.to_bytes(8, "big") + worker
     if work.fair_failures:  # older members do not
         task.worker, task.touched_ms = worker, work.now_ms
     work.save_task(task)
     work.release_dependents(task)
-    update_undelivered(work, task)
+    _update_undelivered(work, task)

@@ -16,7 +16,6 @@ from functools import wraps
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from flamenco_p2p.farm.activity import TEST_REPEATED
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import TaskLeaseChanged
 from flamenco_p2p.farm.ids import (
@@ -40,24 +39,22 @@ from flamenco_p2p.rules.jobs.approval import (
     pending_pause,
 )
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE
+from flamenco_p2p.store import released
 from flamenco_p2p.store.database import (
     ReaderLock,
     is_damage,
     is_invalid_row,
-    last_write_wins,
-    level_of,
-    newest_level,
     open_reader,
     queries,
 )
 from flamenco_p2p.store.payloads import own_jobs_only
-from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
+from flamenco_p2p.store.rows import JobRow, WorkerRow, level_of
+from flamenco_p2p.store.tables import newest_level
 
 FARM = queries("farm")
 READS = queries("reads")
 JOBS = queries("jobs")
 TASKS = queries("tasks")
-WORKERS = queries("workers")
 
 
 READING_THREADS = 2
@@ -200,8 +197,6 @@ class FarmReads(Reader):
         super().close_connections()
         self._final_level = 0
 
-    # --- jobs and tasks
-
     @query
     def job(self, db: sqlite3.Connection, job_id: JobId) -> Job | None:
         """Return a job whose tasks have all arrived, or None."""
@@ -213,14 +208,14 @@ class FarmReads(Reader):
         self, db: sqlite3.Connection, after: JobId | None = None, limit: int = 100
     ) -> list[Job]:
         """Return a page of jobs, oldest first, after a given one."""
-        rows = db.execute(JOBS["page"], (after or b"", limit))
-        return [JobRow(JobId(id_), tuple(columns)).record(db) for id_, *columns in rows]
+        rows = JobRow.load_all(db, JOBS["page"], after or b"", limit)
+        return [row.record(db) for row in rows]
 
     @query
     def unfinished_jobs(self, db: sqlite3.Connection) -> list[Job]:
         """Return the jobs that have not ended, are incomplete, or are to be deleted."""
-        rows = db.execute(JOBS["unfinished"])
-        return [JobRow(JobId(id_), tuple(columns)).record(db) for id_, *columns in rows]
+        rows = JobRow.load_all(db, JOBS["unfinished"])
+        return [row.record(db) for row in rows]
 
     @query
     def newest_settings(self, db: sqlite3.Connection) -> dict[JobId, bytes]:
@@ -245,12 +240,12 @@ class FarmReads(Reader):
         job = JobRow.load(db, key.job)
         if job is None or not job.complete:
             return None
-        row = TaskRow.load(db, job, key.no)
+        row = job.task(db, key.no)
         if row is None:
             return None
         (commands,) = db.execute(TASKS["commands"], key).fetchone()
         failed = db.execute(READS["failed_by"], (*key, row.epoch)).fetchall()
-        return task_record(row, commands), job.record(db), tuple(WorkerId(w) for (w,) in failed)
+        return row.record(commands), job.record(db), tuple(WorkerId(w) for (w,) in failed)
 
     @query
     def from_dependency_commands(
@@ -277,8 +272,6 @@ class FarmReads(Reader):
         """Return whether a task was completed before its job got its present overrides."""
         return bool(db.execute(READS["precedes_overrides"], key).fetchone())
 
-    # --- the farm itself
-
     @query
     def identity(
         self,
@@ -302,7 +295,7 @@ class FarmReads(Reader):
     @query
     def tags(self, db: sqlite3.Connection) -> list[Tag]:
         """Return all tags, by name."""
-        rows = db.execute(WORKERS["tags"])
+        rows = db.execute(FARM["tags"])
         return [
             Tag(id=TagId(id_), name=name, description=description)
             for id_, name, description in rows
@@ -323,8 +316,6 @@ class FarmReads(Reader):
     def knows_request(self, db: sqlite3.Connection, request: RequestId) -> bool:
         """Return whether the farm has answered a request."""
         return db.execute(FARM["get_request"], (request,)).fetchone() is not None
-
-    # --- for the manager
 
     @query
     def untried_commands(
@@ -352,23 +343,19 @@ class FarmReads(Reader):
     @query
     def pending_pause(self, db: sqlite3.Connection, job: JobId) -> PendingPause | None:
         """Return the pause that holds a job's later tasks. Without one, this reads all tasks."""
-        rows = db.execute(TASKS["up_to_pause"], (job, PAUSE, TEST_REPEATED))
+        rows = db.execute(released.query_at(level_of(db), TASKS["up_to_pause"]), (job, PAUSE))
         return pending_pause([EarlyTask(*row) for row in rows])
 
     @query
     def reviewed_tasks(self, db: sqlite3.Connection, job: JobId) -> list[ReviewedTask]:
         """Return the test frames of the last pause that a job has reached. This reads all tasks."""
-        rows = db.execute(TASKS["before_last_pause"], (job, PAUSE, TEST_REPEATED))
+        rows = db.execute(released.query_at(level_of(db), TASKS["before_last_pause"]), (job, PAUSE))
         return [ReviewedTask(*row) for row in rows]
 
     @query
     def workers(self, db: sqlite3.Connection) -> list[Worker]:
         """Return all workers, deleted ones too."""
-        newest_wins = last_write_wins(db)
-        return [
-            WorkerRow(WorkerId(id_), tuple(columns)).record(last_write_wins=newest_wins)
-            for id_, *columns in db.execute(WORKERS["all"])
-        ]
+        return [row.record() for row in WorkerRow.load_all(db, FARM["workers"])]
 
     @query
     def leases(self, db: sqlite3.Connection) -> list[TaskLeaseChanged]:
@@ -425,7 +412,7 @@ class FarmReads(Reader):
     ) -> RejectionReason:
         """Return why a task could not be assigned to a worker."""
         job = JobRow.load(db, key.job)
-        row = None if job is None else TaskRow.load(db, job, key.no)
+        row = None if job is None else job.task(db, key.no)
         if (
             job is None
             or row is None
@@ -434,10 +421,10 @@ class FarmReads(Reader):
             or row.tally_key() != "ready"
         ):
             return RejectionReason.TASK
-        if db.execute(TASKS["has_failed"], (*key, worker, row.epoch)).fetchone():
+        if row.was_failed_by(db, worker):
             return RejectionReason.FAILED
-        blocked = db.execute(JOBS["is_blocked"], (key.job, worker, row.type, job.requeued))
-        return RejectionReason.WORKER if blocked.fetchone() is None else RejectionReason.BLOCKED
+        is_blocked = job.blocks(db, worker, row.type)
+        return RejectionReason.BLOCKED if is_blocked else RejectionReason.WORKER
 
     @query
     def blocked_workers(self, db: sqlite3.Connection, job_id: JobId) -> list[tuple[WorkerId, str]]:
@@ -460,16 +447,5 @@ class FarmReads(Reader):
         key = db.execute(READS["last_task_of_worker"], (worker,)).fetchone()
         if key is None or (job := JobRow.load(db, JobId(key[0]))) is None:
             return None
-        row = TaskRow.load(db, job, key[1])
-        return None if row is None else (task_record(row), job.record(db))
-
-
-def task_record(row: TaskRow, commands: bytes = b"[]") -> Task:
-    """Return the farm's record of a task."""
-    return Task(
-        key=row.key, name=row.name, type=row.type, priority=row.priority, status=row.last_status,
-        state=row.state, epoch=row.epoch, steps_total=row.steps,
-        steps_done=row.steps if row.state is TaskState.DONE else 0, activity=row.activity,
-        created_ms=row.job.created_ms, updated_ms=row.updated_ms, worker=row.worker,
-        attempt=row.attempt, touched_ms=row.touched_ms, commands=commands,
-    )  # fmt: skip
+        row = job.task(db, key[1])
+        return None if row is None else (row.record(), job.record(db))

@@ -29,7 +29,7 @@ from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import FarmReads, Reads, query
 from flamenco_p2p.wire.files.transferred_files import JobOutputs
 
-FARM, FILES, QUEUE = queries("farm"), queries("files"), queries("queue")
+FARM, FILES, HISTORY = queries("farm"), queries("files"), queries("history")
 
 PAGE: Final = 500
 JOBS_KEPT: Final = 4
@@ -504,7 +504,7 @@ class AwaitedResultReads:
 
     async def _makers_in(self, job_id: JobId) -> FrameMakers:
         def question(db: sqlite3.Connection) -> FrameMakers:
-            rows = db.execute(QUEUE["task_frames"], (job_id,))
+            rows = db.execute(HISTORY["task_frames"], (job_id,))
             return FrameMakers({no: task_frames(name, commands) for no, name, _, commands in rows})
 
         job = await self._reads.job(job_id)
@@ -517,10 +517,10 @@ class AwaitedResultReads:
 def _awaited_results(
     db: sqlite3.Connection, task: TaskKey, awaited: JobId, makers: FrameMakers | None, since_ms: int
 ) -> AwaitedResults:
-    own = db.execute(QUEUE["frames_of_task"], task).fetchone()
+    own = db.execute(HISTORY["frames_of_task"], task).fetchone()
     part = makers.of(task_frames(*own)) if makers and own else None
     spans = [(0, MAX_TASK_NUMBER)] if part is None else [(no, no) for no in part]
-    tasks = sorted(row for span in spans for row in db.execute(QUEUE["ends"], (awaited, *span)))
+    tasks = sorted(row for span in spans for row in db.execute(HISTORY["ends"], (awaited, *span)))
     files = [
         OutputFile(*row)
         for ended_ms, no, _ in tasks

@@ -223,7 +223,6 @@ def _dependency(row: tuple[int, str, int, int, int], job: Job) -> Dependency:
 
 # --- What the manager must know to judge a failure: who else failed, and who completes such tasks.
 
-FAILURES = queries("failures")
 
 _MOST: Final = 200  # more tell nothing new
 
@@ -234,26 +233,23 @@ class FailureReads(Reads):
     @query
     def needing_attention(self, db: sqlite3.Connection) -> dict[JobId, int]:
         """Return the failed jobs that nobody has dismissed, with the time of their end."""
-        rows = (JobRow.load(db, job) for (job,) in db.execute(FAILURES["needing_attention"]))
+        rows = (JobRow.load(db, job) for (job,) in db.execute(HISTORY["needing_attention"]))
         return {row.id: row.ended_ms(db) or row.updated_ms for row in rows if row is not None}
 
     @query
     def tries(self, db: sqlite3.Connection, task: Task) -> tuple[FailedTry, ...]:
         """Return the failed tries of a task since it was last queued, oldest first."""
         key = (*task.key, task.epoch)
-        return _tries(db.execute(FAILURES["tries"], key))
+        return _tries(db.execute(HISTORY["tries"], key))
 
     @query
     def tries_if_none_succeeded(
         self, db: sqlite3.Connection, job: Job, task_type: str
     ) -> tuple[FailedTry, ...] | None:
         """Return the failed tries of all tasks of a type; None if one is completed."""
-        if (
-            job.tally.done
-            and db.execute(FAILURES["any_done"], (job.id, task_type, None)).fetchone()
-        ):
+        if job.tally.done and db.execute(HISTORY["any_done"], (job.id, task_type, None)).fetchone():
             return None
-        return _tries(db.execute(FAILURES["tries_of_type"], (job.id, task_type, _MOST)))
+        return _tries(db.execute(HISTORY["tries_of_type"], (job.id, task_type, _MOST)))
 
     @query
     def done_by_others(
@@ -263,8 +259,8 @@ class FailureReads(Reads):
 
         0 if it has completed such a task of this job itself.
         """
-        (count,) = db.execute(FAILURES["done_by_others"], (job, worker, task_type)).fetchone()
-        own = count and db.execute(FAILURES["any_done"], (job, task_type, worker)).fetchone()
+        (count,) = db.execute(HISTORY["done_by_others"], (job, worker, task_type)).fetchone()
+        own = count and db.execute(HISTORY["any_done"], (job, task_type, worker)).fetchone()
         return 0 if own else int(count)
 
     @query
@@ -275,7 +271,7 @@ class FailureReads(Reads):
 
         `since_ms`: earlier failures do not count.
         """
-        success = db.execute(FAILURES["last_success_ms"], (worker, since_ms)).fetchone()
+        success = db.execute(HISTORY["last_success_ms"], (worker, since_ms)).fetchone()
         after_ms = since_ms if success is None else success[0]
         return tuple(
             FailureInARow(
@@ -283,7 +279,7 @@ class FailureReads(Reads):
                 done_by_others=bool(done), is_shared=bool(shared),
             )
             for job, no, ended, message, done, shared in db.execute(
-                FAILURES["in_a_row"], (worker, after_ms, _MOST)
+                HISTORY["in_a_row"], (worker, after_ms, _MOST)
             )
         )  # fmt: skip
 
@@ -297,7 +293,6 @@ def _tries(rows: Iterable[tuple[int, bytes, str]]) -> tuple[FailedTry, ...]:
 
 # --- What workers did in the last hours, from the attempts of the jobs that changed in that time.
 
-TIMELINE = queries("timeline")
 RECENT_JOBS: Final = 20
 RECENT_ATTEMPTS: Final = 1000  # of each job
 
@@ -317,7 +312,7 @@ class Timeline(Reads):
     def since(self, db: sqlite3.Connection, since_ms: int, now_ms: int) -> TimelineData:
         """Return what workers have done since then."""
         part_ms = max(1, (now_ms - since_ms) // TIMELINE_SLOTS)
-        rows = db.execute(TIMELINE["attempts"], (since_ms, now_ms, part_ms))
+        rows = db.execute(HISTORY["timeline"], (since_ms, now_ms, part_ms))
         groups = [AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]
         return TimelineData(*build_timeline(groups, part_ms), relative_speeds(groups))
 
@@ -326,10 +321,8 @@ class Timeline(Reads):
         """Return how fast workers rendered the last jobs; see `relative_speeds`."""
         return relative_speeds(
             AttemptGroup(worker, job, 0, 0, False, 0, done, 0, done, usual_ms)
-            for (job,) in db.execute(TIMELINE["recent_jobs"], (RECENT_JOBS,)).fetchall()
-            for worker, done, usual_ms in db.execute(
-                TIMELINE["frame_times"], (job, RECENT_ATTEMPTS)
-            )
+            for (job,) in db.execute(HISTORY["recent_jobs"], (RECENT_JOBS,)).fetchall()
+            for worker, done, usual_ms in db.execute(HISTORY["frame_times"], (job, RECENT_ATTEMPTS))
         )
 
     @query
@@ -337,13 +330,11 @@ class Timeline(Reads):
         self, db: sqlite3.Connection, jobs: Iterable[JobId]
     ) -> list[tuple[JobId, str, str, str]]:
         """Return the name, submitter and project of each job."""
-        rows = ((job, db.execute(TIMELINE["names"], (job,)).fetchone()) for job in jobs)
+        rows = ((job, db.execute(HISTORY["names"], (job,)).fetchone()) for job in jobs)
         return [(job, row[0], row[1], row[2]) for job, row in rows if row is not None]
 
 
 # --- What decides the order of jobs: machine time of the last days, and what jobs wait for.
-
-QUEUE = queries("queue")
 
 
 class QueueReads(Reads):
@@ -354,9 +345,9 @@ class QueueReads(Reads):
         """Return the standings that follow from the attempts of the last days."""
         since_ms = now_ms - HISTORY_S * 1000
         past = []
-        for job, person, project, priority in db.execute(QUEUE["jobs_at_work"], (since_ms,)):
+        for job, person, project, priority in db.execute(HISTORY["jobs_at_work"], (since_ms,)):
             account = account_of(person, project, agreed)
-            rows = db.execute(QUEUE["past_work"], (since_ms, now_ms, SLOT_S * 1000, job))
+            rows = db.execute(HISTORY["past_work"], (since_ms, now_ms, SLOT_S * 1000, job))
             past += [
                 PastWork(worker, account, priority, began / 1000, ended / 1000, took / 1000)
                 for worker, began, ended, took in rows
@@ -368,16 +359,16 @@ class QueueReads(Reads):
         """Return the failed and the canceled jobs."""
         return {
             JobId(job): Unfinished.of(name, JobStatus(status), is_deleted=is_deleted)
-            for job, name, status, is_deleted in db.execute(QUEUE["ended_unfinished"])
+            for job, name, status, is_deleted in db.execute(HISTORY["ended_unfinished"])
         }
 
     @query
     def frame_gate(self, db: sqlite3.Connection, job: JobId, awaited: JobId) -> FrameGate:
         """Return which tasks of a job wait for which of another one."""
-        rows = db.execute(QUEUE["task_frames"], (job,))
+        rows = db.execute(HISTORY["task_frames"], (job,))
         own = {no: task_frames(name, commands) for no, name, _, commands in rows}
         other, done = {}, []
-        for no, name, is_done, commands in db.execute(QUEUE["task_frames"], (awaited,)):
+        for no, name, is_done, commands in db.execute(HISTORY["task_frames"], (awaited,)):
             other[no] = task_frames(name, commands)
             done += [no] * is_done
         return FrameGate(own, other, done)

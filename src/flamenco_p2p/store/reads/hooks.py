@@ -18,8 +18,8 @@ from flamenco_p2p.features.hooks.records import (
 )
 from flamenco_p2p.features.hooks.rules import Lineage, after_index
 from flamenco_p2p.rules.journal import job_end_id
-from flamenco_p2p.store.applied_state import load_metadata, meta_value
 from flamenco_p2p.store.database import queries
+from flamenco_p2p.store.farm_state import load_metadata, meta_value
 
 HOOKS = queries("hooks")
 

@@ -19,7 +19,7 @@ from flamenco_p2p.rules.secrets import without_quotes
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query
 
-JOURNAL = queries("journal")
+FARM = queries("farm")
 
 _LATEST = (1 << 63) - 1
 
@@ -59,7 +59,7 @@ class Journal(Reads):
         """Return a page of entries, newest first. Raises `Refused` if `after` is gone."""
         before = (_LATEST if query.until_ms is None else (query.until_ms + 1) << 16, b"")
         if query.after is not None:
-            position = db.execute(JOURNAL["place_of"], (query.after,)).fetchone()
+            position = db.execute(FARM["place_of"], (query.after,)).fetchone()
             if position is None:
                 raise Refused(
                     "The journal entry before this page no longer exists.",
@@ -78,7 +78,7 @@ class Journal(Reads):
 def _lines(
     db: sqlite3.Connection, before: tuple[int, bytes], *, quotes: bool
 ) -> Iterator[JournalEntry]:
-    for id_, hlc, name, place, deed, about, called, detail in db.execute(JOURNAL["lines"], before):
+    for id_, hlc, name, place, deed, about, called, detail in db.execute(FARM["lines"], before):
         shown = without_quotes(detail) if deed in ("hook", "provider") and not quotes else detail
         requester, (topic, what) = Requester(name, place), describe_action(deed, called, shown)
         yield JournalEntry(

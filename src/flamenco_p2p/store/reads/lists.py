@@ -171,7 +171,7 @@ class Lists(Reads):
         if (job := _complete(db, job_id)) is None:
             return 0
         if not (query.statuses or query.type or query.worker or query.search):
-            return job.tally["total"]
+            return job.n_total
         (count,) = db.execute(LISTS["count_tasks"], _filter(job, query)).fetchone()
         return int(count)
 
@@ -235,8 +235,6 @@ def _filter(job: JobRow, query: TaskQuery) -> dict[str, object]:
 
 # --- A job's tasks in brief, and which jobs have changed since a log entry.
 
-CELLS = queries("cells")
-
 
 class TaskSummaries(Reads):
     """The cells of tasks."""
@@ -259,8 +257,8 @@ class TaskSummaries(Reads):
     @query
     def jobs_since(self, db: sqlite3.Connection, index: int) -> tuple[list[JobId], list[JobId]]:
         """Return the jobs that have changed after a log entry, and those deleted since."""
-        changed = [JobId(id_) for (id_,) in db.execute(CELLS["jobs_since"], (index,))]
-        gone = [JobId(id_) for (id_,) in db.execute(CELLS["removed_since"], (index,))]
+        changed = [JobId(id_) for (id_,) in db.execute(LISTS["jobs_since"], (index,))]
+        gone = [JobId(id_) for (id_,) in db.execute(LISTS["removed_since"], (index,))]
         return changed, gone
 
 
@@ -268,7 +266,7 @@ def _cells(
     db: sqlite3.Connection, job: JobRow, after: int, limit: int, since: int
 ) -> list[TaskCell]:
     parameters = {"job": job.id, "after": after, "limit": limit, "since": since}
-    return [_summary(job, *columns) for columns in db.execute(CELLS["cells"], parameters)]
+    return [_summary(job, *columns) for columns in db.execute(LISTS["cells"], parameters)]
 
 
 def _summary(
@@ -290,7 +288,6 @@ def _summary(
 
 # --- Finds a job's tasks by name, and those that were added after the submission.
 
-MORE_FRAMES = queries("more_frames")
 TASKS = queries("tasks")
 
 
@@ -304,7 +301,7 @@ class TasksByName(Reads):
         """Return the tasks of a job that have one of these names."""
         by_name: dict[str, list[ExistingTask]] = {}
         names_json = msgspec.json.encode(list(names)).decode()
-        for name, no, state in db.execute(MORE_FRAMES["by_name"], (job, names_json)).fetchall():
+        for name, no, state in db.execute(LISTS["by_name"], (job, names_json)).fetchall():
             (commands,) = db.execute(TASKS["commands"], (job, no)).fetchone()
             by_name.setdefault(name, []).append(ExistingTask(no, TaskState(state), commands))
         return by_name
@@ -312,25 +309,23 @@ class TasksByName(Reads):
     @query
     def added_tasks(self, db: sqlite3.Connection, job: JobId) -> dict[int, str]:
         """Return the tasks that were added to a job after its submission: names by number."""
-        return dict(db.execute(MORE_FRAMES["added"], (job, FIRST_ADDED_TASK)).fetchall())
+        return dict(db.execute(LISTS["added"], (job, FIRST_ADDED_TASK)).fetchall())
 
 
 # --- Questions of `import` and `export`.
 
-MIGRATION = queries("migration")
-
 
 def known_ids(db: sqlite3.Connection, ids: Sequence[bytes]) -> list[bytes]:
     """Return those ids of jobs, workers and tags that the farm has, or has deleted."""
-    return [one for one in ids if db.execute(MIGRATION["is_known"], (one,)).fetchone()]
+    return [one for one in ids if db.execute(LISTS["is_known"], (one,)).fetchone()]
 
 
 def whole_tasks(db: sqlite3.Connection, job: Job, after: int, limit: int) -> list[MovedTask]:
     """Return a page of a job's tasks with their commands and dependencies; none is running."""
-    rows = db.execute(MIGRATION["tasks"], (job.id, after, limit)).fetchall()
+    rows = db.execute(LISTS["whole_tasks"], (job.id, after, limit)).fetchall()
     waits_for: dict[int, list[int]] = defaultdict(list)
     last = rows[-1][0] if rows else after
-    for no, before in db.execute(MIGRATION["dependencies"], (job.id, after, last)):
+    for no, before in db.execute(LISTS["dependencies"], (job.id, after, last)):
         waits_for[no].append(before)
     return [
         MovedTask(

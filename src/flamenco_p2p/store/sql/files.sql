@@ -1,16 +1,9 @@
--- name: insert_result
-INSERT OR IGNORE INTO results (job_id, task_no, attempt_id, path, mod, sha, size)
-VALUES (?, ?, ?, ?, ?, ?, ?)
 -- name: copy_results
 INSERT OR IGNORE INTO results (job_id, task_no, attempt_id, path, mod, sha, size)
 SELECT job_id, task_no, ?4, path, ?5, sha, size FROM results
  WHERE job_id = ?1 AND task_no = ?2 AND attempt_id = ?3
 -- name: holding
 SELECT epoch, how FROM holdings WHERE job_id = ? AND task_no = ? AND node_id = ?
--- name: hold
-INSERT INTO holdings (job_id, task_no, node_id, mod, epoch, how, stamp) VALUES (?, ?, ?, ?, ?, ?, ?)
-ON CONFLICT (job_id, task_no, node_id) DO UPDATE
-   SET mod = excluded.mod, epoch = excluded.epoch, how = excluded.how, stamp = excluded.stamp
 -- name: move_holdings
 UPDATE holdings SET mod = ?1, epoch = ?2, stamp = ?3
  WHERE job_id = ?4 AND task_no = ?5 AND epoch = ?6 AND how = 1

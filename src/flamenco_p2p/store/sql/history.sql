@@ -85,3 +85,107 @@ SELECT count(*) FROM failures CROSS JOIN tasks
  WHERE failures.job_id = ?1 AND attempts.outcome IN ('failed', 'timed-out')
    AND attempts.ended_ms >= (
        SELECT coalesce(max(ended_ms), 0) FROM attempts WHERE job_id = ?1 AND outcome = 'completed')
+-- name: needing_attention
+SELECT job_id FROM jobs
+ WHERE status = 'failed' AND dismissed < epoch AND binned = 0 AND delete_requested_ms IS NULL
+-- name: tries
+SELECT task_no, worker_id, message FROM attempts
+ WHERE job_id = ?1 AND task_no = ?2 AND epoch = ?3 AND outcome IN ('failed', 'timed-out')
+ ORDER BY ended_ms, attempt_id
+-- name: tries_of_type
+SELECT attempts.task_no, attempts.worker_id, attempts.message
+  FROM failures CROSS JOIN tasks
+    ON tasks.job_id = failures.job_id AND tasks.task_no = failures.task_no
+   AND tasks.epoch = failures.epoch
+ CROSS JOIN attempts
+    ON attempts.job_id = failures.job_id AND attempts.task_no = failures.task_no
+   AND attempts.worker_id = failures.worker_id AND attempts.epoch = failures.epoch
+ WHERE failures.job_id = ?1 AND failures.task_type = ?2
+   AND attempts.outcome IN ('failed', 'timed-out')
+ ORDER BY attempts.ended_ms, attempts.attempt_id LIMIT ?3
+-- name: done_by_others
+SELECT count(*) FROM failures INDEXED BY failures_by_worker CROSS JOIN tasks
+    ON tasks.job_id = failures.job_id AND tasks.task_no = failures.task_no
+   AND tasks.epoch = failures.epoch AND tasks.state = 3 AND tasks.worker_id <> failures.worker_id
+ WHERE failures.job_id = ?1 AND failures.worker_id = ?2 AND failures.task_type = ?3
+-- name: any_done
+-- ?3: the worker that has completed it; null: any.
+SELECT 1 FROM tasks
+ WHERE job_id = ?1 AND type = ?2 AND state = 3 AND (?3 IS NULL OR worker_id = ?3) LIMIT 1
+-- name: last_success_ms
+SELECT touched_ms FROM tasks INDEXED BY tasks_touched_by_worker
+ WHERE worker_id = ?1 AND worker_id IS NOT NULL AND state = 3 AND touched_ms > ?2
+ ORDER BY touched_ms DESC LIMIT 1
+-- name: in_a_row
+-- A requeued task is a new chance, so only failures of its present round count.
+SELECT attempts.job_id, attempts.task_no, attempts.ended_ms, attempts.message,
+       tasks.state = 3 AND tasks.worker_id <> attempts.worker_id,
+       EXISTS (
+       SELECT 1 FROM failures
+        WHERE failures.job_id = attempts.job_id AND failures.task_no = attempts.task_no
+          AND failures.epoch = attempts.epoch AND failures.worker_id <> attempts.worker_id)
+  FROM attempts INDEXED BY attempts_failed CROSS JOIN tasks
+    ON tasks.job_id = attempts.job_id AND tasks.task_no = attempts.task_no
+   AND tasks.epoch = attempts.epoch
+ WHERE attempts.worker_id = ?1 AND attempts.outcome = 'failed' AND attempts.ended_ms > ?2
+ ORDER BY attempts.ended_ms DESC LIMIT ?3
+-- name: timeline
+-- Attempts that had not ended at ?1, of jobs that have changed since; ?2 is the present time.
+-- Attempts that began within the same ?3 milliseconds are grouped.
+SELECT attempts.worker_id, attempts.job_id, max(?1, min(attempts.started_ms)),
+       min(?2, max(coalesce(attempts.ended_ms, ?2))),
+       attempts.outcome IN ('failed', 'timed-out') AS failed,
+       iif(min(attempts.task_no) = max(attempts.task_no), min(attempts.task_no), 0), count(*),
+       sum(max(0, min(?2, coalesce(attempts.ended_ms, ?2)) - max(?1, attempts.started_ms))),
+       sum(attempts.outcome = 'completed'),
+       avg(iif(attempts.outcome = 'completed', attempts.ended_ms - attempts.started_ms, NULL))
+  FROM jobs CROSS JOIN attempts ON attempts.job_id = jobs.job_id
+ WHERE jobs.updated_ms >= ?1 AND jobs.complete = 1
+   AND (attempts.ended_ms IS NULL OR attempts.ended_ms >= ?1)
+ GROUP BY attempts.worker_id, attempts.job_id, failed, (attempts.started_ms - ?1) / ?3
+-- name: names
+SELECT name, submitter, coalesce(json_extract(CAST(metadata AS TEXT), '$.project'), '')
+  FROM jobs WHERE job_id = ? AND complete = 1
+-- name: recent_jobs
+-- The slices of an image that has no ranges take no time on any machine.
+SELECT job_id FROM jobs
+ WHERE complete = 1 AND n_done > 1
+   AND (type <> 'render-image'
+        OR EXISTS (SELECT 1 FROM results
+                    WHERE results.job_id = jobs.job_id AND path GLOB '.ranges/*'))
+ ORDER BY job_id DESC LIMIT ?
+-- name: frame_times
+-- Of the job's last ?2 attempts that completed a task of Blender.
+SELECT worker_id, count(*), avg(took_ms)
+  FROM (SELECT attempts.worker_id, ended_ms - started_ms AS took_ms
+          FROM attempts CROSS JOIN tasks USING (job_id, task_no)
+         WHERE job_id = ?1 AND outcome = 'completed' AND type = 'blender'
+         ORDER BY task_no DESC LIMIT ?2)
+ GROUP BY worker_id
+-- name: past_work
+-- Attempts at the job ?4 that had not ended at ?1, by worker and the slots of ?3 milliseconds in which they began
+-- and ended; ?2 is the present time.
+SELECT worker_id, min(started_ms), max(coalesce(ended_ms, ?2)),
+       sum(coalesce(ended_ms, ?2) - started_ms)
+  FROM attempts
+ WHERE job_id = ?4 AND coalesce(ended_ms, ?2) >= ?1
+ GROUP BY worker_id, started_ms / ?3, coalesce(ended_ms, ?2) / ?3
+-- name: jobs_at_work
+SELECT job_id, iif(owner = '', submitter, owner),
+       coalesce(json_extract(CAST(metadata AS TEXT), '$.project'), ''), priority
+  FROM jobs WHERE (updated_ms >= ? OR n_active > 0) AND complete = 1
+-- name: ended_unfinished
+SELECT job_id, name, status, binned OR delete_requested_ms IS NOT NULL
+  FROM jobs WHERE status IN ('failed', 'canceled')
+-- name: task_frames
+SELECT task_no, name, state = 3, commands FROM tasks CROSS JOIN task_commands USING (job_id, task_no)
+ WHERE job_id = ?
+-- name: frames_of_task
+SELECT name, commands FROM tasks CROSS JOIN task_commands USING (job_id, task_no)
+ WHERE job_id = ? AND task_no = ?
+-- name: ends
+-- Of the tasks ?2 to ?3: when each was last completed, and whether it still is.
+SELECT (SELECT coalesce(max(ended_ms), 0) FROM attempts
+         WHERE job_id = ?1 AND task_no = tasks.task_no AND outcome = 'completed'),
+       task_no, state = 3
+  FROM tasks WHERE job_id = ?1 AND task_no BETWEEN ?2 AND ?3

@@ -36,3 +36,42 @@ SELECT count(*) @matching_tasks
 SELECT count(*) FROM tasks INDEXED BY tasks_in_trouble
  WHERE job_id = ? AND (state IN (1, 2) OR failed_at > 0)
    AND state = 0 AND failed_at > 0 AND attempt_id IS NULL
+-- name: cells
+-- The job's tasks after number `after` that have changed after the log entry `since`. A finished one has
+-- the duration and report of the attempt that completed it.
+SELECT tasks.task_no, tasks.name, tasks.type, tasks.steps, tasks.state, tasks.attempt_id IS NOT NULL,
+       tasks.failed_at, tasks.worker_id, task_commands.commands,
+       coalesce(done.ended_ms - done.started_ms, 0), coalesce(done.completion, ''), coalesce(done.message, '')
+  FROM tasks CROSS JOIN task_commands
+    ON task_commands.job_id = tasks.job_id AND task_commands.task_no = tasks.task_no
+  LEFT JOIN attempts AS done
+    ON done.job_id = tasks.job_id AND done.task_no = tasks.task_no AND done.attempt_id = (
+        SELECT attempt_id FROM attempts
+         WHERE attempts.job_id = tasks.job_id AND attempts.task_no = tasks.task_no
+           AND tasks.state = 3 AND attempts.outcome = 'completed' AND attempts.epoch = tasks.epoch
+         ORDER BY attempts.ended_ms DESC LIMIT 1)
+ WHERE tasks.job_id = :job AND tasks.task_no > :after AND tasks.mod > :since
+ ORDER BY tasks.task_no LIMIT :limit
+-- name: jobs_since
+SELECT job_id FROM jobs WHERE mod > ? AND complete = 1
+-- name: removed_since
+SELECT job_id FROM removed_jobs WHERE mod > ?
+-- name: by_name
+SELECT name, task_no, state FROM tasks
+ WHERE job_id = ? AND name IN (SELECT value FROM json_each(?))
+-- name: added
+SELECT task_no, name FROM tasks WHERE job_id = ? AND task_no >= ?
+-- name: is_known
+SELECT 1 FROM jobs WHERE job_id = ?1 AND complete = 1
+UNION ALL SELECT 1 FROM removed_jobs WHERE job_id = ?1
+-- Not an imported worker whose import was interrupted.
+UNION ALL SELECT 1 FROM workers
+ WHERE worker_id = ?1 AND (status != '' OR deleted_ms IS NOT NULL OR secret_digest != zeroblob(32))
+UNION ALL SELECT 1 FROM worker_tags WHERE tag_id = ?1
+-- name: whole_tasks
+SELECT task_no, name, type, priority, state, activity, commands
+  FROM tasks JOIN task_commands USING (job_id, task_no)
+ WHERE job_id = ? AND task_no > ? ORDER BY task_no LIMIT ?
+-- name: dependencies
+SELECT task_no, before_no FROM dependencies
+ WHERE job_id = ? AND task_no > ? AND task_no <= ? ORDER BY before_no

@@ -1,3 +1,26 @@
+-- migration: 1
+-- The durable log of decisions: one row is one batch, one fsync. Local to this node.
+CREATE TABLE log (
+    idx INTEGER PRIMARY KEY, term INTEGER NOT NULL, node_id BLOB NOT NULL,
+    payload BLOB NOT NULL, crc32 INTEGER NOT NULL
+) STRICT;
+-- migration: 2
+-- The log of a farm with many voters. `log_v1` is empty and not used any more.
+ALTER TABLE log RENAME TO log_v1;
+
+-- What was promised, where the log begins and what is half done: one row, as msgpack.
+CREATE TABLE hard (
+    one INTEGER PRIMARY KEY CHECK (one = 1), words BLOB NOT NULL, crc32 INTEGER NOT NULL
+) STRICT;
+
+-- Generations, written out once and named by a number in the entries.
+CREATE TABLE gids (no INTEGER PRIMARY KEY, gid BLOB NOT NULL UNIQUE) STRICT;
+
+CREATE TABLE entries (
+    idx INTEGER PRIMARY KEY, gid_no INTEGER NOT NULL, term INTEGER NOT NULL,
+    kind INTEGER NOT NULL, payload BLOB NOT NULL, crc32 INTEGER NOT NULL
+) STRICT;
+
 -- name: hard
 SELECT words, crc32 FROM hard
 -- name: set_hard

@@ -1,17 +1,5 @@
--- name: insert_task
-INSERT INTO tasks (job_id, task_no, name, type, priority, steps, since, state, epoch, done,
-                   lost, stopped, stopped_as, updated_ms, activity, mod, ready)
-VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
--- name: stamp_task
-UPDATE tasks SET mod = ? WHERE job_id = ? AND task_no = ?
--- name: redefine_task
-UPDATE tasks SET name = ?, type = ?, priority = ?, steps = ? WHERE job_id = ? AND task_no = ?
 -- name: task_state
 SELECT state FROM tasks WHERE job_id = ? AND task_no = ?
--- name: insert_dependency
-INSERT OR IGNORE INTO dependencies (job_id, before_no, task_no, mod) VALUES (?, ?, ?, ?)
--- name: stamp_dependency
-UPDATE dependencies SET mod = ?4 WHERE job_id = ?1 AND before_no = ?2 AND task_no = ?3
 -- name: recount_failures
 UPDATE tasks SET failed_at = (
        SELECT count(*) FROM failures

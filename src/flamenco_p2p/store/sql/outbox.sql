@@ -1,3 +1,18 @@
+-- migration: 1
+-- What the worker could not deliver yet; `id` is the order in which it must arrive.
+-- `may_have_arrived`: it was sent at least once, and no answer came.
+CREATE TABLE updates (
+    id INTEGER PRIMARY KEY, task TEXT NOT NULL, body BLOB NOT NULL,
+    final INTEGER NOT NULL, may_have_arrived INTEGER NOT NULL
+) STRICT;
+-- Files that the run in hand (an attempt at a task) has finished, should the worker die before it
+-- reports them.
+CREATE TABLE finished_files (run TEXT NOT NULL, path TEXT NOT NULL, PRIMARY KEY (run, path))
+WITHOUT ROWID, STRICT;
+-- migration: 2
+-- Each beginning of a run, the latest last: a run that begins again and again ends this program each time.
+CREATE TABLE begun_runs (id INTEGER PRIMARY KEY, run TEXT NOT NULL) STRICT;
+
 -- name: append
 INSERT INTO updates (task, body, final, may_have_arrived) VALUES (?, ?, ?, ?)
 -- name: first

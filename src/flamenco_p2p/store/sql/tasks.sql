@@ -1,37 +1,20 @@
--- name: for_apply
-SELECT name, type, priority, steps, since, epoch, state, done, lost, stopped, stopped_as,
-       worker_id, attempt_id, activity,
-       updated_ms, touched_ms, before, unmet, failed_at
-  FROM tasks WHERE job_id = ? AND task_no = ?
 -- name: insert
 INSERT INTO tasks (job_id, task_no, mod, name, type, priority, steps, epoch, state, updated_ms,
                    before, unmet, ready)
 VALUES (?, ?, ?, ?, ?, ?, ?, 1, 0, ?, ?, ?, ?)
--- name: insert_added
-INSERT INTO tasks (job_id, task_no, mod, name, type, priority, steps, since, epoch, state, updated_ms,
-                   before, unmet, ready)
-VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?8, 0, ?9, 0, 0, 1)
--- name: add_dependency
-INSERT OR IGNORE INTO dependencies (job_id, before_no, task_no, mod) VALUES (?, ?, ?, ?)
 -- name: name_and_state
 SELECT name, state FROM tasks WHERE job_id = ? AND task_no = ?
 -- name: insert_commands
 INSERT INTO task_commands (job_id, task_no, mod, commands) VALUES (?, ?, ?, ?)
 -- name: insert_dependency
 INSERT INTO dependencies (job_id, before_no, task_no, mod) VALUES (?, ?, ?, ?)
--- name: save
-UPDATE tasks SET mod = ?, since = ?, epoch = ?, state = ?, done = ?, lost = ?, stopped = ?,
-       stopped_as = ?, worker_id = ?, attempt_id = ?,
-       activity = ?, updated_ms = ?, touched_ms = ?, before = ?, unmet = ?, failed_at = ?, ready = ?,
-       away = away AND ?
- WHERE job_id = ? AND task_no = ?
 -- name: commands
 SELECT commands FROM task_commands WHERE job_id = ? AND task_no = ?
 -- name: up_to_pause
-SELECT task_no, type, priority, state, ready, attempt_id IS NOT NULL, activity FROM tasks
+SELECT task_no, type, priority, state, ready, attempt_id IS NOT NULL, activity, repeats_test FROM tasks
  WHERE job_id = ?1 AND state <> 3 AND task_no <= (
        SELECT task_no FROM tasks WHERE job_id = ?1 AND type = ?2 AND state = 0
-          AND (epoch = 1 OR activity = ?3)
+          AND (epoch = 1 OR repeats_test)
         ORDER BY task_no LIMIT 1)
  ORDER BY task_no
 -- name: before_last_pause
@@ -39,7 +22,7 @@ SELECT d.before_no, d.task_no, c.commands FROM dependencies d
   JOIN task_commands c ON c.job_id = d.job_id AND c.task_no = d.before_no
  WHERE d.job_id = ?1 AND d.task_no = (
        SELECT max(task_no) FROM tasks
-        WHERE job_id = ?1 AND type = ?2 AND (state = 3 OR ready OR activity = ?3))
+        WHERE job_id = ?1 AND type = ?2 AND (state = 3 OR ready OR repeats_test))
 -- name: untried
 SELECT epoch, commands FROM tasks JOIN task_commands USING (job_id, task_no)
  WHERE job_id = ? AND task_no = ? AND state = 0 AND failed_at = 0 AND before = 0
@@ -73,14 +56,10 @@ SELECT activity FROM tasks INDEXED BY tasks_in_trouble
 UPDATE tasks SET mod = ?1, since = max(?6, since + 1, stopped), epoch = ?2, state = 0, done = NULL, attempt_id = NULL,
        lost = 0, unmet = before, failed_at = 0, ready = (before = 0), away = 0, activity = ?3, updated_ms = ?4
  WHERE job_id = ?5
+-- name: end_repeated_test
+UPDATE tasks SET repeats_test = 0 WHERE job_id = ? AND repeats_test
 -- name: count_ready
 SELECT count(*) FROM tasks INDEXED BY tasks_ready WHERE job_id = ? AND ready = 1
--- name: insert_attempt
-INSERT INTO attempts (job_id, task_no, attempt_id, mod, epoch, worker_id, started_ms)
-VALUES (?, ?, ?, ?, ?, ?, ?)
--- name: complete_attempt
-UPDATE attempts SET mod = ?, ended_ms = ?, outcome = 'completed', message = ?, completion = ?
- WHERE job_id = ? AND task_no = ? AND attempt_id = ?
 -- name: end_attempts
 -- More than one can be open only after a merge of two branches of history.
 UPDATE attempts SET mod = ?1, ended_ms = ?2, outcome = iif(attempt_id = ?6, ?3, 'handed-back'),

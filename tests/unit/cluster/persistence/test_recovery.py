@@ -41,8 +41,7 @@ from flamenco_p2p.raft.types import (
     SnapshotMetadata,
 )
 from flamenco_p2p.store import snapshots
-from flamenco_p2p.store.applied_state import save_metadata
-from flamenco_p2p.store.farm_state import FarmState
+from flamenco_p2p.store.farm_state import FarmState, save_metadata
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.snapshots import DamagedDatabase
 from tests.unit.cluster.replicas import Member, alone, begin_job, job_id, node_id

@@ -55,7 +55,7 @@ async def test_a_node_that_cannot_apply_the_log_observes(
         await network.leader()
         await a.add_job(1)
         with monkeypatch.context() as patch:
-            await asyncio.to_thread(knows, tmp_path, patch, A_COLUMN)
+            await asyncio.to_thread(knows, patch, A_COLUMN)
             await raise_level(a)
         for _ in range(2):  # also after a restart
             async with up(network, tmp_path / "b", 2) as b:
@@ -65,7 +65,7 @@ async def test_a_node_that_cannot_apply_the_log_observes(
                 await check_observer(b, a)
                 assert await b.jobs() == []
         await network.voters(1)
-        await asyncio.to_thread(knows, tmp_path, monkeypatch, A_COLUMN)
+        await asyncio.to_thread(knows, monkeypatch, A_COLUMN)
         async with up(network, tmp_path / "b", 2) as b:
             share_farm_identity(a, b)
             await network.voters(2)
@@ -81,7 +81,7 @@ async def test_a_node_that_cannot_read_the_snapshot_observes(
     async with up(network, tmp_path / "a", 1) as a:
         await network.leader()
         with monkeypatch.context() as patch:
-            await asyncio.to_thread(knows, tmp_path, patch, A_COLUMN)
+            await asyncio.to_thread(knows, patch, A_COLUMN)
             await raise_level(a)
         await a.add_job(1)
         await a.snapshots.make()
@@ -100,7 +100,7 @@ async def test_a_node_that_cannot_open_its_tables_observes(
     network = Network()
     async with up(network, tmp_path / "a", 1) as a:
         with monkeypatch.context() as patch:
-            await asyncio.to_thread(knows, tmp_path, patch, A_COLUMN)
+            await asyncio.to_thread(knows, patch, A_COLUMN)
             async with up(network, tmp_path / "b", 2) as b:
                 share_farm_identity(a, b)
                 leader = await network.voters(2)

@@ -9,7 +9,11 @@ from random import Random
 import pytest
 
 from flamenco_p2p.farm.statuses import TaskState
-from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES, Row, TableMerge
+from flamenco_p2p.rules.cluster.row_merge import Row
+from flamenco_p2p.store.fields import Layout, layout
+from flamenco_p2p.store.released import convert_row
+from flamenco_p2p.store.schema import Tasks
+from tests.unit.store.new_tables import LAYOUTS
 
 WAITING, CANCELED, FAILED, DONE = TaskState
 
@@ -38,6 +42,11 @@ def values_of(column: str) -> Sequence[object]:
         values = BLOBS
     elif column == "stopped_as":
         values = (WAITING, CANCELED, FAILED)
+    elif column == "device":
+        values = ("", '{"gpu":true}', '{"features":["A"]}', '{"eevee":true,"features":["B"]}')
+    elif column == "chosen_blender":
+        values = ("", '{"epoch":9,"major":5,"minor":0,"complete":false}',
+                  '{"epoch":10,"major":4,"minor":2,"complete":true}')  # fmt: skip
     elif column == "outcome":
         values = ("", "completed", "failed", "handed-back")
     else:
@@ -45,25 +54,27 @@ def values_of(column: str) -> Sequence[object]:
     return (*[None] * len(values), *values) if column in MAY_BE_MISSING else values
 
 
-def any_row(join: TableMerge, random: Random) -> Row:
+def any_row(join: Layout, random: Random) -> Row:
     """Return a row of a table; all have the same key."""
-    values = {column: random.choice(values_of(column)) for column in join.merged_columns}
+    values = {column: random.choice(values_of(column)) for column in join.sent}
     if join.table == "tasks" and values["state"] != DONE:
         values["done"] = None
-    return (*[b"key"] * len(join.key), *values.values())
+    return values | dict.fromkeys(join.key, b"key")
 
 
-@pytest.mark.parametrize("join", TABLE_MERGES.values(), ids=TABLE_MERGES)
-def test_merging_does_not_depend_on_order_grouping_or_repetition(join: TableMerge) -> None:
+@pytest.mark.parametrize("join", LAYOUTS.values(), ids=LAYOUTS)
+def test_merging_does_not_depend_on_order_grouping_or_repetition(join: Layout) -> None:
     random = Random(join.table)  # Hypothesis would take ten times as long to draw the values
     for _ in range(500):
         a, b, c = (any_row(join, random) for _ in range(3))
-        assert join.merge_rows(a, b) == join.merge_rows(b, a)
-        assert join.merge_rows(join.merge_rows(a, b), c) == join.merge_rows(
-            a, join.merge_rows(b, c)
-        )
-        assert join.merge_rows(a, a) == a
-        assert join.merge_rows(join.merge_rows(a, b), b) == join.merge_rows(a, b)
+        assert join.merge(a, b) == join.merge(b, a)
+        assert join.merge(join.merge(a, b), c) == join.merge(a, join.merge(b, c))
+        assert join.merge(a, a) == a
+        assert join.merge(join.merge(a, b), b) == join.merge(a, b)
+
+
+def named(table: str, *values: object) -> Row:
+    return dict(zip(LAYOUTS[table].sent, values, strict=True))
 
 
 def task(
@@ -71,12 +82,14 @@ def task(
 ) -> Row:
     """Return a task's row. `stopped`: when a person ended it."""
     stop = (stopped, CANCELED if stopped else WAITING)
-    return (b"job", 1, "name", "type", 50, 10, since, state, epoch, done, 0, *stop, 0, "")
+    return named(
+        "tasks", b"job", 1, "name", "type", 50, 10, since, state, epoch, done, 0, *stop, 0, "", 0
+    )
 
 
 def attempt(ended_ms: int | None, outcome: str) -> Row:
     """Return an attempt's row with this ending."""
-    return (b"job", 1, b"attempt", 1, b"worker", 0, ended_ms, outcome)
+    return named("attempts", b"job", 1, b"attempt", 1, b"worker", 0, ended_ms, outcome, "", "")
 
 
 @pytest.mark.parametrize(
@@ -95,26 +108,26 @@ def attempt(ended_ms: int | None, outcome: str) -> Row:
     ],
 )
 def test_the_task_with_more_progress_is_kept(stays: Row, goes: Row) -> None:
-    assert TABLE_MERGES["tasks"].merge_rows(stays, goes) == stays
-    assert TABLE_MERGES["tasks"].merge_rows(goes, stays) == stays
+    assert LAYOUTS["tasks"].merge(stays, goes) == stays
+    assert LAYOUTS["tasks"].merge(goes, stays) == stays
 
 
 def test_canceling_a_task_overrides_an_earlier_requeue() -> None:
     requeued, finished = task(5, WAITING, 2), task(1, DONE, 1, b"1")
     canceled = task(1, CANCELED, 1, stopped=7)
-    join = TABLE_MERGES["tasks"].merge_rows
+    join = LAYOUTS["tasks"].merge
     assert join(requeued, canceled) == task(5, CANCELED, 2, stopped=7)
-    assert join(task(9, WAITING, 2), canceled)[7] == WAITING  # requeued later
-    assert join(finished, canceled)[7] == DONE
-    assert join(join(finished, canceled), requeued)[7] == CANCELED
-    assert join(join(finished, requeued), canceled)[7] == CANCELED
+    assert join(task(9, WAITING, 2), canceled)["state"] == WAITING  # requeued later
+    assert join(finished, canceled)["state"] == DONE
+    assert join(join(finished, canceled), requeued)["state"] == CANCELED
+    assert join(join(finished, requeued), canceled)["state"] == CANCELED
 
 
 def test_newer_columns_are_zero_in_older_rows() -> None:
-    join = TABLE_MERGES["tasks"]
+    join = LAYOUTS["tasks"]
     old = (b"job", 1, "name", "type", 50, 10, 1, DONE, 1, b"1", 0, 0, "")
-    assert join.upgrade_row(old, 1) == task(1, DONE, 1, b"1")
-    assert join.columns_in_version(2) == join.columns
+    row = dict(zip(layout(Tasks, 7).sent, old, strict=True))
+    assert convert_row("tasks", row, 7, join.level) == task(1, DONE, 1, b"1")
 
 
 @pytest.mark.parametrize(
@@ -127,27 +140,26 @@ def test_newer_columns_are_zero_in_older_rows() -> None:
     ],
 )
 def test_an_attempt_that_has_ended_stays_ended(stays: Row, goes: Row) -> None:
-    assert TABLE_MERGES["attempts"].merge_rows(stays, goes) == stays
-    assert TABLE_MERGES["attempts"].merge_rows(goes, stays) == stays
+    assert LAYOUTS["attempts"].merge(stays, goes) == stays
+    assert LAYOUTS["attempts"].merge(goes, stays) == stays
 
 
 def test_each_register_of_a_job_is_merged_separately() -> None:
-    columns = TABLE_MERGES["jobs"].columns
+    columns = LAYOUTS["jobs"].sent
     one: dict[str, object] = dict.fromkeys(columns, 0)
     stamps = {"desired_stamp": b"2", "priority_stamp": b"1", "worker_tag_stamp": b"1"}
     one |= stamps | {"desired": "paused", "priority": 10, "worker_tag": None, "settings": b""}
     one |= {"delete_requested_ms": None, "complete": 1}
     other = one | {"desired": "active", "desired_stamp": b"1", "priority": 20}
     other |= {"priority_stamp": b"2", "delete_requested_ms": 7, "complete": 0}
-    rows = [tuple(row[column] for column in columns) for row in (one, other)]
-    joined = dict(zip(columns, TABLE_MERGES["jobs"].merge_rows(*rows), strict=True))
+    joined = LAYOUTS["jobs"].merge(one, other)
     assert joined == one | {"priority": 20, "priority_stamp": b"2", "delete_requested_ms": 7}
 
 
 def test_the_output_of_the_last_epoch_and_its_first_attempt_is_kept() -> None:
     def output(epoch: int, attempt: bytes) -> Row:
-        return (b"job", 1, "1.png", epoch, attempt)
+        return named("outputs", b"job", 1, "1.png", epoch, attempt)
 
-    join = TABLE_MERGES["outputs"].merge_rows
+    join = LAYOUTS["outputs"].merge
     assert join(output(1, b"a"), output(1, b"b")) == output(1, b"a")
     assert join(output(1, b"a"), output(2, b"b")) == output(2, b"b")

@@ -13,11 +13,10 @@ from flamenco_p2p.rules.jobs.blender_needs import (
     blender_fits,
     common_device_need,
     device_fits,
-    format_needs,
     join_device_needs,
-    join_stored_needs,
-    parse_needs,
 )
+from flamenco_p2p.store.released import format_needs, join_needs, parse_needs
+from flamenco_p2p.store.schema import SERIES
 from tests.sweeps import FEWER_EXAMPLES
 
 NOTHING = DeviceNeed()
@@ -50,8 +49,9 @@ devices = st.builds(
 def test_needs_are_stored_in_a_readable_form(
     blender: BlenderNeed | None, device: DeviceNeed, text: str
 ) -> None:
-    assert format_needs(blender, device) == text
-    assert parse_needs(text) == (blender, device)
+    assert format_needs(SERIES.stored(blender), device, None) == text
+    assert parse_needs(text) == (SERIES.stored(blender), device, None)
+    assert SERIES.read(SERIES.stored(blender)) == blender
 
 
 @FEWER_EXAMPLES
@@ -59,8 +59,12 @@ def test_needs_are_stored_in_a_readable_form(
 def test_stored_needs_are_joined_as_those_in_memory(
     blender: BlenderNeed | None, one: DeviceNeed, other: DeviceNeed
 ) -> None:
-    stored = join_stored_needs(format_needs(blender, one), format_needs(blender, other))
-    assert parse_needs(stored) == (blender, join_device_needs(one, other))
+    stored = join_needs(
+        format_needs(SERIES.stored(blender), one, None),
+        format_needs(SERIES.stored(blender), other, None),
+    )
+    assert parse_needs(stored) == (SERIES.stored(blender), join_device_needs(one, other), None)
+    assert SERIES.read(SERIES.stored(blender)) == blender
 
 
 @FEWER_EXAMPLES

@@ -13,16 +13,17 @@ from msgspec import structs
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.ids import TagId, WorkerId
 from flamenco_p2p.farm.job_decisions import ChooseBlender
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, Job, Tally
+from flamenco_p2p.farm.jobs import ChosenBlender, Job, Tally
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, Worker
-from flamenco_p2p.rules.jobs.blender_needs import format_needs, join_stored_needs, parse_needs
 from flamenco_p2p.rules.jobs.one_blender import (
     can_go_on,
     is_settled,
     next_choice,
     version_remark,
 )
+from flamenco_p2p.store.released import format_needs, join_needs, parse_needs
+from flamenco_p2p.store.schema import SERIES
 from tests.sweeps import FEWER_EXAMPLES
 from tests.unit.rules.jobs.test_scheduling import job as usual_job
 from tests.unit.rules.jobs.test_scheduling import worker as usual_worker
@@ -36,8 +37,8 @@ def job(
     file: str = "3.4", chosen: str = "", device: DeviceNeed | None = None, **changes: Any
 ) -> Job:
     """Return a job. `chosen`: as stored, such as "5.0@1"."""
-    need, _ = parse_needs(f"{file}+ with:{chosen}" if chosen else f"{file}+")
-    made = usual_job(need=need, **changes)
+    series, _, choice = parse_needs(f"{file}+ with:{chosen}" if chosen else f"{file}+")
+    made = usual_job(need=SERIES.read(series), **changes).with_choice(choice)
     spec = structs.replace(made.spec, device=device or DeviceNeed())
     return structs.replace(made, spec=spec)
 
@@ -225,7 +226,7 @@ CHOICES = st.none() | st.builds(
 )  # fmt: skip
 STORED = st.builds(
     lambda chosen, features: format_needs(
-        BlenderNeed(major=4, minor=0, chosen=chosen), DeviceNeed(features=tuple(sorted(features)))
+        "4.0+", DeviceNeed(features=tuple(sorted(features))), chosen
     ),
     CHOICES,
     st.sets(st.sampled_from(["CYCLES", "TIFF"])),
@@ -235,18 +236,16 @@ STORED = st.builds(
 @FEWER_EXAMPLES
 @given(STORED, STORED, STORED)
 def test_branches_of_history_agree_on_one_blender(one: str, other: str, third: str) -> None:
-    joined = join_stored_needs(one, other)
-    assert joined == join_stored_needs(other, one)
-    assert join_stored_needs(joined, third) == join_stored_needs(
-        one, join_stored_needs(other, third)
-    )
-    assert join_stored_needs(joined, one) == joined
+    joined = join_needs(one, other)
+    assert joined == join_needs(other, one)
+    assert join_needs(joined, third) == join_needs(one, join_needs(other, third))
+    assert join_needs(joined, one) == joined
 
 
 @given(CHOICES)
 def test_a_choice_is_read_as_it_was_stored(chosen: ChosenBlender | None) -> None:
-    need = BlenderNeed(major=4, minor=0, chosen=chosen)
-    assert parse_needs(format_needs(need, DeviceNeed())) == (need, DeviceNeed())
+    needs = ("4.0+", DeviceNeed(), chosen)
+    assert parse_needs(format_needs(*needs)) == needs
 
 
 @pytest.mark.parametrize(

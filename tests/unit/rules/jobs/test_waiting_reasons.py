@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from flamenco_p2p.api.pages.documentation import MANUAL
-from flamenco_p2p.farm.activity import TEST_FRAMES_READY
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.ids import JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, Reason, WorkerCode
@@ -148,7 +148,7 @@ def test_a_job_starts_soon_if_a_worker_is_free() -> None:
 
 
 def test_test_frames_can_be_approved_while_other_frames_still_finish() -> None:
-    tested = job(JobStatus.PAUSE_REQUESTED, activity=TEST_FRAMES_READY)
+    tested = job(JobStatus.PAUSE_REQUESTED, cause=Cause.TEST_FRAMES)
     assert job_state(tested, 1) == "to approve"
     assert "Render All" in why(FREE, tested).remedy
 

@@ -13,8 +13,8 @@ from flamenco_p2p.farm.errors import ProgramTooOld, Refused
 from flamenco_p2p.farm.events import SettingsChanged, StateHashAgreed
 from flamenco_p2p.farm.ids import FarmId, NodeId
 from flamenco_p2p.raft.types import MemberId
-from flamenco_p2p.store.database import level_of
 from flamenco_p2p.store.farm_state import FarmState
+from flamenco_p2p.store.rows import level_of
 from flamenco_p2p.store.snapshots import check_snapshot, make_snapshot
 from tests.unit.store.in_memory_farm import GID, HERE, FarmOnPaper, hash_at, write_history
 from tests.unit.store.newer_program import A_COLUMN, NEWEST, NOTHING, knows
@@ -27,9 +27,9 @@ def columns(db: sqlite3.Connection, table: str) -> list[str]:
 
 
 def test_a_migration_of_the_farms_tables_waits_for_its_decision(
-    farm: FarmOnPaper, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    farm: FarmOnPaper, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    knows(tmp_path, monkeypatch, A_COLUMN, NOTHING)
+    knows(monkeypatch, A_COLUMN, NOTHING)
     farm.reopen()
     assert level_of(farm.state.db) == NEWEST
     farm.decide(d.AdmitNode(node=HERE, name="anna", public_key=b"key"))
@@ -46,9 +46,9 @@ def test_a_migration_of_the_farms_tables_waits_for_its_decision(
 
 
 def test_earlier_decisions_of_the_same_batch_are_in_the_migrated_rows(
-    farm: FarmOnPaper, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    farm: FarmOnPaper, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    knows(tmp_path, monkeypatch, "UPDATE jobs SET comment = 'seen; ' || priority;")
+    knows(monkeypatch, "UPDATE jobs SET comment = 'seen; ' || priority;")
     job = farm.job()
     entries = [
         farm.append_entry(jd.SetPriority(job=job, priority=7)),
@@ -59,15 +59,15 @@ def test_earlier_decisions_of_the_same_batch_are_in_the_migrated_rows(
 
 
 def test_a_failed_migration_changes_nothing(
-    farm: FarmOnPaper, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    farm: FarmOnPaper, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    knows(tmp_path, monkeypatch, A_COLUMN + "CREATE TABLE farms (again);\n")
+    knows(monkeypatch, A_COLUMN + "CREATE TABLE farms (again);\n")
     entry = farm.append_entry(d.RaiseLevel(level=NEWEST + 1))
     with pytest.raises(sqlite3.OperationalError, match="already exists"):
         farm.state.apply([entry])
     assert level_of(farm.state.db) == NEWEST
     assert "colour" not in columns(farm.state.db, "nodes")
-    knows(tmp_path, monkeypatch, A_COLUMN)
+    knows(monkeypatch, A_COLUMN)
     farm.state.apply([entry])
     assert "colour" in columns(farm.state.db, "nodes")
 
@@ -90,7 +90,7 @@ def test_a_snapshot_of_a_newer_level_is_refused_and_one_of_an_older_level_accept
     farm.reopen()
     old = make_snapshot(farm.path, tmp_path / "copies")
     with monkeypatch.context() as patch:
-        knows(tmp_path, patch, A_COLUMN)
+        knows(patch, A_COLUMN)
         assert check_snapshot(old.path, old.sha256) == old.base
         farm.decide(d.RaiseLevel(level=NEWEST + 1))
         new = make_snapshot(farm.path, tmp_path / "copies")

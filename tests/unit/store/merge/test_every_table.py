@@ -11,10 +11,11 @@ from typing import get_args
 import pytest
 
 from flamenco_p2p.farm.decisions import AnyDecision
-from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES
-from flamenco_p2p.store.database import open_database
 from flamenco_p2p.store.farm_state import HANDLERS
 from flamenco_p2p.store.payloads import clamp_timestamps, pack, unpack
+from flamenco_p2p.store.schema import TABLES
+from flamenco_p2p.store.tables import newest_level, open_tables, raise_level
+from tests.unit.store.new_tables import LAYOUTS
 
 NOT_REPLICATED = {"meta"}  # the local data of a node
 
@@ -23,7 +24,8 @@ NOT_REPLICATED = {"meta"}  # the local data of a node
 def db(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connection]:
     """The present tables in SQLite."""
     path: Path = tmp_path_factory.mktemp("schema") / "farm.db"
-    with closing(open_database(path, "farm", durable=False)) as db:
+    with closing(open_tables(path)) as db:
+        raise_level(db, newest_level())
         yield db
 
 
@@ -34,28 +36,28 @@ def columns(db: sqlite3.Connection, table: str) -> dict[str, int]:
 
 def test_every_replicated_table_has_merge_rules(db: sqlite3.Connection) -> None:
     tables = {name for (name,) in db.execute("SELECT name FROM sqlite_schema WHERE type = 'table'")}
-    assert tables - NOT_REPLICATED == set(TABLE_MERGES)
+    assert tables - NOT_REPLICATED == set(LAYOUTS)
 
 
-@pytest.mark.parametrize("table", TABLE_MERGES)
+@pytest.mark.parametrize("table", LAYOUTS)
 def test_every_column_is_key_merged_or_derived(db: sqlite3.Connection, table: str) -> None:
-    join, found = TABLE_MERGES[table], columns(db, table)
-    handled = (*join.key, *join.merged_columns, *join.derived, "mod")
+    join, found = LAYOUTS[table], columns(db, table)
+    handled = [field.column for field in TABLES[table].FIELDS.values()]
     assert len(set(handled)) == len(handled)
     assert set(handled) == set(found)
     key = sorted((place, name) for name, place in found.items() if place)
     assert join.key == tuple(name for _, name in key)
 
 
-@pytest.mark.parametrize("table", TABLE_MERGES)
+@pytest.mark.parametrize("table", LAYOUTS)
 def test_every_time_that_is_sent_can_be_limited(db: sqlite3.Connection, table: str) -> None:
     types = dict(db.execute("SELECT name, type FROM pragma_table_info(?)", (table,)).fetchall())
     ahead = {"BLOB": b"\x7f" * 24, "INTEGER": 1 << 62, "TEXT": "text", "ANY": 0}
-    row = tuple(ahead[types[column]] for column in TABLE_MERGES[table].columns)
+    row = tuple(ahead[types[column]] for column in LAYOUTS[table].sent)
     ((_, _, (clamped,)),) = unpack(
-        clamp_timestamps(pack([(table, TABLE_MERGES[table].version, [row])]), 7 << 16)
+        clamp_timestamps(pack([(table, LAYOUTS[table].level - 6, [row])]), 7 << 16)
     )
-    for column, before, after in zip(TABLE_MERGES[table].columns, row, clamped, strict=True):
+    for column, before, after in zip(LAYOUTS[table].sent, row, clamped, strict=True):
         if column.endswith("_ms") or column in ("since", "given_up", "stopped"):
             assert after == 7
         elif column == "hlc":

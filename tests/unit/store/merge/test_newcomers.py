@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from hypothesis import example, given
 
-from flamenco_p2p.rules.cluster.row_merge import JOB_TABLES, TABLE_MERGES
 from flamenco_p2p.store.payloads import own_jobs_only
+from flamenco_p2p.store.schema import JOB_TABLES
 from tests.unit.store.merge.test_random_branches import LASTING, PIECES, SOME, farms
+from tests.unit.store.new_tables import LAYOUTS
 from tests.unit.store.random_history import WORDS
 
 EVERYTHING = [(word, n, n, n) for n in (0, 3) for word in dict.fromkeys(WORDS) if word != "forget"]
@@ -14,8 +15,8 @@ EVERYTHING = [(word, n, n, n) for n in (0, 3) for word in dict.fromkeys(WORDS) i
 
 def rows_of(farm):
     return {
-        table: {*farm.query(f"SELECT {', '.join(merge.columns)} FROM {table}")}  # noqa: S608
-        for table, merge in TABLE_MERGES.items()
+        table: {*farm.query(f"SELECT {', '.join(merge.sent)} FROM {table}")}  # noqa: S608
+        for table, merge in LAYOUTS.items()
     }
 
 

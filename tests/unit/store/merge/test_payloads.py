@@ -10,7 +10,7 @@ import pytest
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import InternalError, ProgramTooOld
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES, Row
+from flamenco_p2p.store.fields import layout
 from flamenco_p2p.store.payloads import (
     COMPLETED_JOBS,
     clamp_timestamps,
@@ -18,8 +18,10 @@ from flamenco_p2p.store.payloads import (
     pack,
     unpack,
 )
+from flamenco_p2p.store.schema import Jobs, Tasks
 from tests.unit.store.branches import Branch
 from tests.unit.store.in_memory_farm import BEGINNING_MS, FarmOnPaper, packed
+from tests.unit.store.new_tables import LAYOUTS
 
 
 @pytest.fixture
@@ -38,7 +40,7 @@ def tables(payloads: list[bytes]) -> list[str]:
     return found
 
 
-def rows_of(payloads: list[bytes], table: str) -> list[Row]:
+def rows_of(payloads: list[bytes], table: str) -> list[tuple[object, ...]]:
     """Return all rows of a table that were sent."""
     return [row for p in payloads for name, _, rows in unpack(p) if name == table for row in rows]
 
@@ -70,7 +72,7 @@ def test_a_job_that_was_completed_since_the_fork_is_sent_as_a_whole(farm: FarmOn
     branch.decide(jd.CompleteJob(job=job, task_count=2))
     payloads = branch.payloads(branch.known)
     assert [row[1] for row in rows_of(payloads, "tasks")] == [1, 2]
-    complete = TABLE_MERGES["jobs"].columns.index("complete")
+    complete = [*layout(Jobs, 9).sent].index("complete")
     assert [row[complete] for row in rows_of(payloads, "jobs")] == [0]
     assert rows_of(payloads, COMPLETED_JOBS) == [(job, 2)]
     branch.close()
@@ -145,13 +147,15 @@ def test_damaged_rows_are_refused_with_a_message() -> None:
 
 
 def test_rows_of_older_members_are_accepted_and_those_of_newer_ones_refused() -> None:
-    join = TABLE_MERGES["tasks"]
-    older = tuple(range(len(join.columns_in_version(1))))
-    ((table, version, (row,)),) = unpack(pack([("tasks", 1, [older])]))
-    assert (table, version, len(row)) == ("tasks", join.version, len(join.columns))
+    join = LAYOUTS["tasks"]
+    older = tuple(range(len(layout(Tasks, 7).sent)))
+    (section,) = unpack(pack([("tasks", 1, [older])]))
+    (row,) = section.rows(join.level)
+    assert [*row] == [*join.sent]
+    newest = join.level - 6
     for unknown in (
-        ("tasks", join.version, [older]),
-        ("tasks", join.version + 1, [row]),
+        ("tasks", newest, [older]),
+        ("tasks", newest + 1, [[*row.values()]]),
         ("x", 1, []),
     ):
         with pytest.raises(ProgramTooOld):

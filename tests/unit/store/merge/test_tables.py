@@ -22,7 +22,6 @@ from flamenco_p2p.farm.events import (
 from flamenco_p2p.farm.ids import FarmId, NodeId, TagId, TaskKey
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule, Tag
-from flamenco_p2p.rules.cluster.row_merge import TABLE_MERGES
 from flamenco_p2p.store.payloads import pack, unpack
 from tests.unit.store.branches import Branch, replicated_rows
 from tests.unit.store.in_memory_farm import FarmOnPaper, packed, spec
@@ -364,11 +363,11 @@ def test_merged_rows_are_sent_again_with_the_next_merge_even_if_they_changed_not
     job = farm.job([(), ()])
     anna, bert = split()
     bert.decide(jd.SetPriority(job=job, priority=1))
-    row = unpack(bert.payloads(bert.known)[0])[0][2]
+    _, version, row = unpack(bert.payloads(bert.known)[0])[0]
     anna.join(bert, bert.known)
     index = len(anna.log)
     anna.join(bert, bert.known)
-    assert unpack(anna.payloads(index)[0]) == [("jobs", TABLE_MERGES["jobs"].version, row)]
+    assert unpack(anna.payloads(index)[0]) == [("jobs", version, row)]
 
 
 def test_repeating_the_present_state_or_merging_nothing_changes_nothing(farm: FarmOnPaper) -> None:

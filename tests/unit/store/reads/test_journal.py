@@ -13,7 +13,6 @@ from flamenco_p2p.farm.journal import JournalEntry, Requester
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.rules.journal import Topic
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS
-from flamenco_p2p.store.reads import journal
 from flamenco_p2p.store.reads.journal import Journal, JournalQuery
 from tests.unit.store.branches import Branch, replicated_rows
 from tests.unit.store.in_memory_farm import FarmOnPaper
@@ -79,7 +78,7 @@ def test_entries_are_found_by_person_action_and_time_in_pages(farm: FarmOnPaper)
 
 
 def test_the_oldest_entries_are_deleted(farm: FarmOnPaper, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(journal, "MAX_ENTRIES", 2)
+    monkeypatch.setattr("flamenco_p2p.store.apply.farm.MAX_ENTRIES", 2)
     job = farm.job()
     for priority in range(5):
         farm.decide(jd.SetPriority(job=job, priority=priority), asker=ANA)

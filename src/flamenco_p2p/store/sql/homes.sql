@@ -1,3 +1,42 @@
+-- migration: 1
+-- Folders of this machine's artists into which results come, one `id` for each submission: that is
+-- all the farm knows of them. `job`: whose results may come there, once it has been seen.
+CREATE TABLE homes (
+    id TEXT PRIMARY KEY, folder TEXT NOT NULL, job BLOB
+) WITHOUT ROWID, STRICT;
+-- What this node has put there, by its path below the folder. While a file is being replaced, both
+-- what was there and what is to come have a row.
+CREATE TABLE delivered (
+    folder TEXT NOT NULL, path TEXT NOT NULL, sha TEXT NOT NULL, size INTEGER NOT NULL,
+    PRIMARY KEY (folder, path, sha, size)
+) WITHOUT ROWID, STRICT;
+-- migration: 2
+-- Where the disk of a folder was mounted when the folder was named; "": nobody has looked. An empty
+-- mount point is a folder like any other, on the wrong disk.
+ALTER TABLE homes ADD COLUMN disk TEXT NOT NULL DEFAULT '';
+-- migration: 3
+-- A file belongs to the job that made it: another job never replaces it. `job`: its id in hexadecimal,
+-- or for rows of older versions, which did not know, the time until which jobs count as the owner
+-- (milliseconds since 1970, as ids of jobs begin).
+CREATE TABLE delivered_by_job (
+    folder TEXT NOT NULL, path TEXT NOT NULL, job TEXT NOT NULL, sha TEXT NOT NULL, size INTEGER NOT NULL,
+    PRIMARY KEY (folder, path, job, sha, size)
+) WITHOUT ROWID, STRICT;
+INSERT INTO delivered_by_job (folder, path, job, sha, size)
+SELECT folder, path, printf('%012x', CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)), sha, size
+  FROM delivered;
+DROP TABLE delivered;
+ALTER TABLE delivered_by_job RENAME TO delivered;
+-- migration: 4
+-- The id of a folder also contains its path, encrypted with one of these keys. So a node that was restored
+-- from a backup finds the folders of later jobs.
+CREATE TABLE keys (key BLOB PRIMARY KEY) WITHOUT ROWID, STRICT;
+-- Folders that were renamed or deleted before all of a job's results were there. `job`: its id in
+-- hexadecimal. `at_ms`: when this was noticed, since 1970.
+CREATE TABLE lost_folders (
+    job TEXT PRIMARY KEY, folder TEXT NOT NULL, at_ms INTEGER NOT NULL
+) WITHOUT ROWID, STRICT;
+
 -- name: add
 INSERT INTO homes (id, folder, disk) VALUES (?, ?, ?)
 -- name: folder_of

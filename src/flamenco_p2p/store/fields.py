@@ -1,0 +1,275 @@
+"""The means to declare a stored field (see `schema`), and what follows from a declaration."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
+from enum import Enum, StrEnum, auto
+from functools import cache
+from operator import itemgetter
+from typing import Any, ClassVar, Final, Generic, NamedTuple, TypeVar, cast
+
+from msgspec import json
+
+from flamenco_p2p.farm.levels import FIRST_LEVEL
+from flamenco_p2p.rules.cluster.row_merge import MergeRule, Row, greatest
+
+EARLY_LEVEL: Final = 9
+"""Columns up to this level exist in all tables, as released versions add them when they start.
+
+Until their level they are neither sent nor hashed. Later columns are added when the level rises, so
+that an older version can still take over the file: after a rollback, or as a snapshot.
+"""
+
+T = TypeVar("T")
+EnumT = TypeVar("EnumT", bound=StrEnum)
+
+
+class Clock(Enum):
+    """How a column holds the time of a change. A merge limits times that lie in the future."""
+
+    STAMP = auto()
+    HLC = auto()
+    MS = auto()
+    ROUND = auto()  # milliseconds; of these columns in a row, only the latest counts
+
+
+@dataclass(frozen=True)
+class Kind(Generic[T]):
+    """How values of a type are stored. `default`: as stored; only None allows NULL."""
+
+    sql: str
+    default: int | str | bytes | None
+    decode: Callable[[Any], T] | None = None
+    encode: Callable[[T], Any] | None = None
+    clock: Clock | None = None
+
+    def read(self, stored: Any) -> T:
+        return cast("T", stored) if self.decode is None else self.decode(stored)
+
+    def stored(self, value: T) -> Any:
+        return value if self.encode is None else self.encode(value)
+
+
+INTEGER: Final = Kind[int]("INTEGER", 0)
+FLAG: Final = Kind[bool]("INTEGER", 0, bool, int)
+TEXT: Final = Kind[str]("TEXT", "")
+BLOB: Final = Kind[bytes]("BLOB", b"")
+STAMP: Final = replace(BLOB, clock=Clock.STAMP)
+HLC: Final = replace(INTEGER, clock=Clock.HLC)
+TIME: Final = replace(INTEGER, clock=Clock.MS)
+ROUND: Final = replace(INTEGER, clock=Clock.ROUND)
+WORDS: Final = Kind[tuple[str, ...]](
+    "TEXT", "", lambda text: tuple(filter(None, text.split(","))), ",".join
+)
+
+
+def optional(kind: Kind[T]) -> Kind[T | None]:
+    return cast("Kind[T | None]", replace(kind, default=None))
+
+
+def choice(enum: type[EnumT]) -> Kind[EnumT]:
+    return Kind("TEXT", "", enum, str)
+
+
+def json_blob(type_: type[T]) -> Kind[T]:
+    return Kind("BLOB", b"", json.Decoder(type_).decode, json.encode)
+
+
+def json_text(type_: Any, empty: T) -> Kind[T]:
+    """Return the kind that stores `empty` as "", and all other values as JSON."""
+    decode = json.Decoder(type_).decode
+    return Kind(
+        "TEXT",
+        "",
+        lambda text: decode(text) if text else empty,
+        lambda value: "" if value == empty else json.encode(value).decode(),
+    )
+
+
+class Role(Enum):
+    KEY = auto()
+    MERGED = auto()
+    REGISTER = auto()  # merged together with a stamp of its own, the field "…_stamp"
+    UNMERGED = auto()  # the same on all members, but each branch of history has its own
+    DERIVED = auto()  # follows from other columns or rows; not hashed
+
+
+@dataclass(frozen=True)
+class Field:
+    """`name`: in Python. `column`: in SQL and in a `Row`. `level`: from which it is used."""
+
+    kind: Kind[Any]
+    role: Role
+    group: Group | None = None
+    level: int = FIRST_LEVEL
+    column: str = ""
+    name: str = ""
+
+    @property
+    def definition(self) -> str:
+        """The column as SQL defines it."""
+        if self.kind.default is None:
+            return f"{self.column} {self.kind.sql}"
+        return f"{self.column} {self.kind.sql} NOT NULL DEFAULT {self.default_sql}"
+
+    @property
+    def default_sql(self) -> str:
+        if isinstance(default := self.kind.default, bytes):
+            return f"x'{default.hex()}'"
+        return "NULL" if default is None else repr(default)
+
+
+# Like `dataclasses.field`, these return a `Field`, while type checkers see the type of its values.
+
+
+@dataclass(frozen=True, eq=False)
+class Group:
+    """Fields that change together. A merge keeps those of the row that `rule` chooses."""
+
+    rule: MergeRule
+
+    def field(self, kind: Kind[T], *, level: int = FIRST_LEVEL, column: str = "") -> T:
+        return cast("T", Field(kind, Role.MERGED, self, level, column))
+
+
+def key(kind: Kind[T], *, column: str = "") -> T:
+    return cast("T", Field(kind, Role.KEY, column=column))
+
+
+def merged(kind: Kind[T], rule: MergeRule, *, level: int = FIRST_LEVEL) -> T:
+    """Declare a field that is merged by itself."""
+    return Group(rule).field(kind, level=level)
+
+
+def joined(kind: Kind[T], join: Callable[[T, T], T], *, level: int) -> T:
+    """Declare a field of which a merge keeps what `join` makes of both values."""
+
+    def rule(a: Row, b: Row) -> Row:
+        return {name: kind.stored(join(kind.read(a[name]), kind.read(b[name]))) for name in a}
+
+    return merged(kind, rule, level=level)
+
+
+def register(kind: Kind[T], *, level: int = FIRST_LEVEL, column: str = "") -> T:
+    """Declare a value that people set. A merge keeps the one that was set last."""
+    return cast("T", Field(kind, Role.REGISTER, Group(greatest), level, column))
+
+
+def unmerged(kind: Kind[T], *, column: str = "") -> T:
+    return cast("T", Field(kind, Role.UNMERGED, column=column))
+
+
+def derived(kind: Kind[T]) -> T:
+    return cast("T", Field(kind, Role.DERIVED))
+
+
+TABLES: Final[dict[str, type[Table]]] = {}
+"""All that `schema` declares, in its order."""
+
+
+class Table:
+    """The base of the declaration of a replicated table."""
+
+    TABLE: ClassVar[str]
+    FIELDS: ClassVar[dict[str, Field]]
+
+    mod: int  # the log index of the row's last change, so that changes since a fork can be found
+
+    def __init_subclass__(cls, table: str = "") -> None:
+        if not table:
+            return
+        fields = []
+        for name, declared in list(vars(cls).items()):
+            if not isinstance(declared, Field):
+                continue
+            delattr(cls, name)
+            column = declared.column or name
+            if declared.role is Role.REGISTER:
+                stamp = replace(declared, kind=STAMP, role=Role.MERGED)
+                fields.append(replace(stamp, name=f"{name}_stamp", column=f"{column}_stamp"))
+            fields.append(replace(declared, name=name, column=column))
+        after_key = sum(one.role is Role.KEY for one in fields)  # scans reach early columns sooner
+        fields.insert(after_key, Field(INTEGER, Role.UNMERGED, column="mod", name="mod"))
+        cls.TABLE, cls.FIELDS = table, {field.name: field for field in fields}
+        TABLES[table] = cls
+
+
+class Layout:
+    """A table at one level.
+
+    `stored`: the columns that exist. `sent`: those of a row in a merge, in their order. `hashed`:
+    those that members compare. `level`: the last one that has added columns to this table.
+    """
+
+    def __init__(self, table: type[Table], level: int) -> None:
+        fields = table.FIELDS.values()
+        used = [one for one in fields if one.level <= level]
+        self.table = table.TABLE
+        self.level = max(one.level for one in used)
+        self.key = tuple(one.column for one in fields if one.role is Role.KEY)
+        self.stored = {one.column: one for one in fields if one.level <= max(level, EARLY_LEVEL)}
+        self.sent = {one.column: one for one in used if one.group or one.role is Role.KEY}
+        self.hashed = {one.column for one in used if one.role is not Role.DERIVED}
+        self.defaults = {one.column: one.kind.default for one in fields if one.level > level}
+        self.converted = [one for one in fields if one.kind.decode or one.name != one.column]
+        self.by_key = " AND ".join(f"{column} = ?" for column in self.key)
+        self.select = f"SELECT {', '.join(self.stored)} FROM {self.table} WHERE {self.by_key}"
+        self._groups: dict[Group, list[str]] = {}
+        for one in used:
+            if one.group is not None:
+                self._groups.setdefault(one.group, []).append(one.column)
+
+    def merge(self, a: Row, b: Row, rules: Mapping[str, MergeRule] = {}) -> Row:
+        """Merge two rows with the same key. `rules`: others for the groups of these columns."""
+        if a == b:
+            return a
+        row = dict(a)
+        for group, columns in self._groups.items():
+            one, other = {name: a[name] for name in columns}, {name: b[name] for name in columns}
+            if one != other:
+                row |= rules.get(columns[0], group.rule)(one, other)
+        return row
+
+
+layout: Final = cast("Callable[[type[Table], int], Layout]", cache(Layout))
+
+
+class Statement(NamedTuple):
+    """SQL, how to pick its parameters from values by field name, and which ones to encode."""
+
+    sql: str
+    pick: Callable[[Mapping[str, Any]], tuple[Any, ...]]
+    encoders: list[tuple[int, Callable[[Any], Any]]]
+
+
+def insert_sql(shape: Layout, columns: Iterable[str], on_conflict: str = "ABORT") -> str:
+    """Return SQL whose parameters are these columns.
+
+    It names the defaults of the others: tables that released versions have created lack most.
+    """
+    values = dict.fromkeys(columns, "?")
+    values |= {name: one.default_sql for name, one in shape.stored.items() if name not in values}
+    names, marks = ", ".join(values), ", ".join(values.values())
+    return f"INSERT OR {on_conflict} INTO {shape.table} ({names}) VALUES ({marks})"
+
+
+def update_sql(shape: Layout, columns: Iterable[str]) -> str:
+    """Return SQL whose parameters are these columns, and then the key."""
+    changes = ", ".join(f"{column} = ?" for column in columns)
+    return f"UPDATE {shape.table} SET {changes} WHERE {shape.by_key}"
+
+
+@cache
+def statement(table: str, level: int, names: tuple[str, ...], on_conflict: str = "") -> Statement:
+    """Return how to write those of these fields that exist: an INSERT if `on_conflict` is given."""
+    declared, shape = TABLES[table].FIELDS, layout(TABLES[table], level)
+    fields = [declared[name] for name in names if declared[name].column in shape.stored]
+    if on_conflict:
+        sql = insert_sql(shape, (one.column for one in fields), on_conflict)
+    else:
+        fields = [one for one in fields if one.role is not Role.KEY]
+        sql = update_sql(shape, (one.column for one in fields))
+        fields += [shape.stored[column] for column in shape.key]
+    encoders = [(at, one.kind.encode) for at, one in enumerate(fields) if one.kind.encode]
+    return Statement(sql, itemgetter(*(one.name for one in fields)), encoders)

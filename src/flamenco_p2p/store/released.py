@@ -1,0 +1,183 @@
+"""The forms in which versions up to 0.2.0 store what has had fields of its own since level 10.
+
+    field                       below level 10
+    a worker's `is_temporary`   the end of its `software`
+    a job's `device` and        more words in the column `blender`:
+      `chosen_blender`            "3.4+ gpu >8192 uses:CYCLES,WEBP with:5.0@1"
+    a job's `cause`             the sentence in its `activity`
+    a task's `repeats_test`     the same
+
+While a farm has such members, its rows and its log keep these forms. No other module reads them.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Mapping
+from functools import lru_cache
+from typing import Any, Final
+
+from msgspec import UNSET, structs
+
+from flamenco_p2p.farm import activity as sentences
+from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import Cause
+from flamenco_p2p.farm.decisions import AnyDecision, SignOnWorker
+from flamenco_p2p.farm.devices import DeviceNeed
+from flamenco_p2p.farm.ids import JobId
+from flamenco_p2p.farm.jobs import ChosenBlender, JobSpec
+from flamenco_p2p.farm.levels import LAST_WRITE_WINS, TYPED_FIELDS
+from flamenco_p2p.farm.workers import TEMPORARY_MARK
+from flamenco_p2p.rules.cluster.row_merge import MergeRule, Row, greatest
+from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, later_choice
+from flamenco_p2p.store.fields import layout, update_sql
+from flamenco_p2p.store.schema import CHOSEN, DEVICE, SERIES, TABLES
+
+_CAUSES: Final = {
+    sentences.TEST_FRAMES_READY: Cause.TEST_FRAMES,
+    sentences.TEST_REPEATED: Cause.TEST_REPEATED,
+    sentences.AWAITED_JOB_DELETED: Cause.AWAITED_JOB_DELETED,
+}
+_CONDITIONS: Final = {
+    "repeats_test": f"(activity = '{sentences.TEST_REPEATED}')",
+    "is_temporary": f"(software LIKE '%{TEMPORARY_MARK}')",
+}
+# The words for the fields of a `DeviceNeed`, in their order.
+_FLAGS: Final = {"gpu": "gpu", "cpu_allowed": "cpu", "eevee": "eevee"}
+_VALUES: Final = {"larger_than_mib": ">", "memory_over_mib": "memory>", "platform": "on:"}
+_LISTS: Final = {"features": "uses:", "secondary": "also:", "unfit": "not:"}
+
+
+def cause_of(activity: str) -> Cause:
+    if activity.startswith(sentences.ALL_FAIL_ALIKE):
+        return Cause.SCENE
+    if activity.startswith(sentences.FAILED):
+        return Cause.FAILED_TASK
+    return _CAUSES.get(activity, Cause.OTHER)
+
+
+DECISION_FIELDS: Final[Mapping[type, tuple[str, Callable[[Any], object]]]] = {
+    SignOnWorker: ("is_temporary", lambda one: one.software.endswith(TEMPORARY_MARK)),
+    jd.FailTask: ("cause", lambda one: cause_of(one.fail_job)),
+    **dict.fromkeys(
+        (jd.SetDesiredState, jd.FailJob, jd.RequeueTasks, jd.ExtendJob),
+        ("cause", lambda one: cause_of(one.activity)),
+    ),
+}
+"""The field that a decision has got with level 10, and how its older form tells the value."""
+
+
+def write_decision(decision: AnyDecision, level: int) -> AnyDecision:
+    """Return one of the `DECISION_FIELDS` as the log has it at this level."""
+    name, _ = DECISION_FIELDS[type(decision)]
+    return decision if level >= TYPED_FIELDS else structs.replace(decision, **{name: UNSET})
+
+
+def read_decision(decision: AnyDecision, level: int) -> AnyDecision:
+    """Return one of the `DECISION_FIELDS` with its field.
+
+    The older form also occurs at newer levels: in imports, and in what was proposed during a raise.
+    """
+    name, read = DECISION_FIELDS[type(decision)]
+    if level >= TYPED_FIELDS and getattr(decision, name) is not UNSET:
+        return decision
+    return structs.replace(decision, **{name: read(decision)})
+
+
+def read_row(table: str, row: Row) -> Row:
+    """Return the columns that level 10 adds to an older row, or changes in it."""
+    if table == "tasks":
+        return {"repeats_test": int(row["activity"] == sentences.TEST_REPEATED)}
+    if table == "workers":
+        return {"is_temporary": int(row["software"].endswith(TEMPORARY_MARK))}
+    if table != "jobs":
+        return {}
+    series, device, chosen = parse_needs(row["blender"])
+    return {
+        "blender": series,
+        "device": DEVICE.stored(device),
+        "chosen_blender": CHOSEN.stored(chosen),
+        "cause": cause_of(row["activity"]).value,
+    }
+
+
+def convert_row(table: str, row: Row, level: int, to_level: int) -> Row:
+    """Return a sent row in the form of another level. A lower one may lose values."""
+    row = layout(TABLES[table], level).defaults | row
+    if level < TYPED_FIELDS <= to_level:
+        row |= read_row(table, row)
+    elif to_level < TYPED_FIELDS <= level and table == "jobs":
+        device, chosen = DEVICE.read(row["device"]), CHOSEN.read(row["chosen_blender"])
+        row["blender"] = format_needs(row["blender"], device, chosen)
+    return {column: row[column] for column in layout(TABLES[table], to_level).sent}
+
+
+def migrate(db: sqlite3.Connection) -> None:
+    """Fill the columns that level 10 has just added.
+
+    `mod` stays: the rows say the same as before, so another branch of history needs none of them.
+    """
+    db.execute(f"UPDATE tasks SET repeats_test = 1 WHERE {_CONDITIONS['repeats_test']}")
+    for table, columns in (("jobs", ("blender", "activity")), ("workers", ("software",))):
+        shape = layout(TABLES[table], TYPED_FIELDS)
+        rows = db.execute(f"SELECT {', '.join((*shape.key, *columns))} FROM {table}").fetchall()
+        for key, *values in rows:
+            changes = read_row(table, dict(zip(columns, values, strict=True)))
+            db.execute(update_sql(shape, changes), (*changes.values(), key))
+
+
+def query_at(level: int, sql: str) -> str:
+    """Return a query that tests `repeats_test` or `is_temporary`, for the tables of a level."""
+    if level < TYPED_FIELDS:
+        for column, condition in _CONDITIONS.items():
+            sql = sql.replace(column, condition)
+    return sql
+
+
+def merge_rules(table: str, level: int) -> Mapping[str, MergeRule]:
+    """Return the rules by which older members merge other than `schema` says."""
+    if table == "jobs" and level < TYPED_FIELDS:
+        return {"blender": lambda a, b: {"blender": join_needs(a["blender"], b["blender"])}}
+    return {"epoch": greatest} if table == "blocks" and level < LAST_WRITE_WINS else {}
+
+
+def save_needs(db: sqlite3.Connection, job: JobId, spec: JobSpec) -> None:
+    chosen = None if spec.blender is None else spec.blender.chosen
+    text = format_needs(SERIES.stored(spec.blender), spec.device, chosen)
+    db.execute("UPDATE jobs SET blender = ? WHERE job_id = ?", (text, job))
+
+
+def format_needs(series: str, device: DeviceNeed, chosen: ChosenBlender | None) -> str:
+    needs = {name: value for name, value in structs.asdict(device).items() if value}
+    words = [series, *(word for name, word in _FLAGS.items() if name in needs)]
+    words += [f"{prefix}{needs[name]}" for name, prefix in _VALUES.items() if name in needs]
+    words += [prefix + ",".join(needs[name]) for name, prefix in _LISTS.items() if name in needs]
+    if chosen is not None:
+        words.append(f"with:{chosen.series}@{chosen.epoch}{'+' * chosen.complete}")
+    return " ".join(words)
+
+
+@lru_cache(256)  # most jobs have the same few needs
+def parse_needs(text: str) -> tuple[str, DeviceNeed, ChosenBlender | None]:
+    series, *words = text.split(" ")
+
+    def after(prefix: str) -> str:
+        return next((word.removeprefix(prefix) for word in words if word.startswith(prefix)), "")
+
+    needs: dict[str, Any] = {name: word in words for name, word in _FLAGS.items()}
+    for name, prefix in _VALUES.items():
+        needs[name] = after(prefix) if name == "platform" else int(after(prefix) or 0)
+    for name, prefix in _LISTS.items():
+        needs[name] = tuple(filter(None, after(prefix).split(",")))
+    chosen = None
+    if choice := after("with:"):
+        major, minor, epoch = map(int, choice.removesuffix("+").replace("@", ".").split("."))
+        chosen = ChosenBlender(epoch=epoch, major=major, minor=minor, complete=choice.endswith("+"))
+    return series, DeviceNeed(**needs), chosen
+
+
+def join_needs(one: str, other: str) -> str:
+    series, device, chosen = parse_needs(one)
+    its_series, its_device, its_choice = parse_needs(other)
+    device, chosen = join_device_needs(device, its_device), later_choice(chosen, its_choice)
+    return format_needs(min(series, its_series), device, chosen)

@@ -1,0 +1,103 @@
+"""Creates the tables of `schema`, raises their level, and hashes their rows."""
+
+from __future__ import annotations
+
+import hashlib
+import logging
+import re
+import sqlite3
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from flamenco_p2p.farm.levels import FIRST_LEVEL, TYPED_FIELDS
+from flamenco_p2p.store import database, released
+from flamenco_p2p.store.fields import layout
+from flamenco_p2p.store.rows import level_of
+from flamenco_p2p.store.schema import SCRIPTS, TABLES
+
+log = logging.getLogger(__name__)
+
+HASH_VERSION: Final = 1
+SCHEMA_HASH_BYTES: Final = 4
+ROWS_AT_ONCE = 200
+
+_FIELD_LEVELS: Final = {one.level for table in TABLES.values() for one in table.FIELDS.values()}
+
+
+def newest_level() -> int:
+    """Return the newest level that this program knows."""
+    return max(*_FIELD_LEVELS, *SCRIPTS)
+
+
+def open_tables(path: Path) -> sqlite3.Connection:
+    """Open the farm's database for its only writing thread; its level stays as it is.
+
+    Raises `sqlite3.DatabaseError` if it is damaged, `ProgramTooOld` if a newer version wrote it.
+    """
+    db = database.connect(path, durable=False)
+    with database.closed_on_error(db):
+        db.execute("BEGIN")
+        level = database.check_version(db, "farm", newest_level())
+        _add_columns(db, max(level, FIRST_LEVEL))
+        if level < FIRST_LEVEL:  # new, or a released version was stopped while it created them
+            script = re.sub(r"CREATE \w+", r"\g<0> IF NOT EXISTS", SCRIPTS[FIRST_LEVEL])
+            database.migrate(db, script, FIRST_LEVEL)
+        db.execute("COMMIT")
+    return db
+
+
+def raise_level(db: sqlite3.Connection, to_level: int) -> None:
+    """Raise the tables to a level unless they have it, within the open transaction."""
+    for level in range(level_of(db) + 1, to_level + 1):
+        _add_columns(db, level)
+        if level == TYPED_FIELDS:
+            released.migrate(db)
+        database.migrate(db, SCRIPTS.get(level, ""), level)
+        log.info("farm database: now at version %d", level)
+
+
+def _add_columns(db: sqlite3.Connection, level: int) -> None:
+    for name, table in TABLES.items():
+        shape, present = layout(table, level), _columns(db, name)
+        missing = [one.definition for one in shape.stored.values() if one.column not in present]
+        if present:
+            for definition in missing:
+                db.execute(f"ALTER TABLE {name} ADD COLUMN {definition}")
+        else:
+            parts = ", ".join([*missing, f"PRIMARY KEY ({', '.join(shape.key)})"])
+            db.execute(f"CREATE TABLE {name} ({parts}) WITHOUT ROWID, STRICT")
+
+
+def _columns(db: sqlite3.Connection, table: str) -> set[str]:
+    return {name for (name,) in db.execute("SELECT name FROM pragma_table_info(?)", (table,))}
+
+
+def state_hash(db: sqlite3.Connection, pause: Callable[[], None] = lambda: None) -> bytes:
+    """Return the hash by which members compare their rows: 4 bytes for the columns, 16 for rows.
+
+    `pause` is called after every few rows; what it raises ends the work.
+    """
+    tables = []
+    for name in sorted(TABLES):
+        shape = layout(TABLES[name], level_of(db))
+        undeclared = _columns(db, name) - shape.stored.keys()
+        tables.append((name, sorted(shape.hashed | undeclared), ", ".join(shape.key)))
+    encode = msgspec.msgpack.Encoder().encode
+    of_schema = hashlib.blake2b(encode((HASH_VERSION, tables)), digest_size=SCHEMA_HASH_BYTES)
+    of_rows = hashlib.blake2b(digest_size=16)
+    for table, columns, key in tables:
+        of_rows.update(encode(table))
+        rows = db.execute(f"SELECT {', '.join(columns)} FROM {table} ORDER BY {key}")
+        while page := rows.fetchmany(ROWS_AT_ONCE):
+            # Row by row, so that `ROWS_AT_ONCE` makes no difference.
+            of_rows.update(b"".join(map(encode, page)))
+            pause()
+    return of_schema.digest() + of_rows.digest()
+
+
+def hashes_conflict(one: bytes, other: bytes) -> bool:
+    """Return whether two hashes of one index prove that the rows differ; other columns do not."""
+    return one != other and one[:SCHEMA_HASH_BYTES] == other[:SCHEMA_HASH_BYTES]
