@@ -10,16 +10,21 @@ be added with a default; they are never renamed, retyped or reused.
 
 from __future__ import annotations
 
-from typing import Final, Protocol
+from functools import reduce
+from operator import or_
+from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec import UNSET, Struct, UnsetType
 
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, TagId, WorkerId
-from flamenco_p2p.farm.job_decisions import AnyJobDecision, Decision
+from flamenco_p2p.farm.job_decisions import Decision
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule
+
+FORGOTTEN: Final = b""
+_NODE_ID_BYTES: Final = 16
 
 
 class CreateFarm(Decision, frozen=True, kw_only=True, tag="FoundFarm"):
@@ -27,10 +32,6 @@ class CreateFarm(Decision, frozen=True, kw_only=True, tag="FoundFarm"):
 
     farm: FarmId
     name: str
-
-
-FORGOTTEN: Final = b""
-_NODE_ID_BYTES: Final = 16
 
 
 class AdmitNode(Decision, frozen=True, kw_only=True):
@@ -74,8 +75,6 @@ class RegisterWorker(Decision, frozen=True, kw_only=True):
 
 
 class SignOnWorker(Decision, frozen=True, kw_only=True):
-    """Record that a worker signed on, and what it can do."""
-
     worker: WorkerId
     name: str
     address: str
@@ -112,8 +111,6 @@ class RequestWorkerStatus(Decision, frozen=True, kw_only=True):
 
 
 class SetWorkerTags(Decision, frozen=True, kw_only=True):
-    """Replace all tags of a worker."""
-
     worker: WorkerId
     tags: tuple[TagId, ...]
 
@@ -132,8 +129,6 @@ class RemoveWorker(Decision, frozen=True, kw_only=True):
 
 
 class SaveTag(Decision, frozen=True, kw_only=True):
-    """Add or change a tag."""
-
     tag: TagId
     name: str
     description: str
@@ -194,8 +189,7 @@ class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
     `previous`: the SHA-256 of the text that it replaces, or the decision is refused; empty: any.
     `note`: a line for the journal about `job`.
-
-    Only farms at the level `FAIR_FAILURES` know this decision.
+    From `FAIR_FAILURES` on.
     """
 
     hook: str
@@ -206,11 +200,10 @@ class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class ChangeAccess(Decision, frozen=True, kw_only=True, omit_defaults=True):
-    """Change who may use the farm; see `rules.access.rows`.
+    """Change who may use the farm; see `features/lock/rules`.
 
     `deed`, `name`, `detail`: the entry for the journal, if there is one. `deleted`: names of rows.
-
-    Only farms at the level `LOCKING` know this decision.
+    From `LOCKING` on.
     """
 
     rows: dict[str, str]
@@ -220,30 +213,10 @@ class ChangeAccess(Decision, frozen=True, kw_only=True, omit_defaults=True):
     deleted: tuple[str, ...] = ()
 
 
-AnyDecision = (
-    CreateFarm
-    | AdmitNode
-    | AddTrustedNetwork
-    | AnyJobDecision
-    | RegisterWorker
-    | SignOnWorker
-    | SetWorkerStatus
-    | SignOffWorker
-    | RequestWorkerStatus
-    | SetWorkerTags
-    | SetSleepSchedule
-    | RemoveWorker
-    | SaveTag
-    | RemoveTag
-    | ChangeSettings
-    | ForgetRequests
-    | MergeRows
-    | CheckConsistency
-    | AcceptFarmMerge
-    | RaiseLevel
-    | SaveHookProgress
-    | ChangeAccess
-)
+if TYPE_CHECKING:
+    AnyDecision = Decision
+else:  # msgspec decodes only a union
+    AnyDecision = reduce(or_, Decision.__subclasses__())
 
 
 class Envelope(Struct, frozen=True, array_like=True):
@@ -260,10 +233,6 @@ class Envelope(Struct, frozen=True, array_like=True):
     ahead_ms: int = 0
 
 
-# --- The interface through which all changes of the farm's data are proposed.
-# `cluster/replication/replica` implements it.
-
-
 class Applied(Struct, frozen=True):
     """A decision was applied. `assignment`: only after an `AssignTask`."""
 
@@ -272,7 +241,7 @@ class Applied(Struct, frozen=True):
 
 
 class Proposer(Protocol):
-    """Proposes decisions to the farm."""
+    """Proposes all changes of the farm's data; `cluster/replication/replica` implements it."""
 
     async def propose(self, decision: AnyDecision, *, request: RequestId | None = None) -> Applied:
         """Return once the decision is durable and applied on this node.

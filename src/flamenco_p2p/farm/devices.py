@@ -36,7 +36,7 @@ class DeviceNeed(Struct, frozen=True, kw_only=True, omit_defaults=True):
     render it with their processor. `larger_than_mib`: cards with this much memory were too small.
     `eevee`: Blender must be able to draw. `memory_over_mib`: machines with only this much main
     memory are too small. `platform`: the only one on which the scene's add-ons run; "": all.
-    `features`: those of `farm.blender_features` that the scene uses, sorted. `secondary`: those
+    `features`: those of `FEATURES` that the scene uses, sorted. `secondary`: those
     without which Blender only leaves out a part of the picture. `unfit`: series of Blender that
     turned out to lack something, such as "4.2".
     """
@@ -70,7 +70,7 @@ class RenderDevices(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     `cards`: a card appears once for each type. `problem`: why there are none, if Blender failed
     when it was asked. `eevee_problem`: why it cannot render with EEVEE. `memory_mib`: the machine's
-    main memory; 0: unknown. `missing_features`: see `farm.blender_features`.
+    main memory; 0: unknown. `missing_features`: see `FEATURES`.
     """
 
     cards: tuple[GraphicsCard, ...] = ()
@@ -99,7 +99,7 @@ class RenderDevices(Struct, frozen=True, kw_only=True, omit_defaults=True):
         return tuple(card for card in large if card.type == best)
 
 
-# --- Features that some Blenders lack, by Blender's own identifiers.
+# Features that some Blenders lack, by Blender's own identifiers.
 # They were left out when it was built, or came or went with a version.
 
 CYCLES: Final = "CYCLES"

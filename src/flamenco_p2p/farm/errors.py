@@ -137,7 +137,6 @@ def unexpected(what: str, error: BaseException, details: str = NODE_LOG) -> Inte
 
 
 def how_to_report(details: str = NODE_LOG) -> str:
-    """Return the sentence that asks for a report."""
     return f"Please report this, with {details} and the file that `flamenco-p2p selftest` writes."
 
 

@@ -26,14 +26,10 @@ class JobChanged(Struct, frozen=True, kw_only=True):
 
 
 class JobRemoved(Struct, frozen=True, kw_only=True):
-    """A job and all its data were removed."""
-
     job: JobId
 
 
 class TaskChanged(Struct, frozen=True, kw_only=True):
-    """A task has changed."""
-
     key: TaskKey
     name: str
     status: TaskStatus
@@ -63,8 +59,6 @@ class TaskLeaseChanged(Struct, frozen=True, kw_only=True):
 
 
 class WorkerChanged(Struct, frozen=True, kw_only=True):
-    """A worker is new or has changed."""
-
     worker: Worker
     previous: WorkerStatus | None = None
 
@@ -76,8 +70,6 @@ class AvailabilityChanged(Struct, frozen=True, kw_only=True):
 
 
 class TagChanged(Struct, frozen=True, kw_only=True):
-    """A tag is new, has changed or was removed."""
-
     tag: Tag
     removed: bool = False
 
@@ -89,8 +81,6 @@ class SettingsChanged(Struct, frozen=True, kw_only=True):
 
 
 class TaskLogged(Struct, frozen=True, kw_only=True):
-    """Text was appended to a task's log."""
-
     key: TaskKey
     text: str
 
@@ -120,16 +110,12 @@ class LastRendered(Struct, frozen=True, kw_only=True):
 
 
 class ThumbnailStored(Struct, frozen=True, kw_only=True):
-    """A frame that a task rendered has a thumbnail."""
-
     key: TaskKey
     frame: int
     at_ms: int
 
 
 class FarmStatusChanged(Struct, frozen=True, kw_only=True):
-    """The farm's status has changed."""
-
     status: FarmStatus
 
 
@@ -149,8 +135,6 @@ class NodeChanged(Struct, frozen=True, kw_only=True):
 
 
 class TrustedNetworkAdded(Struct, frozen=True, kw_only=True):
-    """The farm accepts new nodes on one more network."""
-
     fingerprint: str
 
 

@@ -21,6 +21,16 @@ from flamenco_p2p.farm.patterns import lazy_pattern
 MAX_BLOB_BYTES: Final = 2**42  # bounds everything that grows with a file's size
 
 _SHA: Final = lazy_pattern("[0-9a-f]{64}")
+JOB_INPUTS: Final = 0
+"""The task number that stands for the job's own input files."""
+
+RANGES_FOLDER: Final = ".ranges"
+"""Results below it are parts of an image: the artist's node keeps them, but not in the folder."""
+
+BATCH_SUFFIX: Final = "-batch"
+"""Follows the attempt in the name of a batch's files, which no later run continues."""
+
+ReportProgress = Callable[[str], Awaitable[None]]
 
 
 class Blob(NamedTuple):
@@ -43,13 +53,6 @@ def parse_blob(sha: str, size: int | str) -> Blob | None:
     if not 0 <= size <= MAX_BLOB_BYTES or _SHA.fullmatch(sha) is None:
         return None
     return Blob(sha, size)
-
-
-JOB_INPUTS: Final = 0
-"""The task number that stands for the job's own input files."""
-
-RANGES_FOLDER: Final = ".ranges"
-"""Results below it are parts of an image: the artist's node keeps them, but not in the folder."""
 
 
 class Checkout(Struct, frozen=True, kw_only=True):
@@ -75,7 +78,6 @@ class OutputFile(Struct, frozen=True):
 
     @property
     def blob(self) -> Blob:
-        """The file's content."""
         return Blob(self.sha, self.size)
 
 
@@ -121,15 +123,6 @@ class TaskResult(Struct, frozen=True, kw_only=True):
     completion: Completion | UnsetType = UNSET
 
 
-# --- The interface through which a worker gets a job's files from its node, and saves its results.
-# `transfers/` implements it, and node.py connects the two.
-
-BATCH_SUFFIX: Final = "-batch"
-"""Follows the attempt in the name of a batch's files, which no later run continues."""
-
-ReportProgress = Callable[[str], Awaitable[None]]
-
-
 class ReturnCause(StrEnum):
     """Why a worker returns a task, where the manager acts on the reason."""
 
@@ -164,7 +157,7 @@ class TaskFolders(Struct, frozen=True, kw_only=True):
 
 
 class TaskFileProvider(Protocol):
-    """This node's folders for jobs whose files are copied."""
+    """Gives a worker the copied files of a job, and saves its results; see `transfers`."""
 
     async def open(self, request: TaskFilesRequest, report_progress: ReportProgress) -> TaskFolders:
         """Copy the job's files, and the results of the task's dependencies, to this machine.

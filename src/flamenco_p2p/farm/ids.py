@@ -70,7 +70,6 @@ def parse_id(text: str) -> bytes | None:
 
 
 def format_task_id(task: TaskKey) -> str:
-    """Return a task's id as UUID text."""
     return format_id(task.job[:13] + task.no.to_bytes(3, "big"))
 
 

@@ -1,6 +1,7 @@
 """All decisions about jobs, their tasks and results, and the base class of all decisions.
 
-The rules for them are in `farm/decisions`. For a `cause` that is unset, see `store/released`.
+The rules for them are in `farm/decisions`. "From … on" names the level that a decision needs
+(`farm/levels`). For a `cause` that is unset, see `store/released`.
 """
 
 from __future__ import annotations
@@ -32,9 +33,9 @@ class BeginJob(Decision, frozen=True, kw_only=True):
 
 
 class AddTasks(Decision, frozen=True, kw_only=True):
-    """Add a slice of a job's tasks, packed by the compiler (at most 500 tasks, 256 KiB).
+    """Add a page of a job's tasks, packed by the compiler (at most 500 tasks, 256 KiB).
 
-    `slice` counts from 1; a slice that was added before changes nothing.
+    `slice` counts from 1; a page that was added before changes nothing.
     """
 
     job: JobId
@@ -43,14 +44,14 @@ class AddTasks(Decision, frozen=True, kw_only=True):
 
 
 class CompleteJob(Decision, frozen=True, kw_only=True):
-    """Make a job visible after all its slices were added; its tasks can be assigned."""
+    """Make a job visible after all its pages were added; its tasks can be assigned."""
 
     job: JobId
     task_count: int
 
 
 class AbandonJob(Decision, frozen=True, kw_only=True):
-    """Remove a job whose slices were not all added. Its id may be submitted again."""
+    """Remove a job whose pages were not all added. Its id may be submitted again."""
 
     job: JobId
 
@@ -104,8 +105,7 @@ class SetJobTag(Decision, frozen=True, kw_only=True):
 
 class SetOverrides(Decision, frozen=True, kw_only=True):
     """Render what is left of a job with these overrides instead of the earlier ones.
-
-    Only farms at the level `OVERRIDES` know this decision.
+    From `OVERRIDES` on.
     """
 
     job: JobId
@@ -113,10 +113,7 @@ class SetOverrides(Decision, frozen=True, kw_only=True):
 
 
 class AddDeviceNeed(Decision, frozen=True, kw_only=True):
-    """Add to what a job needs of devices, or allow processors.
-
-    Only farms at the level `DEVICE_NEEDS` know this decision.
-    """
+    """Add to what a job needs of devices, or allow processors. From `DEVICE_NEEDS` on."""
 
     job: JobId
     device: DeviceNeed
@@ -126,8 +123,7 @@ class ChooseBlender(Decision, frozen=True, kw_only=True, omit_defaults=True):
     """Let all frames of a job come from one series of Blender.
 
     `why_again`: why all of its tasks begin anew, in the choice's epoch; "": they go on.
-
-    Only farms at the level `FAIR_FAILURES` know this decision.
+    From `FAIR_FAILURES` on.
     """
 
     job: JobId
@@ -136,19 +132,13 @@ class ChooseBlender(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class DismissFailure(Decision, frozen=True, kw_only=True):
-    """Let a job's failure no longer need attention, until the job fails again.
-
-    Only farms at the level `FAIR_FAILURES` know this decision.
-    """
+    """Dismiss a job's failure, until it fails again. From `FAIR_FAILURES` on."""
 
     job: JobId
 
 
 class SetConditions(Decision, frozen=True, kw_only=True):
-    """Change what a job waits for, or its limits.
-
-    Only farms at the level `CONDITIONS` know this decision.
-    """
+    """Change what a job waits for, or its limits. From `CONDITIONS` on."""
 
     job: JobId
     change: ConditionsChange
@@ -254,8 +244,7 @@ class CompleteWithResults(Decision, frozen=True, kw_only=True):
 
     These were not assigned, and each one is there once. They are left out if they have ended or
     were requeued meanwhile. With `reserved_epoch`, the same goes for the first task.
-
-    Only farms at the level `BATCHES` know this decision.
+    From `BATCHES` on.
     """
 
     job: JobId
@@ -298,8 +287,7 @@ class UseSecondAttempt(Decision, frozen=True, kw_only=True):
     If the first worker still has the task, it loses it; if it has completed it, the task begins
     `epoch`, and tasks that used its result run again. `why`: what was wrong with the first attempt.
     `blocked`: a worker that gets no more tasks of this type in the job.
-
-    Only farms at the level `SECOND_ATTEMPTS` know this decision.
+    From `SECOND_ATTEMPTS` on.
     """
 
     job: JobId
@@ -371,39 +359,3 @@ class ClearBlock(Decision, frozen=True, kw_only=True):
     job: JobId
     worker: WorkerId
     task_type: str
-
-
-AnyJobDecision = (
-    BeginJob
-    | AddTasks
-    | CompleteJob
-    | AbandonJob
-    | RemoveJob
-    | RequestDeletion
-    | SetDeleted
-    | SetDesiredState
-    | SetPriority
-    | SetJobTag
-    | AddDeviceNeed
-    | SetOverrides
-    | ChooseBlender
-    | DismissFailure
-    | SetConditions
-    | FailJob
-    | RequeueJob
-    | RequeueTasks
-    | ExtendJob
-    | SetTaskOutcome
-    | CancelTasks
-    | AssignTask
-    | CompleteTask
-    | CompleteWithResults
-    | FailTask
-    | UseSecondAttempt
-    | RecordResults
-    | UpdateFileLocations
-    | RequeueLostResults
-    | RestoreLostResults
-    | HandBackTasks
-    | ClearBlock
-)

@@ -282,8 +282,6 @@ class RenderingReport(NamedTuple):
 
 
 class Failure(Struct, frozen=True, kw_only=True):
-    """A failed attempt."""
-
     task: TaskKey
     attempt: AttemptId
     worker: WorkerId

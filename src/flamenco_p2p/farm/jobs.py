@@ -184,7 +184,6 @@ class Job(Struct, frozen=True, kw_only=True):
         return self.deleted_ms is not None or self.delete_requested_ms is not None
 
     def with_device(self, device: DeviceNeed) -> Job:
-        """Return the job as it is if it needs these devices."""
         return structs.replace(self, spec=structs.replace(self.spec, device=device))
 
     def with_choice(self, chosen: ChosenBlender | None) -> Job:
@@ -279,7 +278,6 @@ class Assignment(Struct, frozen=True, kw_only=True):
     def with_copied_files(
         cls, job: Job, task: Task, attempt: AttemptId, device: DeviceNeed
     ) -> Assignment:
-        """Return the assignment of a task whose job's files are copied."""
         return cls(
             task=task.key, attempt=attempt, epoch=task.epoch, name=task.name, type=task.type,
             priority=task.priority, steps_total=task.steps_total, commands=task.commands,

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Final
 
@@ -20,6 +22,15 @@ class Requester(Struct, frozen=True, array_like=True):
 
 CURRENT_REQUESTER: Final[ContextVar[Requester | None]] = ContextVar("asker", default=None)
 """The person who requested the current changes, if any; set by the API."""
+
+
+@contextmanager
+def requested_by(requester: Requester | None) -> Iterator[None]:
+    token = CURRENT_REQUESTER.set(requester)
+    try:
+        yield
+    finally:
+        CURRENT_REQUESTER.reset(token)
 
 
 class JournalEntry(Struct, frozen=True, kw_only=True):

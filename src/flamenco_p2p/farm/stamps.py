@@ -18,13 +18,11 @@ LENGTH: Final = _HLC_BYTES + 16
 
 
 def new_stamp(hlc: int, node: NodeId, ahead_ms: int) -> bytes:
-    """Return the stamp of a decision."""
     end = ahead_ms.to_bytes(_AHEAD_BYTES, "big") if ahead_ms else b""
     return hlc.to_bytes(_HLC_BYTES, "big") + node + end
 
 
 def place_of(stamp: bytes) -> int:
-    """Return a stamp's place in time."""
     return int.from_bytes(stamp[:_HLC_BYTES], "big")
 
 

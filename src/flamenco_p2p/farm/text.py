@@ -23,8 +23,9 @@ _BYTE_ORDER_MARKS: Final = (
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
 _UNICODE: Final = "utf-8"
-_MAX_COMMON_CODE_PAGE: Final = "cp1252"
+_MOST_COMMON_CODE_PAGE: Final = "cp1252"
 _SNIFFED_BYTES: Final = 200
+_CONTROL: Final = lazy_pattern(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
 
 
 class UndecodableText(Refused):
@@ -64,7 +65,7 @@ def _decode(content: bytes) -> tuple[str, str]:
         return content.decode(_UNICODE), _UNICODE
     except UnicodeDecodeError:
         own = locale.getencoding().lower()  # on Windows, its code page
-        page = _MAX_COMMON_CODE_PAGE if own.replace("-", "") in ("utf8", "ascii") else own
+        page = _MOST_COMMON_CODE_PAGE if own.replace("-", "") in ("utf8", "ascii") else own
         return _decode_as(page, content), page
 
 
@@ -80,9 +81,6 @@ def _decode_as(encoding: str, content: bytes) -> str:
 
 def _normalize_line_ends(text: str) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
-
-
-_CONTROL: Final = lazy_pattern(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
 
 
 def normalize_name(text: str) -> str:

@@ -13,6 +13,8 @@ from flamenco_p2p.farm.ids import NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
 
 WAKES_WHEN_NEEDED: Final = "asleep, wakes when needed"  # older members send only these words
+TEMPORARY_MARK = " (temporary)"
+"""Ends the `software` of a temporary node's worker, for people and for older versions."""
 
 
 class InstalledBlender(Struct, frozen=True, kw_only=True):
@@ -131,10 +133,6 @@ class Tag(Struct, frozen=True, kw_only=True):
     id: TagId
     name: str
     description: str = ""
-
-
-TEMPORARY_MARK = " (temporary)"
-"""Ends the `software` of a temporary node's worker, for people and for older versions."""
 
 
 class Worker(Struct, frozen=True, kw_only=True):

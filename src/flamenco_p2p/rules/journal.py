@@ -13,7 +13,7 @@ from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.journal import Requester
-from flamenco_p2p.farm.statuses import DesiredState, JobStatus
+from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.features.hooks.records import HOOK_PREFIX, PROVIDER
 from flamenco_p2p.features.software.rules import STOPPED
 from flamenco_p2p.rules.frames.overrides import describe_overrides
@@ -34,7 +34,6 @@ class Topic(StrEnum):
     SETTINGS = "settings"
 
 
-# fmt: off
 ACTIONS: Final[Mapping[str, tuple[Topic, str]]] = {
     "submitted": (Topic.JOBS, "submitted {name}"),
     "completed": (Topic.JOBS, "finished {name}"),
@@ -78,16 +77,11 @@ ACTIONS: Final[Mapping[str, tuple[Topic, str]]] = {
     "tag-removed": (Topic.SETTINGS, "deleted the tag {name}"),
     "settings": (Topic.SETTINGS, "set {detail}"),
 }
-# fmt: on
 JOB_END_ACTIONS: Final = {JobStatus.COMPLETED: "completed", JobStatus.FAILED: "failed"}
 NOTIFIED_ACTIONS: Final = frozenset({*JOB_END_ACTIONS.values(), "to-look-at"})
 """Actions that people get notifications about."""
 REQUESTS_STOPPED: Final = "stopped requesting machines"
 """Begins the entries of the action "provider" that people get notifications about."""
-
-_DESIRED_STATE_ACTIONS: Final = {
-    DesiredState.ACTIVE: "active", DesiredState.PAUSED: "paused", DesiredState.CANCELED: "canceled",
-}  # fmt: skip
 
 _SIMPLE_ACTIONS: Final[Mapping[type, str]] = {
     jd.CompleteJob: "submitted", jd.SetJobTag: "job-tag", jd.FailJob: "given-up",
@@ -132,7 +126,7 @@ def _job_action(decision: d.AnyDecision) -> JournalAction | None:
         case jd.SetDeleted(job=job, deleted=deleted):
             return JournalAction("binned" if deleted else "restored", job)
         case jd.SetDesiredState(job=job, desired=desired):
-            return JournalAction(_DESIRED_STATE_ACTIONS[desired], job)
+            return JournalAction(desired.value, job)
         case jd.SetPriority(job=job, priority=priority):
             return JournalAction("priority", job, str(priority))
         case jd.SetOverrides(job=job, overrides=overrides):
@@ -199,7 +193,6 @@ def describe_action(deed: str, name: str, detail: str) -> tuple[str, str]:
 
 
 def describe_requester(asker: Requester) -> str:
-    """Return who requested something, as far as it is known."""
     name, place = asker.name, asker.place
     if not name:
         return f"somebody at {place}" if place else "the farm"

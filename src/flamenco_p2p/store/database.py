@@ -110,6 +110,11 @@ def check_version(db: sqlite3.Connection, kind: str, newest: int) -> int:
     return version
 
 
+def table_names(db: sqlite3.Connection) -> list[str]:
+    rows = db.execute("SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY name")
+    return [name for (name,) in rows]
+
+
 def is_disk_full(error: sqlite3.Error | OSError) -> bool:
     """Return whether the disk is full, the only error that freeing space can fix."""
     if isinstance(error, OSError):
@@ -160,8 +165,7 @@ def damage_in_text(path: Path) -> str | None:
     """Read all rows of a database with intact pages; return the damage in their texts."""
     try:
         with closing(sqlite3.connect(path)) as db:
-            names = db.execute("SELECT name FROM sqlite_schema WHERE type = 'table'").fetchall()
-            for (name,) in names:
+            for name in table_names(db):
                 for _ in db.execute(f'SELECT * FROM "{name}"'):  # noqa: S608 -- from the schema
                     pass
     except sqlite3.DatabaseError as error:

@@ -20,14 +20,9 @@ from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import errors
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import AnyDecision, Envelope
-from flamenco_p2p.farm.errors import (
-    InternalError,
-    Refused,
-    how_to_report,
-)
+from flamenco_p2p.farm.errors import InternalError, Refused, how_to_report
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
@@ -66,13 +61,13 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     jd.AssignTask: tasks.assign_task,
     jd.CompleteTask: tasks.complete_task,
     jd.FailTask: tasks.fail_task,
-    jd.SetTaskOutcome: tasks.settle_task,
+    jd.SetTaskOutcome: tasks.set_task_outcome,
     jd.CancelTasks: tasks.cancel_tasks,
     jd.HandBackTasks: tasks.hand_back_tasks,
     jd.RecordResults: tasks.record_results,
-    jd.UpdateFileLocations: tasks.hold_files,
-    jd.RequeueLostResults: requeueing.lose_results,
-    jd.RestoreLostResults: tasks.reclaim_results,
+    jd.UpdateFileLocations: tasks.update_file_locations,
+    jd.RequeueLostResults: requeueing.requeue_lost_results,
+    jd.RestoreLostResults: tasks.restore_lost_results,
     jd.CompleteWithResults: tasks.complete_with_results,
     jd.UseSecondAttempt: requeueing.use_second_attempt,
     d.RegisterWorker: farm.register_worker,
@@ -86,12 +81,12 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     d.RemoveTag: farm.remove_tag,
     d.RemoveWorker: farm.remove_worker,
     d.MergeRows: merge.merge_rows,
-    d.CreateFarm: farm.found_farm,
-    d.AcceptFarmMerge: farm.found_farm,
+    d.CreateFarm: farm.add_farm_id,
+    d.AcceptFarmMerge: farm.add_farm_id,
     d.AdmitNode: farm.admit_node,
     d.AddTrustedNetwork: farm.add_trusted_network,
     d.RaiseLevel: farm.raise_farm_level,
-    d.CheckConsistency: farm.check_state,
+    d.CheckConsistency: farm.check_consistency,
     d.ChangeSettings: farm.change_settings,
     d.ChangeAccess: farm.change_access,
     d.SaveHookProgress: farm.save_hook_progress,
@@ -100,8 +95,6 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
 
 
 class DecisionResult(Struct, frozen=True):
-    """The result of one decision."""
-
     index: int
     assignment: Assignment | None = None
     refusal: Refused | None = None
@@ -124,7 +117,6 @@ class FarmState:
 
     @property
     def applied_index(self) -> int:
-        """Index of the newest entry that was applied."""
         return self.base.index
 
     def apply(
@@ -139,10 +131,15 @@ class FarmState:
         it raises, for instance because the disk is full, nothing was applied. Raises
         `ProgramTooOld` for entries that this program does not know.
         """
-        with self._transaction():
+        self.db.execute("BEGIN IMMEDIATE")
+        try:
             outcomes, base, hlc = self._apply_entries(entries, to_check=True)
             save_metadata(self.db, base, self.base)
             self.db.execute(FARM["set_meta"], ("last_hlc", hlc))
+            self.db.execute("COMMIT")
+        except BaseException:
+            self._roll_back()
+            raise
         self.base, self.last_hlc = base, hlc
         self.hash_requested, self._work.hash_requested = self._work.hash_requested, False
         return outcomes, self._work.take_events()
@@ -159,16 +156,6 @@ class FarmState:
             yield self.db
         finally:
             self._roll_back()
-
-    @contextmanager
-    def _transaction(self) -> Iterator[None]:
-        self.db.execute("BEGIN IMMEDIATE")
-        try:
-            yield
-            self.db.execute("COMMIT")
-        except BaseException:
-            self._roll_back()
-            raise
 
     def _roll_back(self) -> None:
         self._work = UnitOfWork(self.db)  # forgets the cached rows
@@ -187,9 +174,9 @@ class FarmState:
                 order = f"entry {entry.index} came after entry {base.index}"
                 remedy = f"Restart the node. {how_to_report()}"
                 raise InternalError(f"The farm's log is invalid: {order}.", remedy=remedy)
-            node, batch = _decisions_in(entry)
-            outcomes[entry.index] = [self._apply_decision(entry, node, one) for one in batch]
-            hlc = max([hlc, *(envelope.hlc for envelope in batch)])
+            node, envelopes = _decisions_in(entry)
+            outcomes[entry.index] = [self._apply_decision(entry, node, one) for one in envelopes]
+            hlc = max([hlc, *(envelope.hlc for envelope in envelopes)])
             base = apply_to_metadata(base, entry)
             if to_check and self._work.hash_requested:
                 break
@@ -200,7 +187,7 @@ class FarmState:
         if envelope.request is not None:
             answered = self.db.execute(FARM["get_request"], (envelope.request,)).fetchone()
             if answered is not None:
-                return self._answer_duplicate(entry, envelope.decision, _stored_refusal(*answered))
+                return self._answer_duplicate(entry, envelope.decision, *answered)
         work, decision = self._work, envelope.decision
         work.begin_decision(entry.index, node, envelope)
         if type(decision) in released.DECISION_FIELDS:
@@ -235,13 +222,15 @@ class FarmState:
         )  # fmt: skip
 
     def _answer_duplicate(
-        self, entry: Entry, decision: AnyDecision, refusal: Refused | None
+        self, entry: Entry, decision: AnyDecision, refusal: str, problem: str, remedy: str
     ) -> DecisionResult:
-        assignment = None
-        if refusal is None and isinstance(decision, AssignTask):
+        if refusal:
+            kind = getattr(errors, refusal, Refused)
+            return DecisionResult(entry.index, refusal=kind(problem, remedy=remedy))
+        if isinstance(decision, jd.AssignTask):
             # Whatever was chosen this time, the worker gets the same answer as the first time.
-            assignment = tasks.newest_assignment(self._work, decision.worker)
-        return DecisionResult(entry.index, assignment, refusal)
+            return DecisionResult(entry.index, tasks.newest_assignment(self._work, decision.worker))
+        return DecisionResult(entry.index)
 
     def identity(self) -> tuple[list[tuple[bytes, str]], list[tuple[NodeId, str, bytes]]]:
         """Return the farm's ids with names, and its nodes (id, name, public key)."""
@@ -278,14 +267,6 @@ def _decisions_in(entry: Entry) -> tuple[NodeId, list[Envelope]]:
         ):
             return NodeId(b""), []
     assert_never(entry.kind)
-
-
-def _stored_refusal(name: str, problem: str, remedy: str) -> Refused | None:
-    if not name:
-        return None
-    kind = getattr(errors, name, Refused)
-    refusal: Refused = kind(problem, remedy=remedy)
-    return refusal
 
 
 def load_metadata(db: sqlite3.Connection) -> SnapshotMetadata:

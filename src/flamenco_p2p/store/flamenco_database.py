@@ -1,7 +1,7 @@
 """Reads and writes the SQLite file of Flamenco's manager. Everything here blocks.
 
 Rows are dictionaries, as the columns differ between Flamenco's versions; a missing one is None.
-`wire/migration` knows what they mean.
+`features/migration/rules` knows what they mean.
 """
 
 from __future__ import annotations

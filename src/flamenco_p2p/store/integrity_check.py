@@ -9,11 +9,12 @@ from __future__ import annotations
 import logging
 import sqlite3
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 from functools import partial
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.errors import NodeRestarting
-from flamenco_p2p.store.database import require_damage
+from flamenco_p2p.store.database import require_damage, table_names
 from flamenco_p2p.store.reads.farm import FarmReads
 
 log = logging.getLogger(__name__)
@@ -21,6 +22,7 @@ log = logging.getLogger(__name__)
 POLL_S = 10.0
 
 
+@dataclass(eq=False)
 class IntegrityCheck:
     """Checks soon after the start, then every `period_ms()`; 0 stops the regular checks.
 
@@ -28,17 +30,10 @@ class IntegrityCheck:
     returns whether the database was repaired.
     """
 
-    def __init__(
-        self,
-        reads: FarmReads,
-        *,
-        period_ms: Callable[[], int],
-        on_damage: Callable[[str], Awaitable[bool]],
-    ) -> None:
-        self._reads = reads
-        self._period_ms = period_ms
-        self._on_damage = on_damage
-        self._last_check_s: float | None = None
+    reads: FarmReads
+    period_ms: Callable[[], int]
+    on_damage: Callable[[str], Awaitable[bool]]
+    _last_check_s: float | None = None
 
     async def run(self) -> None:
         """Check when it is time, until there is damage that stays or this is cancelled."""
@@ -50,12 +45,12 @@ class IntegrityCheck:
     async def check_if_due(self, now_s: float) -> bool:
         """Check if it is time; return whether there is damage that stays."""
         if self._last_check_s is not None:
-            period_s = self._period_ms() / 1000
+            period_s = self.period_ms() / 1000
             if not period_s or now_s - self._last_check_s < period_s:
                 return False
         self._last_check_s = now_s
         try:
-            damage = await find_damage(self._reads)
+            damage = await find_damage(self.reads)
         except (sqlite3.Error, OSError) as error:
             log.warning("the database could not be checked: %s", error)
             return False
@@ -65,24 +60,19 @@ class IntegrityCheck:
             log.debug("the database is intact")
             return False
         log.critical("the database of this node is damaged: %s", damage)
-        return not await self._on_damage(damage)
+        return not await self.on_damage(damage)
 
 
 async def find_damage(reads: FarmReads) -> str | None:
     """Return the damage in the database's pages, or None. Raises `sqlite3.Error`."""
     try:
-        for table in await reads.ask(_tables):
+        for table in await reads.ask(table_names):
             verdict = await reads.ask(partial(_check_table, table))
             if verdict != "ok":
                 return verdict
     except sqlite3.DatabaseError as error:
         return require_damage(error)
     return None
-
-
-def _tables(db: sqlite3.Connection) -> list[str]:
-    rows = db.execute("SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY name")
-    return [name for (name,) in rows]
 
 
 def _check_table(table: str, db: sqlite3.Connection) -> str:

@@ -21,14 +21,7 @@ from msgspec import Struct
 from flamenco_p2p import clock
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.store.database import (
-    closed_on_error,
-    is_damage,
-    open_database,
-    open_reader,
-    queries,
-    require_damage,
-)
+from flamenco_p2p.store import database
 from flamenco_p2p.store.quarantine import move_to_quarantine
 from flamenco_p2p.system.disk import is_mounted, mount_of
 
@@ -37,7 +30,11 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-DIGESTS, FOLDERS, OUTBOX = queries("digests"), queries("homes"), queries("outbox")
+DIGESTS, FOLDERS, OUTBOX = (
+    database.queries("digests"),
+    database.queries("homes"),
+    database.queries("outbox"),
+)
 
 DIGESTS_KEPT_MS: Final = 90 * 86_400_000
 ANY_JOB: Final = "f" * 12  # the latest time: files of older versions have times instead of a job
@@ -73,7 +70,7 @@ class LocalDatabase:
             try:
                 return act(self._db)
             except sqlite3.DatabaseError as error:
-                if not is_damage(error):
+                if not database.is_damage(error):
                     if self._db.in_transaction:
                         self._db.execute("ROLLBACK")
                     raise
@@ -84,7 +81,6 @@ class LocalDatabase:
             return act(self._db)
 
     def rows(self, statement: str, *values: object) -> list[Any]:
-        """Run one statement; return its rows."""
         return self.run(lambda db: db.execute(statement, values).fetchall())
 
     def run_without_flush(self, act: Callable[[sqlite3.Connection], object]) -> None:
@@ -110,12 +106,12 @@ class LocalDatabase:
         try:
             return self._open()
         except sqlite3.DatabaseError as error:
-            damage = require_damage(error)
+            damage = database.require_damage(error)
         return self._replace_damaged(damage)
 
     def _open(self) -> sqlite3.Connection:
-        db = open_database(self._path, self._kind, durable=self._durable)
-        with closed_on_error(db):
+        db = database.open_database(self._path, self._kind, durable=self._durable)
+        with database.closed_on_error(db):
             self._prepare(db)
         return db
 
@@ -133,9 +129,9 @@ class LocalDatabase:
 def _copy_readable_rows(damaged: Path, db: sqlite3.Connection) -> int:
     """Copy all rows that can be read; return their number."""
     before = db.total_changes
-    tables = db.execute("SELECT name FROM sqlite_schema WHERE type = 'table'").fetchall()
-    with suppress(sqlite3.Error), closing(open_reader(damaged)) as old:
-        for (table,) in tables:
+    tables = database.table_names(db)
+    with suppress(sqlite3.Error), closing(database.open_reader(damaged)) as old:
+        for table in tables:
             columns = [f'"{name}"' for _, name, *_ in db.execute(f'PRAGMA table_info("{table}")')]
             places = ", ".join("?" * len(columns))
             db.execute("BEGIN")
@@ -195,7 +191,6 @@ class DigestCache:
         return [None if row is None else Blob(*row) for row in rows]
 
     def store(self, contents: Iterable[tuple[FileVersion, Blob]], now_ms: int) -> None:
-        """Remember the contents of files."""
         rows = [(*file, *blob, now_ms) for file, blob in contents]
 
         def write(db: sqlite3.Connection) -> None:
@@ -206,7 +201,6 @@ class DigestCache:
         self._database.run(write)
 
     def close(self) -> None:
-        """Close the file; it is whole whether or not this is called."""
         self._database.close()
 
 
@@ -273,7 +267,6 @@ class OutputFolders:
         return None if row is None else Path(row[0])
 
     def deliveries_of(self, job: JobId) -> JobDeliveries:
-        """Return the records of what this node delivers for a job."""
         return JobDeliveries(self._database, job, self._text)
 
     def deliveries_in(self, folder: Path) -> Mapping[str, frozenset[Blob]]:
@@ -346,7 +339,6 @@ class OutputFolders:
         self._database.run(release)
 
     def close(self) -> None:
-        """Close the file; it stays intact without this, too."""
         self._database.close()
 
 
@@ -357,22 +349,20 @@ class JobDeliveries:
     does; the farm still knows these files by their content.
     """
 
-    def __init__(self, database: LocalDatabase, job: JobId, text: Callable[[Path], str]) -> None:
-        self._database = database
+    def __init__(self, db: LocalDatabase, job: JobId, text: Callable[[Path], str]) -> None:
+        self._database = db
         self._text = text
         self.owner = job.hex()
 
     def is_used(self, folder: Path, start: str = "") -> bool:
         """Return whether this node has delivered a file whose path in a folder starts like this."""
-        return bool(
-            self._database.rows(FOLDERS["is_used"], self._text(folder), start, self.owner)[0][0]
-        )
+        rows = self._database.rows(FOLDERS["is_used"], self._text(folder), start, self.owner)
+        return bool(rows[0][0])
 
     def is_of_others(self, folder: Path, path: str) -> bool:
         """Return whether this node has delivered something to a path for other jobs."""
-        return bool(
-            self._database.rows(FOLDERS["is_of_others"], self._text(folder), path, self.owner)[0][0]
-        )
+        rows = self._database.rows(FOLDERS["is_of_others"], self._text(folder), path, self.owner)
+        return bool(rows[0][0])
 
     def with_other_names(self, folder: Path) -> list[tuple[str, Blob]]:
         """Return the files in a folder that may have got another name than their own."""
@@ -475,11 +465,10 @@ class OutboxStore:
         return store
 
     async def _open_or_replace(self) -> aiosqlite.Connection:
-        """Open the file, or a new one in its place if it is damaged."""
         try:
             return await _connect_outbox(self._path)
         except sqlite3.DatabaseError as error:
-            damage = require_damage(error)
+            damage = database.require_damage(error)
         return await self._replace_damaged(damage)
 
     async def _replace_damaged(self, damage: str) -> aiosqlite.Connection:
@@ -497,13 +486,11 @@ class OutboxStore:
         return int(added[0]) if added else 0
 
     async def first(self) -> StoredUpdate | None:
-        """Return the next update to deliver."""
         for update_id, task, body, final, may_have_arrived in await self._execute("first"):
             return StoredUpdate(update_id, Update(task, body, bool(final)), bool(may_have_arrived))
         return None
 
     async def count(self) -> int:
-        """Return how many updates are waiting."""
         ((number,),) = await self._execute("count")
         return int(number)
 
@@ -516,7 +503,6 @@ class OutboxStore:
         await self._execute("put_last", update_id, durable=True)
 
     async def add_finished_file(self, run: str, path: str) -> None:
-        """Record that a run has finished a file."""
         await self._execute("add_finished_file", run, path, durable=False)
 
     async def begin_run(self, run: str) -> tuple[list[str], int]:
@@ -553,7 +539,7 @@ class OutboxStore:
             try:
                 return await self._run_once(self._db, act, durable=durable)
             except sqlite3.DatabaseError as error:
-                damage = require_damage(error)
+                damage = database.require_damage(error)
             await self._db.close()
             self._db = None
             self._db, self._durable = await self._replace_damaged(damage), None
@@ -581,8 +567,8 @@ async def _connect_outbox(path: Path) -> aiosqlite.Connection:
 
 
 def _open_outbox(path: Path) -> sqlite3.Connection:
-    db = open_database(path, "outbox", durable=True)
-    with closed_on_error(db):
+    db = database.open_database(path, "outbox", durable=True)
+    with database.closed_on_error(db):
         # Nobody knows which of them the previous process has sent.
         db.execute(OUTBOX["all_may_have_arrived"])
     return db

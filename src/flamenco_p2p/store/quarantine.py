@@ -22,7 +22,6 @@ class _StoredDatabase(Struct, frozen=True):
 
 
 def unused_name(path: Path) -> str:
-    """Return a name that is unused in the quarantine."""
     number = 1
     while (path.parent / QUARANTINE_FOLDER / f"{path.name}.{number}").exists():
         number += 1

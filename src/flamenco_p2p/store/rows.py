@@ -15,27 +15,12 @@ from typing import Any, Final, Literal, Self, TypeVar
 
 from msgspec import Struct, UnsetType, structs
 
-from flamenco_p2p.farm import stamps
+from flamenco_p2p.farm import events, stamps
 from flamenco_p2p.farm.activity import FAILED, Cause
 from flamenco_p2p.farm.decisions import Envelope
 from flamenco_p2p.farm.errors import Unknown
-from flamenco_p2p.farm.events import (
-    Event,
-    JobChanged,
-    TaskChanged,
-    TaskLeaseChanged,
-    TasksReady,
-    WorkerChanged,
-)
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import (
-    NO_CONDITIONS,
-    Conditions,
-    Job,
-    JobSpec,
-    Tally,
-    Task,
-)
+from flamenco_p2p.farm.jobs import NO_CONDITIONS, Conditions, Job, JobSpec, Tally, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS, TYPED_FIELDS
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
@@ -47,10 +32,7 @@ from flamenco_p2p.farm.statuses import (
 )
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, job_status, task_status
-from flamenco_p2p.rules.journal import (
-    JOB_END_ACTIONS,
-    job_end_id,
-)
+from flamenco_p2p.rules.journal import JOB_END_ACTIONS, job_end_id
 from flamenco_p2p.rules.workers.worker_status import request_after_change
 from flamenco_p2p.store import released, schema
 from flamenco_p2p.store.database import queries
@@ -140,6 +122,11 @@ class JobRow(schema.Jobs, LoadedRow):
         super().__init__(level, stored)
         self._saved = _job_values(vars(self))
         self.last_announced = self.status if self.complete else None
+
+    @classmethod
+    def load_complete(cls, db: sqlite3.Connection, job_id: JobId) -> JobRow | None:
+        row = cls.load(db, job_id)
+        return row if row is not None and row.complete else None
 
     @property
     def spec(self) -> JobSpec:
@@ -246,7 +233,6 @@ class TaskRow(schema.Tasks, LoadedRow):
         return "ready" if self.unmet == 0 else ""
 
     def status(self, job: JobStatus) -> TaskStatus:
-        """Return the task's status in a job with this status."""
         return task_status(
             state=self.state,
             leased=self.attempt is not None,
@@ -328,7 +314,7 @@ class UnitOfWork:
         self._ready: dict[JobId, list[tuple[str, int, int]]] = {}
         self._refresh: set[JobId] = set()
         self._unannounced: dict[JobId, JobRow] = {}  # changed without an event of their own
-        self._events: list[Event] = []
+        self._events: list[events.Event] = []
         self.has_effect = True  # whether the decision changes something
         self.level = 0  # of the tables
         self._knows_level = False
@@ -344,7 +330,6 @@ class UnitOfWork:
             self.fair_failures = self.level >= FAIR_FAILURES
 
     def begin_decision(self, index: int, node: NodeId, envelope: Envelope) -> None:
-        """Start a decision: its log index, the node that proposed it, and its envelope."""
         self.has_effect = True
         self.read_level()
         ahead_ms = envelope.ahead_ms if self.fair_failures else 0  # older members ignore it
@@ -398,7 +383,6 @@ class UnitOfWork:
         _execute(self.db, statement(table.TABLE, self.level, tuple(fields)), fields)
 
     def job(self, job_id: JobId) -> JobRow:
-        """Return the job's row. Raises `Unknown`."""
         if (row := self.find_job(job_id)) is None:
             raise Unknown(
                 "There is no such job.",
@@ -407,7 +391,6 @@ class UnitOfWork:
         return row
 
     def find_job(self, job_id: JobId) -> JobRow | None:
-        """Return the job's row, or None."""
         if (row := self._jobs.get(job_id)) is None:
             row = self._jobs[job_id] = JobRow.load(self.db, job_id)
         return row
@@ -454,7 +437,6 @@ class UnitOfWork:
         self._tasks = [task for task in self._tasks if task.job.id != job_id]
 
     def task(self, key: TaskKey) -> TaskRow:
-        """Return the task's row. Raises `Unknown`."""
         row = self.job(key.job).task(self.db, key.no)
         if row is None:
             raise Unknown("There is no such task.", remedy="Its job may have been deleted.")
@@ -535,7 +517,7 @@ class UnitOfWork:
         if previous is worker.status:
             previous = None
         record = worker.record()
-        self.emit(WorkerChanged(worker=record, previous=previous))
+        self.emit(events.WorkerChanged(worker=record, previous=previous))
 
     def end_lease(self, task: TaskRow, outcome: AttemptOutcome, message: str = "") -> None:
         """Take a task from the worker that has it; the caller saves the task."""
@@ -546,7 +528,7 @@ class UnitOfWork:
             (self.mod, self.now_ms, outcome, task.job.id, task.no, task.attempt, message),
         )
         task.attempt = None
-        self.emit(TaskLeaseChanged(worker=task.worker, task=task.key))
+        self.emit(events.TaskLeaseChanged(worker=task.worker, task=task.key))
 
     def end_leases_of(self, job: JobRow, message: str = "") -> None:
         for (no,) in self.db.execute(TASKS["held_of_job"], (job.id,)).fetchall():
@@ -554,7 +536,7 @@ class UnitOfWork:
             self.end_lease(task, AttemptOutcome.CANCELED, message)
             self.save_task(task)
 
-    def emit(self, event: Event) -> None:
+    def emit(self, event: events.Event) -> None:
         """Publish an event once the transaction is committed."""
         self._events.append(event)
 
@@ -582,9 +564,9 @@ class UnitOfWork:
             self._emit_job_event(job)
 
     def _end_job(self, job: JobRow, status: JobStatus) -> None:
-        """Let a failed job say why: as its first failed task, unless it was stopped.
+        """Give a failed job the error of its first failed task, unless it was stopped.
 
-        A completed one ends the need for attention of earlier failures of its file.
+        A completed job dismisses the earlier failures of its file.
         """
         if status is JobStatus.FAILED and job.given_up < job.since:
             first = self.db.execute(TASKS["first_failure"], (job.id,)).fetchone()
@@ -603,7 +585,7 @@ class UnitOfWork:
             if now is task.last_status:
                 continue
             self.emit(
-                TaskChanged(
+                events.TaskChanged(
                     key=task.key,
                     name=task.name,
                     status=now,
@@ -618,7 +600,7 @@ class UnitOfWork:
             task.last_status = now
         ready, self._ready = self._ready, {}
         for job_id, which in ready.items():
-            self.emit(TasksReady(job=job_id, tasks=tuple(which)))
+            self.emit(events.TasksReady(job=job_id, tasks=tuple(which)))
 
     def _emit_job_event(self, job: JobRow) -> None:
         refresh = job.id in self._refresh
@@ -637,12 +619,14 @@ class UnitOfWork:
                 hlc=self.time, deed=deed, about=job.id, name=job.name,
             )  # fmt: skip
         self._unannounced.pop(job.id, None)
-        self.emit(JobChanged(job=job.record(self.db), previous=previous, refresh_tasks=refresh))
+        self.emit(
+            events.JobChanged(job=job.record(self.db), previous=previous, refresh_tasks=refresh)
+        )
 
     def finish_transaction(self) -> None:
         """Emit an event for each job that has changed since its last one."""
         for job in self._unannounced.values():
-            self.emit(JobChanged(job=job.record(self.db)))
+            self.emit(events.JobChanged(job=job.record(self.db)))
         self._unannounced.clear()
         self._knows_level = False
         if len(self._jobs) + len(self._workers) > MAX_CACHED:
@@ -654,10 +638,9 @@ class UnitOfWork:
         self._jobs.clear()
         self._workers.clear()
 
-    def take_events(self) -> list[Event]:
-        """Return the events to publish after the commit."""
-        events, self._events = self._events, []
-        return events
+    def take_events(self) -> list[events.Event]:
+        taken, self._events = self._events, []
+        return taken
 
 
 def _waiting_task_status(job: JobStatus) -> TaskStatus:

@@ -11,7 +11,8 @@ import pytest
 
 from flamenco_p2p.raft.effects import Persist
 from flamenco_p2p.raft.types import Entry, EntryKind, Generation, GenerationId, HardState, MemberId
-from flamenco_p2p.store.raft_log import PAGE_BYTES, RaftLog, recover_entries
+from flamenco_p2p.store.log_recovery import PAGE_BYTES, recover_entries
+from flamenco_p2p.store.raft_log import RaftLog
 
 GID = GenerationId(b"a generation....")
 HARD = HardState(

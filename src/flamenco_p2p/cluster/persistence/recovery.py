@@ -31,8 +31,9 @@ from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import EntryKind, HardState, MemberId, node_id_of
 from flamenco_p2p.store import database, snapshots
 from flamenco_p2p.store.farm_state import FarmState
+from flamenco_p2p.store.log_recovery import recover_entries
 from flamenco_p2p.store.quarantine import DAYS_KEPT, QUARANTINE_FOLDER, move_to_quarantine
-from flamenco_p2p.store.raft_log import DamagedLog, LoadedLog, RaftLog, recover_entries
+from flamenco_p2p.store.raft_log import DamagedLog, LoadedLog, RaftLog
 from flamenco_p2p.store.snapshots import FARM_DB, INCOMING, DamagedDatabase, Snapshot
 from flamenco_p2p.system import disk
 from flamenco_p2p.wire.cluster.decisions import decode_batch

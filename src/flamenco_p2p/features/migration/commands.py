@@ -14,15 +14,8 @@ from typing import Any, Final
 import click
 
 from flamenco_p2p import clock
+from flamenco_p2p.cli import output
 from flamenco_p2p.cli.farm_requests import farm_options, worker_details, yes_option
-from flamenco_p2p.cli.output import (
-    ProgressNotes,
-    can_ask,
-    confirm,
-    count_text,
-    print_json,
-    print_line,
-)
 from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.errors import FarmSaid
@@ -30,7 +23,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import InternalError, Refused, Unknown, single_error
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.features.migration import plan as manager_folder
-from flamenco_p2p.features.migration import rules as rows
+from flamenco_p2p.features.migration import rules
 from flamenco_p2p.features.migration.plan import NewJob, Plan, Planner, job_steps
 from flamenco_p2p.features.migration.wire import MovedTask, from_ranges, in_order
 from flamenco_p2p.library.members import Members
@@ -46,10 +39,10 @@ _RUNNING: Final = (JobStatus.QUEUED, JobStatus.ACTIVE, JobStatus.REQUEUEING)
 @click.command("import")
 @click.argument("folder", type=click.Path(exists=True, path_type=Path))
 @yes_option
-@click.option("--check", "only_check", is_flag=True, help="Only say what would be imported.")
+@click.option("--check", "only_check", is_flag=True, help="Only show what would be imported.")
 @farm_options
 def import_(*, folder: Path, yes: bool, only_check: bool, as_json: bool) -> None:
-    """Take over settings, tags and jobs from the FOLDER of Flamenco's manager.
+    """Import settings, tags and jobs from the FOLDER of Flamenco's manager.
 
     FOLDER has the file flamenco-manager.yaml, and is not changed. What the farm has already stays,
     so the command can be repeated. Exit status 1: something is damaged; the rest is imported.
@@ -62,20 +55,22 @@ def import_(*, folder: Path, yes: bool, only_check: bool, as_json: bool) -> None
         plan = asyncio.run(members.call(planner.plan))
         if not as_json:
             for line in _plan_lines(plan):
-                print_line(line)
+                output.print_line(line)
         refused: list[str] = []
         if is_imported := not plan.is_empty and not only_check:
-            if not yes and as_json and not can_ask(quiet=False):
-                raise Refused("Nobody can confirm the import.", remedy="Add --yes, or --check.")
-            confirm("Import this?", yes=yes)
+            if not yes and as_json and not output.can_ask(quiet=False):
+                raise Refused(
+                    "Nobody can output.confirm the import.", remedy="Add --yes, or --check."
+                )
+            output.confirm("Import this?", yes=yes)
             _copy_scripts(plan)
             refused = asyncio.run(_Import(members, database).run(plan))
     if as_json:
-        print_json(_as_json(plan, refused) | {"imported": is_imported})
+        output.print_json(_as_json(plan, refused) | {"imported": is_imported})
     elif is_imported:
         for line in refused:
-            print_line(line)
-        print_line("Everything else is imported." if refused else "Imported.")
+            output.print_line(line)
+        output.print_line("Everything else is imported." if refused else "Imported.")
     if plan.damaged or refused:
         click.get_current_context().exit(1)
 
@@ -95,14 +90,16 @@ def _plan_lines(plan: Plan) -> Iterator[str]:
     yield from (f"  tag {tag.name}" for tag in plan.tags)
     if plan.workers:
         schedules = sum(worker.sleep_schedule is not None for worker in plan.workers)
-        workers = count_text(len(plan.workers), "worker")
-        yield f"  {workers} with {count_text(schedules, 'sleep schedule')}"
+        workers = output.count_text(len(plan.workers), "worker")
+        yield f"  {workers} with {output.count_text(schedules, 'sleep schedule')}"
     if plan.jobs:
         statuses = Counter(one.job.status for one in plan.jobs)
-        tasks = count_text(sum(one.task_count for one in plan.jobs), "task")
+        tasks = output.count_text(sum(one.task_count for one in plan.jobs), "task")
         by_status = ", ".join(f"{number:,} {status}" for status, number in statuses.most_common())
-        yield f"  {count_text(len(plan.jobs), 'job')} with {tasks}: {by_status}"
-    if present := [count_text(number, noun) for noun, number in plan.present.items() if number]:
+        yield f"  {output.count_text(len(plan.jobs), 'job')} with {tasks}: {by_status}"
+    if present := [
+        output.count_text(number, noun) for noun, number in plan.present.items() if number
+    ]:
         yield f"In the farm already, or deleted there: {', '.join(present)}."
     for heading, lines in (
         ("Cannot come along:", plan.left),
@@ -163,7 +160,7 @@ class _Import:
             await self._members.call(request)
         for worker in plan.workers:
             await self._members.call(partial(FarmClient.import_worker, worker=worker))
-        waiting, done, notes = iter(plan.jobs), itertools.count(1), ProgressNotes()
+        waiting, done, notes = iter(plan.jobs), itertools.count(1), output.ProgressNotes()
 
         async def send_jobs() -> None:
             for job in waiting:
@@ -186,9 +183,6 @@ class _Import:
             if error.answered >= InternalError.status:
                 raise
             self._refused.append(f"The farm refuses the job “{new.job.name}”: {error}")
-
-
-# --- `flamenco-p2p export`: writes the farm as a folder in which Flamenco's manager can start.
 
 
 @click.command()
@@ -225,13 +219,13 @@ def export(*, folder: Path, as_json: bool) -> None:
         ) from None
     if as_json:
         counts = {f"{noun.replace(' ', '_')}s": number for noun, number in written.counts.items()}
-        print_json({"folder": str(folder), **counts, "left": written.left})
+        output.print_json({"folder": str(folder), **counts, "left": written.left})
         return
-    listed = [count_text(number, noun) for noun, number in written.counts.items() if number]
-    print_line(f"Written to {folder}: {', '.join(('settings and variables', *listed))}.")
-    print_line("Cannot come along:")
+    listed = [output.count_text(number, noun) for noun, number in written.counts.items() if number]
+    output.print_line(f"Written to {folder}: {', '.join(('settings and variables', *listed))}.")
+    output.print_line("Cannot come along:")
     for line in written.left:
-        print_line(f"  {line}")
+        output.print_line(f"  {line}")
 
 
 def _copy_all(source: Path, target: Path) -> int:
@@ -247,7 +241,7 @@ class _Export:
     def __init__(self, members: Members, database: FlamencoDatabase) -> None:
         self._call = members.call
         self._insert = database.insert
-        self._now = rows.go_time(clock.local_now())
+        self._now = rules.go_time(clock.local_now())
         self._tags: dict[str, int] = {}
         self.counts = Counter(dict.fromkeys(("tag", "worker", "job", "task"), 0))
         self.left = ["Logs, previews, the journal, deleted jobs, and which worker did a task."]
@@ -273,16 +267,16 @@ class _Export:
             )
         jobs = {job["id"]: job for job in await self._call(FarmClient.jobs)}
         for job in jobs.values():
-            if not rows.can_leave(job):
+            if not rules.can_leave(job):
                 self.left.append(
                     f"The unfinished job “{job['name']}” ({job['id']}): the farm copies its files."
                 )
             elif "delete_requested_at" not in job:
                 tasks = await self._call(partial(_tasks, job["id"]))
-                if awaited := ", ".join(rows.awaited_by(job, jobs, clock.local_now())):
+                if awaited := ", ".join(rules.awaited_by(job, jobs, clock.local_now())):
                     why = f"Flamenco cannot wait for {awaited}. Queue it there when it is due."
                     job = job | {"status": "paused", "activity": f"Paused, as {why}"}
-                    tasks = rows.paused(tasks)
+                    tasks = rules.paused(tasks)
                     self.left.append(f"“{job['name']}” ({job['id']}) is exported paused, as {why}")
                 await asyncio.to_thread(self._add_job, job, tasks)
 
@@ -292,13 +286,13 @@ class _Export:
         self.counts["tag"] += 1
 
     def _add_worker(self, worker: AnyJson) -> None:
-        row = self._insert("workers", rows.worker_row(worker, self._now))
+        row = self._insert("workers", rules.worker_row(worker, self._now))
         for tag in worker.get("tags", ()):
             if tag["id"] in self._tags:
                 membership = {"worker_tag_id": self._tags[tag["id"]], "worker_id": row}
                 self._insert("worker_tag_membership", membership)
         if schedule := worker.get("sleep_schedule"):
-            self._insert("sleep_schedules", rows.schedule_row(schedule, row, self._now))
+            self._insert("sleep_schedules", rules.schedule_row(schedule, row, self._now))
             if schedule.get("time_zone") or schedule.get("is_lazy"):
                 self.left.append(
                     f"The time zone of the schedule of {worker['name']}, and that it finishes its "
@@ -310,7 +304,7 @@ class _Export:
         tag = job.get("worker_tag")
         if tag and tag not in self._tags:  # else the job would run on all machines
             self._add_tag(tag, f"deleted-{tag}", "")
-        row = self._insert("jobs", rows.job_row(job, tasks, self._tags.get(tag or "")))
+        row = self._insert("jobs", rules.job_row(job, tasks, self._tags.get(tag or "")))
         by_number = {task.number: task for task in tasks}
         # A task that is added while the others are read may be missing.
         waits_for = {
@@ -319,12 +313,12 @@ class _Export:
         }
         task_rows: dict[int, int] = {}
         for index, number in enumerate(in_order(waits_for), 1):
-            own = self._insert("tasks", rows.task_row(job, row, by_number[number], index))
+            own = self._insert("tasks", rules.task_row(job, row, by_number[number], index))
             task_rows[number] = own
             for before in sorted(task_rows[one] for one in waits_for[number]):
                 self._insert("task_dependencies", {"task_id": own, "dependency_id": before})
         self.left += (
-            f"“{job['name']}” ({job['id']}) {loss}." for loss in rows.job_losses(job, tasks)
+            f"“{job['name']}” ({job['id']}) {loss}." for loss in rules.job_losses(job, tasks)
         )
         self.counts.update(job=1, task=len(tasks))
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
 import msgspec
@@ -18,7 +19,7 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, parse_id
 from flamenco_p2p.farm.jobs import JobSpec
-from flamenco_p2p.farm.journal import CURRENT_REQUESTER
+from flamenco_p2p.farm.journal import requested_by
 from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
@@ -30,7 +31,7 @@ from flamenco_p2p.farm.statuses import (
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.farm.workers import SleepSchedule, Worker
 from flamenco_p2p.features.migration.wire import JobImportStep, MovedJob, MovedTask, TaskOutcome
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.work.updates import TaskLogNotes
 
 _MAX_DEPENDENCIES: Final = 1_000_000  # of one step
@@ -45,14 +46,12 @@ _OUTCOMES: Final = {
     TaskStatus.FAILED: AttemptOutcome.FAILED,
     TaskStatus.CANCELED: AttemptOutcome.CANCELED,
 }
+NO_SECRET: Final = bytes(32)
 
 
+@dataclass(eq=False)
 class JobImports(ManagerPart):
-    """Carries out the steps of imports."""
-
-    def __init__(self, context: ManagerContext, log_notes: TaskLogNotes) -> None:
-        super().__init__(context)
-        self._log_notes = log_notes
+    _log_notes: TaskLogNotes
 
     async def step(self, job: JobId, step: JobImportStep) -> None:
         """Carry out a step; a job that the farm has is left as it is. Raises `Refused`."""
@@ -61,8 +60,7 @@ class JobImports(ManagerPart):
         if await self._reads.job(job) is not None:
             return
         payload = _packed(step.tasks)
-        requester = CURRENT_REQUESTER.set(None)  # the journal gets one line for each job
-        try:
+        with requested_by(None):  # the journal gets one line for each job
             if step.slice == 1:
                 await self._proposer.propose(
                     jd.BeginJob(job=job, spec=_spec(step.job), created_ms=step.job.created_ms)
@@ -74,8 +72,6 @@ class JobImports(ManagerPart):
             await self._end_tasks(job, step.outcomes)
             if step.task_count is not None:
                 await self._set_status(job, step.job)
-        finally:
-            CURRENT_REQUESTER.reset(requester)
         if step.task_count is not None:
             await self._proposer.propose(jd.CompleteJob(job=job, task_count=step.task_count))
 
@@ -136,16 +132,13 @@ def _packed(tasks: Sequence[MovedTask]) -> bytes:
     return msgspec.msgpack.encode((rows, waits))
 
 
-# --- Keeps the tags and sleep schedules of Flamenco's workers until their machines come.
-# Flamenco stores passwords in a form that this program does not read, and most machines will run a
-# node instead. So an imported worker is a placeholder that nobody can sign on as. The first worker
-# of the same name replaces it.
-
-NO_SECRET: Final = bytes(32)
-
-
 class ImportedWorkers(ManagerPart):
-    """Adds placeholders, and hands them over."""
+    """Keeps the tags and sleep schedules of Flamenco's workers until their machines come.
+
+    Flamenco stores passwords in a form that this program does not read, and most machines will run
+    a node instead. So an imported worker is a placeholder that nobody can sign on as. The first
+    worker of the same name replaces it.
+    """
 
     async def add(
         self, worker: d.RegisterWorker, tags: tuple[TagId, ...], schedule: SleepSchedule | None

@@ -1,4 +1,4 @@
-"""Compares the folder of Flamenco's manager with the farm, to find what an import would do."""
+"""Reads the folder of Flamenco's manager, and compares it with the farm to plan an import."""
 
 from __future__ import annotations
 
@@ -22,8 +22,7 @@ from flamenco_p2p.config import load_config
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import UndecodableText, decode_text, list_some, normalize_name
-from flamenco_p2p.features.migration import rules as rows
-from flamenco_p2p.features.migration.rules import setting_changes
+from flamenco_p2p.features.migration import rules
 from flamenco_p2p.features.migration.wire import JobImportStep, MovedJob, MovedWorker
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.settings.farm_settings import MQTT_PASSWORD, SHARED_STORAGE
@@ -31,10 +30,17 @@ from flamenco_p2p.rules.settings.flamenco_configuration import FORMAT_VERSION
 from flamenco_p2p.rules.settings.validation import shared_storage_problem
 from flamenco_p2p.store.flamenco_database import OLD_TAGS, FlamencoDatabase, Row
 
+CONFIGURATION: Final = "flamenco-manager.yaml"
+DATABASE: Final = "flamenco-manager.sqlite"
+STORAGE: Final = "./flamenco-manager-storage"
+SCRIPTS: Final = "scripts"
+
+# The start of a value such as "S:\new" or "\\nas\farm", which may even be valid YAML.
+_QUOTED_WINDOWS_PATH: Final = r"""(?m)^[^#'"\n]*:[ \t]+"([A-Za-z]:|\\)\\[^\\]"""
+_QUOTES_REMEDY: Final = "Put the value in single quotes, or double each backslash."
+
 
 class NewTag(NamedTuple):
-    """A tag that the farm lacks."""
-
     id: str
     name: str
     description: str
@@ -69,30 +75,26 @@ class Plan:
 
     @property
     def is_empty(self) -> bool:
-        """Whether it changes nothing."""
         return not (self.settings or self.scripts or self.tags or self.workers or self.jobs)
 
 
 def job_steps(database: FlamencoDatabase, row: Row, job: MovedJob) -> list[JobImportStep]:
     """Return the requests that import a job. Raises `ValueError` if it is damaged. Blocks."""
-    return rows.import_steps(job, rows.read_tasks(job, *database.tasks(row["id"])))
+    return rules.import_steps(job, rules.read_tasks(job, *database.tasks(row["id"])))
 
 
+@dataclass(eq=False)
 class Planner:
     """Makes the plan. `job_types`: the folder for them on this machine, if it has the node."""
 
-    def __init__(
-        self,
-        folder: Path,
-        configuration: dict[str, Any],
-        database: FlamencoDatabase,
-        job_types: Path | None,
-    ) -> None:
-        self._folder = folder
-        self._configuration = configuration
-        self._database = database
-        self._job_types = job_types
-        self._tables = {name: database.rows(name) for name in ("worker_tags", "workers", "jobs")}
+    _folder: Path
+    _configuration: dict[str, Any]
+    _database: FlamencoDatabase
+    _job_types: Path | None
+
+    def __post_init__(self) -> None:
+        tables = ("worker_tags", "workers", "jobs")
+        self._tables = {name: self._database.rows(name) for name in tables}
         self._plan = Plan()
         self._tag_ids: dict[object, str] = {}  # in the farm, by row
         self._known: set[str] = set()
@@ -102,7 +104,7 @@ class Planner:
         self._plan = plan = Plan()
         self._known = await farm.known_ids([*self._ids()])
         is_set = {one["key"] for one in await farm.settings() if one["is_set"]}
-        changes = setting_changes(
+        changes = rules.setting_changes(
             self._configuration, await farm.configuration_file(),
             has_password=MQTT_PASSWORD in is_set,
         )  # fmt: skip
@@ -134,14 +136,14 @@ class Planner:
         for table, found in self._tables.items():
             for row in found:
                 with suppress(ValueError):  # named later
-                    yield rows.job_id(row) if table == "jobs" else rows.row_id(row)
+                    yield rules.job_id(row) if table == "jobs" else rules.row_id(row)
 
     @contextmanager
     def _naming_damage(self, noun: str, table: str, row: Row) -> Iterator[None]:
         try:
             yield
         except ValueError as error:
-            name = f" “{name}”" if (name := rows.text(row, "name")) else ""
+            name = f" “{name}”" if (name := rules.text(row, "name")) else ""
             self._plan.damaged.append(
                 f"The {noun}{name} (row {row['row_number']} of {table}): {error}."
             )
@@ -154,14 +156,14 @@ class Planner:
     def _add_tags(self, by_name: dict[str, str]) -> None:
         for row in self._tables["worker_tags"]:
             with self._naming_damage("tag", "worker_tags", row):
-                id_, name = rows.row_id(row), normalize_name(rows.text(row, "name"))
+                id_, name = rules.row_id(row), normalize_name(rules.text(row, "name"))
                 if not name:
                     raise ValueError("it has no name")
                 if id_ not in self._known and name in by_name:
                     id_ = by_name[name]
                     self._known.add(id_)
                 if self._is_new("tag", id_):
-                    self._plan.tags.append(NewTag(id_, name, rows.text(row, "description")))
+                    self._plan.tags.append(NewTag(id_, name, rules.text(row, "description")))
                 self._tag_ids[row["id"]] = by_name[name] = id_
 
     def _add_workers(self) -> None:
@@ -170,7 +172,7 @@ class Planner:
             with self._naming_damage("sleep schedule", "sleep_schedules", row):
                 if row.get("worker_id") not in ids:
                     raise ValueError("its worker is missing")
-                schedules[row["worker_id"]] = rows.read_schedule(row)
+                schedules[row["worker_id"]] = rules.read_schedule(row)
         tags: dict[object, list[str]] = {}
         for row in self._database.rows("worker_tag_membership"):
             with self._naming_damage("tag of a worker", "worker_tag_membership", row):
@@ -179,23 +181,23 @@ class Planner:
                 tags.setdefault(row["worker_id"], []).append(self._tag_ids[row["worker_tag_id"]])
         for row in self._tables["workers"]:
             with self._naming_damage("worker", "workers", row):
-                if not row.get("deleted_at") and self._is_new("worker", rows.row_id(row)):
+                if not row.get("deleted_at") and self._is_new("worker", rules.row_id(row)):
                     self._plan.workers.append(
-                        rows.read_worker(row, tags.get(row["id"], ()), schedules.get(row["id"]))
+                        rules.read_worker(row, tags.get(row["id"], ()), schedules.get(row["id"]))
                     )
 
     def _add_jobs(self) -> None:
         unfinished = []
         for row in self._tables["jobs"]:
             if row.get("delete_requested_at") or row.get("status") == JobStatus.UNDER_CONSTRUCTION:
-                unfinished.append(f"“{rows.text(row, 'name')}”")
+                unfinished.append(f"“{rules.text(row, 'name')}”")
                 continue
             with self._naming_damage("job", "jobs", row):
-                if not self._is_new("job", id_ := rows.job_id(row)):
+                if not self._is_new("job", id_ := rules.job_id(row)):
                     continue
                 if (tag := row.get("worker_tag_id")) and tag not in self._tag_ids:
                     raise ValueError("its tag is missing, so it might run on the wrong machines")
-                job = rows.read_job(row, self._tag_ids.get(tag, ""))
+                job = rules.read_job(row, self._tag_ids.get(tag, ""))
                 count = job_steps(self._database, row, job)[-1].task_count or 0
                 if not count and job.status is not JobStatus.COMPLETED:
                     raise ValueError("it has no tasks")
@@ -239,8 +241,8 @@ class Planner:
                 f"{self._configuration.get('database') or DATABASE} into it, and "
                 "repeat the import."
             )
-        tags = {rows.text(row, "name") for row in self._tables["worker_tags"]}
-        if old := {rows.text(row, "name") for row in self._database.rows(OLD_TAGS)} - tags:
+        tags = {rules.text(row, "name") for row in self._tables["worker_tags"]}
+        if old := {rules.text(row, "name") for row in self._database.rows(OLD_TAGS)} - tags:
             left.append(
                 f"Tags that are only in the old table {OLD_TAGS}: {list_some(sorted(old))}."
             )
@@ -256,18 +258,6 @@ class Planner:
                 "The passwords and statuses of workers. A worker or node that signs on with the "
                 "same name gets the tags and the sleep schedule."
             )
-
-
-# --- The files in the folder of Flamenco's manager, except its database. Everything here blocks.
-
-CONFIGURATION: Final = "flamenco-manager.yaml"
-DATABASE: Final = "flamenco-manager.sqlite"
-STORAGE: Final = "./flamenco-manager-storage"
-SCRIPTS: Final = "scripts"
-
-# The start of a value such as "S:\new" or "\\nas\farm", which may even be valid YAML.
-_QUOTED_WINDOWS_PATH: Final = r"""(?m)^[^#'"\n]*:[ \t]+"([A-Za-z]:|\\)\\[^\\]"""
-_QUOTES_REMEDY: Final = "Put the value in single quotes, or double each backslash."
 
 
 class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]

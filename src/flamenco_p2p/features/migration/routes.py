@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from flamenco_p2p.features.lock.records import Role
 from flamenco_p2p.features.migration import wire
-from flamenco_p2p.wire.route import (
-    Route,
-    Routing,
-)
+from flamenco_p2p.wire.route import Route, Routing
 
 # fmt: off
 FIND_KNOWN_IDS = Route[wire.IdList, wire.IdList](

@@ -1,6 +1,7 @@
 """Convert between Flamenco's database rows and configuration, and the farm's records.
 
-Its text is the end of a sentence about the row. Older versions of Flamenco lack some columns.
+A damaged row raises `ValueError`, whose text is the end of a sentence about the row. Older versions
+of Flamenco lack some columns.
 """
 
 from __future__ import annotations
@@ -12,23 +13,13 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 from msgspec import Struct, field, structs
-from msgspec.structs import replace
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import format_id, new_job_id, parse_id
 from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.features.migration.wire import (
-    MAX_TASKS_AT_ONCE,
-    JobImportStep,
-    MovedJob,
-    MovedTask,
-    MovedWorker,
-    TaskOutcome,
-    in_order,
-    to_ranges,
-)
+from flamenco_p2p.features.migration import wire
 from flamenco_p2p.rules.settings.farm_settings import (
     MQTT_BROKER,
     MQTT_PASSWORD,
@@ -48,13 +39,23 @@ _ENDED: Final = (TaskStatus.COMPLETED, TaskStatus.FAILED, TaskStatus.CANCELED)
 _TIME: Final = lazy_pattern(
     r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(\.\d{1,6})?\d* ?([+-]\d\d:?\d\d)?"
 )
+_AT_REST: Final = {"active": "queued", "pause-requested": "paused"}
+
+AnyJson = Mapping[str, Any]
+ExportedRow = dict[str, object]
+
+_FLAGS: Final = dict.fromkeys(("true", "yes", "on", "y"), True) | dict.fromkeys(
+    ("false", "no", "off", "n"), False
+)
+_MQTT_ENABLED: Final = "mqtt.client.enabled"
+_NOT_SETTINGS: Final = ("_meta.version", "database", "listen", "local_manager_storage_path")
+
 
 Row = Mapping[str, Any]
 T = TypeVar("T")
 
 
 def row_id(row: Row) -> str:
-    """Return the UUID of a row."""
     if (raw := parse_id(text(row, "uuid"))) is None:
         raise ValueError("its uuid is not one")
     return format_id(raw)
@@ -70,7 +71,7 @@ def job_id(row: Row) -> str:
     return format_id(new_job_id(_created_ms(row), hashlib.sha256(old.encode()).digest()))
 
 
-def read_job(row: Row, tag: str) -> MovedJob:
+def read_job(row: Row, tag: str) -> wire.MovedJob:
     """Return a job. `tag`: the id of its tag in the farm."""
     return _convert(
         {
@@ -80,11 +81,13 @@ def read_job(row: Row, tag: str) -> MovedJob:
             "settings": _json(row, "settings") or {}, "metadata": _json(row, "metadata") or {},
             "worker_tag": tag, "shaman_checkout_id": text(row, "storage_shaman_checkout_id"),
         },
-        MovedJob,
+        wire.MovedJob,
     )  # fmt: skip
 
 
-def read_tasks(job: MovedJob, rows: Sequence[Row], dependencies: Sequence[Row]) -> list[MovedTask]:
+def read_tasks(
+    job: wire.MovedJob, rows: Sequence[Row], dependencies: Sequence[Row]
+) -> list[wire.MovedTask]:
     """Return the tasks of a job, each after those that it waits for."""
     waits_for: dict[int, set[int]] = {row["id"]: set() for row in rows}
     for one in dependencies:
@@ -95,11 +98,11 @@ def read_tasks(job: MovedJob, rows: Sequence[Row], dependencies: Sequence[Row]) 
     if places and max(places) - min(places) >= len(rows):
         raise ValueError("some of its tasks are missing")
     by_id = {row["id"]: row for row in rows}
-    ordered = [by_id[id_] for id_ in in_order(waits_for)]
+    ordered = [by_id[id_] for id_ in wire.in_order(waits_for)]
     numbers = {row["id"]: number for number, row in enumerate(ordered, 1)}
     tasks = []
     for row in ordered:
-        ranges = to_ranges(numbers[one] for one in waits_for[row["id"]])
+        ranges = wire.to_ranges(numbers[one] for one in waits_for[row["id"]])
         try:
             task = _read_task(row, numbers[row["id"]], ranges)
         except ValueError as error:
@@ -110,7 +113,7 @@ def read_tasks(job: MovedJob, rows: Sequence[Row], dependencies: Sequence[Row]) 
     return tasks
 
 
-def _read_task(row: Row, number: int, waits_for: list[tuple[int, int]]) -> MovedTask:
+def _read_task(row: Row, number: int, waits_for: list[tuple[int, int]]) -> wire.MovedTask:
     commands = _json(row, "commands") or []
     if isinstance(commands, list):  # Go writes null for nothing
         commands = [
@@ -123,7 +126,7 @@ def _read_task(row: Row, number: int, waits_for: list[tuple[int, int]]) -> Moved
             "priority": row.get("priority"), "status": row.get("status"), "commands": commands,
             "activity": text(row, "activity")[:_MAX_ACTIVITY], "waits_for": waits_for,
         },
-        MovedTask,
+        wire.MovedTask,
     )  # fmt: skip
 
 
@@ -139,22 +142,22 @@ def _status_in(job: JobStatus, task: TaskStatus) -> TaskStatus:
     return task
 
 
-def import_steps(job: MovedJob, tasks: Sequence[MovedTask]) -> list[JobImportStep]:
+def import_steps(job: wire.MovedJob, tasks: Sequence[wire.MovedTask]) -> list[wire.JobImportStep]:
     """Return the requests that import a job; a small one needs only one."""
     room = MAX_STEP_BYTES - _size(job)
     if room < 0:
         raise ValueError("its settings are too large")
     outcomes = [
-        TaskOutcome(number=task.number, status=task.status, activity=task.activity)
+        wire.TaskOutcome(number=task.number, status=task.status, activity=task.activity)
         for task in tasks
         if task.status in _ENDED
     ]
     slices = [*_pages(tasks, room)] or [[]]
-    steps = [JobImportStep(job=job, slice=no, tasks=page) for no, page in enumerate(slices, 1)]
-    if len(outcomes) <= MAX_TASKS_AT_ONCE and _size(slices[-1]) + _size(outcomes) <= room:
+    steps = [wire.JobImportStep(job=job, slice=no, tasks=page) for no, page in enumerate(slices, 1)]
+    if len(outcomes) <= wire.MAX_TASKS_AT_ONCE and _size(slices[-1]) + _size(outcomes) <= room:
         steps[-1] = structs.replace(steps[-1], outcomes=outcomes)
     else:
-        steps += (JobImportStep(job=job, outcomes=page) for page in _pages(outcomes, room))
+        steps += (wire.JobImportStep(job=job, outcomes=page) for page in _pages(outcomes, room))
     return [*steps[:-1], structs.replace(steps[-1], task_count=len(tasks))]
 
 
@@ -164,7 +167,7 @@ def _pages(items: Sequence[T], room: int) -> Iterator[list[T]]:
     for item in items:
         if (size := _size(item) + 1) > room:
             raise ValueError("one of its tasks is too large")
-        if used + size > room or len(page) == MAX_TASKS_AT_ONCE:
+        if used + size > room or len(page) == wire.MAX_TASKS_AT_ONCE:
             yield page
             page, used = [], 0
         page.append(item)
@@ -177,9 +180,11 @@ def _size(value: object) -> int:
     return len(msgspec.json.encode(value))
 
 
-def read_worker(row: Row, tags: Sequence[str], schedule: WorkerSleepSchedule | None) -> MovedWorker:
+def read_worker(
+    row: Row, tags: Sequence[str], schedule: WorkerSleepSchedule | None
+) -> wire.MovedWorker:
     """Return a worker. `tags`: their ids in the farm."""
-    return MovedWorker(
+    return wire.MovedWorker(
         id=row_id(row), name=text(row, "name"), platform=text(row, "platform"),
         address=text(row, "address"), tags=tuple(tags), sleep_schedule=schedule,
         task_types=tuple(filter(None, text(row, "supported_task_types").split(","))),
@@ -187,7 +192,6 @@ def read_worker(row: Row, tags: Sequence[str], schedule: WorkerSleepSchedule | N
 
 
 def read_schedule(row: Row) -> WorkerSleepSchedule:
-    """Return a sleep schedule."""
     schedule = WorkerSleepSchedule(
         is_active=row.get("is_active") in (1, "true"), days_of_week=text(row, "days_of_week"),
         start_time=text(row, "start_time"), end_time=text(row, "end_time"),
@@ -234,34 +238,20 @@ def _created_ms(row: Row) -> int:
     return max(1, int(whole.timestamp()) * 1000 + instant.microsecond // 1000)
 
 
-# --- Converts the farm's jobs, tasks and workers, as the API shows them, to Flamenco's rows.
-
-_AT_REST: Final = {"active": "queued", "pause-requested": "paused"}
-_ENDED_STATUSES: Final = ("completed", "failed", "canceled")
-
-AnyJson = Mapping[str, Any]
-ExportedRow = dict[str, object]
-
-
 def go_time(instant: datetime) -> str:
     """Return a time as Flamenco's database has it."""
     utc = instant.astimezone(UTC)
     return f"{utc:%Y-%m-%d %H:%M:%S}{f'.{utc.microsecond:06}'.rstrip('0').rstrip('.')} +0000 UTC"
 
 
-def has_copied_files(job: AnyJson) -> bool:
-    """Return whether a job's paths mean something only in this farm."""
-    return "files" in job.get("storage", {})
-
-
 def can_leave(job: AnyJson) -> bool:
-    """Return whether a job is of use in Flamenco: it can run there, or it is history."""
-    return job["status"] in _ENDED_STATUSES or not has_copied_files(job)
+    """Return whether a job is of use in Flamenco: it is history, or its paths are real ones."""
+    return job["status"] in _ENDED or "files" not in job.get("storage", {})
 
 
-def job_losses(job: AnyJson, tasks: Sequence[MovedTask]) -> list[str]:
+def job_losses(job: AnyJson, tasks: Sequence[wire.MovedTask]) -> list[str]:
     """Return what Flamenco would do differently with the rest of a job, as ends of sentences."""
-    if job["status"] in _ENDED_STATUSES:
+    if job["status"] in _ENDED:
         return []
     losses = ["will render without its overrides"] if job.get("overrides") else []
     if any(task.type == "pause" and task.status is not TaskStatus.COMPLETED for task in tasks):
@@ -274,7 +264,7 @@ def job_losses(job: AnyJson, tasks: Sequence[MovedTask]) -> list[str]:
 
 def awaited_by(job: AnyJson, jobs: Mapping[str, AnyJson], now: datetime) -> list[str]:
     """Return the jobs and the time that a job still waits for. `jobs`: all of them, by id."""
-    if job["status"] in _ENDED_STATUSES:
+    if job["status"] in _ENDED:
         return []
     conditions = job.get("conditions", {})
     earlier = [jobs.get(link["job_id"]) for link in conditions.get("after", ())]
@@ -286,15 +276,17 @@ def awaited_by(job: AnyJson, jobs: Mapping[str, AnyJson], now: datetime) -> list
     return awaited
 
 
-def paused(tasks: Sequence[MovedTask]) -> list[MovedTask]:
+def paused(tasks: Sequence[wire.MovedTask]) -> list[wire.MovedTask]:
     """Return tasks as a paused job has them."""
     return [
-        replace(task, status=TaskStatus.PAUSED) if task.status is TaskStatus.QUEUED else task
+        structs.replace(task, status=TaskStatus.PAUSED)
+        if task.status is TaskStatus.QUEUED
+        else task
         for task in tasks
     ]
 
 
-def job_row(job: AnyJson, tasks: Sequence[MovedTask], tag: int | None) -> ExportedRow:
+def job_row(job: AnyJson, tasks: Sequence[wire.MovedTask], tag: int | None) -> ExportedRow:
     """Return the row of a job. `tag`: the row of its tag."""
     return _times(job) | {
         "uuid": job["id"], "name": job["name"], "job_type": job["type"],
@@ -307,7 +299,7 @@ def job_row(job: AnyJson, tasks: Sequence[MovedTask], tag: int | None) -> Export
     }  # fmt: skip
 
 
-def task_row(job: AnyJson, row: int, task: MovedTask, index: int) -> ExportedRow:
+def task_row(job: AnyJson, row: int, task: wire.MovedTask, index: int) -> ExportedRow:
     """Return the row of a task. `row`: that of its job. `index`: its place in the job, from 1."""
     return _times(job) | {
         "uuid": f"{job['id'][:-6]}{task.number:06x}", "name": task.name, "type": task.type,
@@ -338,18 +330,8 @@ def _times(job: AnyJson) -> ExportedRow:
     }
 
 
-def _steps_done(task: MovedTask) -> int:
+def _steps_done(task: wire.MovedTask) -> int:
     return task.steps if task.status is TaskStatus.COMPLETED else 0
-
-
-# --- Finds the settings of the farm that differ in Flamenco's configuration file.
-# The file's values arrive as texts: Flamenco reads `value: 010` or `value: no` as they are written.
-
-_FLAGS: Final = dict.fromkeys(("true", "yes", "on", "y"), True) | dict.fromkeys(
-    ("false", "no", "off", "n"), False
-)
-_MQTT_ENABLED: Final = "mqtt.client.enabled"
-_NOT_SETTINGS: Final = ("_meta.version", "database", "listen", "local_manager_storage_path")
 
 
 class SettingChanges(Struct):
@@ -376,7 +358,10 @@ def flatten(file: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, An
 def setting_changes(
     file: Mapping[Any, Any], farm: Mapping[str, Any], *, has_password: bool
 ) -> SettingChanges:
-    """Compare a file with the farm's, which never shows its MQTT password."""
+    """Compare a file with the farm's, which never shows its MQTT password.
+
+    The file's values are texts: Flamenco reads `value: 010` or `value: no` as they are written.
+    """
     present, changes = dict(flatten(farm)), SettingChanges()
     given = dict(flatten(file))
     if given.get(MQTT_BROKER):  # versions without the switch use any broker

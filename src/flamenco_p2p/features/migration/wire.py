@@ -119,7 +119,6 @@ def to_ranges(numbers: Iterable[int]) -> list[tuple[int, int]]:
 
 
 def from_ranges(ranges: Iterable[tuple[int, int]]) -> list[int]:
-    """Return the numbers in ranges."""
     return [number for first, last in ranges for number in range(first, last + 1)]
 
 

@@ -7,71 +7,49 @@ after a lost answer, it takes effect only once.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 
 import msgspec
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import TEST_REPEATED, Cause
 from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AnyDecision, Proposer
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import Conflict, Refused, Unknown, single_error
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.ids import FarmId, JobId, RequestId, TagId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_decisions import (
-    AbandonJob,
-    AddDeviceNeed,
-    CancelTasks,
-    ClearBlock,
-    FailJob,
-    HandBackTasks,
-    RemoveJob,
-    RequestDeletion,
-    RequeueJob,
-    RequeueTasks,
-    SetDeleted,
-    SetDesiredState,
-    SetJobTag,
-    SetOverrides,
-    SetPriority,
-    SetTaskOutcome,
-)
 from flamenco_p2p.farm.jobs import Job, Overrides, Task
-from flamenco_p2p.farm.journal import CURRENT_REQUESTER
+from flamenco_p2p.farm.journal import requested_by
 from flamenco_p2p.farm.levels import DEVICE_NEEDS, OVERRIDES
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job, find_task
+from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.overrides import check_changed_overrides
+from flamenco_p2p.rules.jobs import status as rules
 from flamenco_p2p.rules.jobs.approval import is_in_review
-from flamenco_p2p.rules.jobs.status import (
-    JobAction,
-    TaskAction,
-    action_text,
-    job_action,
-    task_action,
-)
 from flamenco_p2p.store.reads.farm import FarmReads
 
 MAX_ATTEMPTS = 3
-BATCH_SIZE = 500
+AT_ONCE = 500
 DESIRED = {
-    JobAction.RUN: DesiredState.ACTIVE,
-    JobAction.PAUSE: DesiredState.PAUSED,
-    JobAction.CANCEL: DesiredState.CANCELED,
+    rules.JobAction.RUN: DesiredState.ACTIVE,
+    rules.JobAction.PAUSE: DesiredState.PAUSED,
+    rules.JobAction.CANCEL: DesiredState.CANCELED,
 }
 TASK_OUTCOMES = {
-    TaskAction.CANCEL: AttemptOutcome.CANCELED,
-    TaskAction.FAIL: AttemptOutcome.FAILED,
-    TaskAction.COMPLETE: AttemptOutcome.COMPLETED,
+    rules.TaskAction.CANCEL: AttemptOutcome.CANCELED,
+    rules.TaskAction.FAIL: AttemptOutcome.FAILED,
+    rules.TaskAction.COMPLETE: AttemptOutcome.COMPLETED,
 }
+MAX_REMOVAL_S = 0.5
+INCOMPLETE_JOB_TIMEOUT_MS = 10 * 60 * 1000
 
 
 class NoSuchJobs(Refused):
-    """No job matches a request to delete several."""
-
     status = 416
 
     def __init__(self) -> None:
@@ -82,8 +60,6 @@ class NoSuchJobs(Refused):
 
 
 class NoSuchTag(Refused):
-    """No tag has this id or name."""
-
     status = 406
 
     def __init__(self) -> None:
@@ -91,8 +67,6 @@ class NoSuchTag(Refused):
 
 
 class OlderMembers(Conflict):
-    """The farm has members with an older version that does not know this."""
-
     def __init__(self, remedy: str) -> None:
         super().__init__(
             "Some machines of the farm have an older flamenco-p2p that does not know this.",
@@ -106,15 +80,11 @@ async def require_overrides_known(reads: FarmReads) -> None:
         raise OlderMembers("Update them, or save the file with these values and submit that.")
 
 
+@dataclass(eq=False)
 class JobControl(ManagerPart):
-    """Carries out requests about jobs, tasks and the farm."""
-
-    def __init__(self, context: ManagerContext) -> None:
-        super().__init__(context)
-        self._requeue_lock = asyncio.Lock()
+    _requeue_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def job(self, job_id: JobId) -> Job:
-        """Return a job. Raises `Unknown`."""
         return await find_job(self._reads, job_id)
 
     async def set_job_status(
@@ -122,22 +92,22 @@ class JobControl(ManagerPart):
     ) -> None:
         """Carry out what setting this status means. Raises `Unknown`, `Unfitting`."""
         job = await self.job(job_id)
-        action = job_action(status, job.status)
+        action = rules.job_action(status, job.status)
         if action is None:
             return
-        activity = action_text(action, reason)
+        activity = rules.action_text(action, reason)
         decision: AnyDecision
-        if action is JobAction.REQUEUE:
+        if action is rules.JobAction.REQUEUE:
             await self.requeue(job_id, activity, request)
             return
-        approves = action is JobAction.RUN and job.cause is Cause.TEST_REPEATED
+        approves = action is rules.JobAction.RUN and job.cause is Cause.TEST_REPEATED
         if approves and (pause := await self._reads.pending_pause(job_id)):
             key, approval = TaskKey(job_id, pause.no), derive_request_id(request, b"approval")
             await self.set_task_status(key, TaskStatus.COMPLETED, "", approval)
-        if action is JobAction.FAIL:
-            decision = FailJob(job=job_id, epoch=job.epoch, activity=activity, cause=Cause.OTHER)
+        if action is rules.JobAction.FAIL:
+            decision = jd.FailJob(job=job_id, epoch=job.epoch, activity=activity, cause=Cause.OTHER)
         else:
-            decision = SetDesiredState(
+            decision = jd.SetDesiredState(
                 job=job_id, desired=DESIRED[action], activity=activity, cause=Cause.OTHER
             )
         await self._proposer.propose(decision, request=request)
@@ -148,18 +118,17 @@ class JobControl(ManagerPart):
         Raises `Unknown`.
         """
         epoch = (await self.job(job_id)).epoch + 1
-        decision = RequeueJob(job=job_id, epoch=epoch, activity=activity)
+        decision = jd.RequeueJob(job=job_id, epoch=epoch, activity=activity)
         await self._proposer.propose(decision, request=request)
 
     async def set_priority(self, job_id: JobId, priority: int, request: RequestId) -> None:
-        """Set the priority of a job. Raises `Unknown`."""
         await self.job(job_id)
-        await self._proposer.propose(SetPriority(job=job_id, priority=priority), request=request)
+        await self._proposer.propose(jd.SetPriority(job=job_id, priority=priority), request=request)
 
     async def set_deleted(self, job_id: JobId, request: RequestId, *, deleted: bool) -> None:
         """Delete a job, or restore it. Raises `Unknown`, `Conflict`."""
         await self.job(job_id)
-        await self._proposer.propose(SetDeleted(job=job_id, deleted=deleted), request=request)
+        await self._proposer.propose(jd.SetDeleted(job=job_id, deleted=deleted), request=request)
 
     async def delete(
         self, job_id: JobId, request: RequestId, *, lose_results: bool = False
@@ -171,20 +140,16 @@ class JobControl(ManagerPart):
         job = await self.job(job_id)
         if job.delete_requested_ms is None:
             await self._hide_awaited([job_id], request)
-        await self._proposer.propose(RequestDeletion(job=job_id), request=request)
+        await self._proposer.propose(jd.RequestDeletion(job=job_id), request=request)
         if lose_results:
             removal = derive_request_id(request, b"with results")
-            await self._proposer.propose(RemoveJob(job=job_id), request=removal)
+            await self._proposer.propose(jd.RemoveJob(job=job_id), request=removal)
 
     async def _hide_awaited(self, jobs: Collection[JobId], request: RequestId) -> None:
         """Take those jobs out of all lists that will stay until their results are delivered."""
         awaited = await self._files.awaiting_delivery(jobs)
-        await self._propose_all(
-            [
-                (SetDeleted(job=job, deleted=True), derive_request_id(request, b"bin" + job))
-                for job in sorted(awaited)
-            ]
-        )
+        hidden = {b"bin" + job: jd.SetDeleted(job=job, deleted=True) for job in sorted(awaited)}
+        await self._propose_all(hidden, request)
 
     async def delete_many(
         self, last_ms: int, request: RequestId, *, include_active: bool, is_retry: bool
@@ -198,20 +163,25 @@ class JobControl(ManagerPart):
         if not jobs and not is_retry:
             raise NoSuchJobs
         await self._hide_awaited(jobs, request)
-        decisions = [(RequestDeletion(job=job), derive_request_id(request, job)) for job in jobs]
-        await self._propose_all(decisions)
+        await self._propose_all({job: jd.RequestDeletion(job=job) for job in jobs}, request)
 
-    async def _propose_all(self, decisions: Sequence[tuple[AnyDecision, RequestId]]) -> None:
-        """Propose many decisions in batches; ignore jobs that were deleted meanwhile."""
-        for first in range(0, len(decisions), BATCH_SIZE):
+    async def _propose_all(
+        self, decisions: Mapping[bytes, AnyDecision], request: RequestId
+    ) -> None:
+        """Propose many decisions, each with a request id from its key; skip jobs that are gone."""
+
+        async def propose(key: bytes) -> None:
+            with suppress(Unknown):
+                await self._proposer.propose(
+                    decisions[key], request=derive_request_id(request, key)
+                )
+
+        keys = list(decisions)
+        for first in range(0, len(keys), AT_ONCE):
             with single_error():
                 async with asyncio.TaskGroup() as group:
-                    for decision, request in decisions[first : first + BATCH_SIZE]:
-                        group.create_task(self._propose(decision, request))
-
-    async def _propose(self, decision: AnyDecision, request: RequestId) -> None:
-        with suppress(Unknown):
-            await self._proposer.propose(decision, request=request)
+                    for key in keys[first : first + AT_ONCE]:
+                        group.create_task(propose(key))
 
     async def set_tag(
         self, job_id: JobId, tag: TagId | None, name: str, request: RequestId
@@ -221,15 +191,12 @@ class JobControl(ManagerPart):
         Raises `Unknown` for the job, `NoSuchTag`.
         """
         await self.job(job_id)
+        tags = self._live_state.tags
         if tag is None and name:
-            tag = next(
-                (known.id for known in self._live_state.tags.values() if known.name == name), None
-            )
-            if tag is None:
-                raise NoSuchTag
-        if tag is not None and tag not in self._live_state.tags:
+            tag = next((known.id for known in tags.values() if known.name == name), None)
+        if (tag is not None or name) and tag not in tags:
             raise NoSuchTag
-        await self._proposer.propose(SetJobTag(job=job_id, tag=tag), request=request)
+        await self._proposer.propose(jd.SetJobTag(job=job_id, tag=tag), request=request)
 
     async def allow_cpu(self, job_id: JobId, request: RequestId) -> None:
         """Let machines without a suitable graphics card render a job with their processor.
@@ -239,7 +206,7 @@ class JobControl(ManagerPart):
         await self.job(job_id)
         if await self._reads.level() < DEVICE_NEEDS:
             raise OlderMembers("Update them, or set the scene to CPU and submit it again.")
-        decision = AddDeviceNeed(job=job_id, device=DeviceNeed(cpu_allowed=True))
+        decision = jd.AddDeviceNeed(job=job_id, device=DeviceNeed(cpu_allowed=True))
         await self._proposer.propose(decision, request=request)
 
     async def set_overrides(self, job_id: JobId, overrides: Overrides, request: RequestId) -> None:
@@ -251,23 +218,19 @@ class JobControl(ManagerPart):
         await require_overrides_known(self._reads)
         settings = msgspec.json.decode(job.spec.settings or b"{}")
         check_changed_overrides(job.spec.overrides, overrides, settings or {})
-        decision = SetOverrides(job=job_id, overrides=overrides)
+        decision = jd.SetOverrides(job=job_id, overrides=overrides)
         await self._proposer.propose(decision, request=request)
         if overrides == job.spec.overrides:
             return
-        leases = [one for one in self._live_state.holds.leases.values() if one.task.job == job_id]
-        await self._propose_all(
-            [
-                (
-                    HandBackTasks(
-                        worker=lease.worker, attempt=lease.attempt,
-                        activity="Rendered again, as the overrides have changed",
-                    ),
-                    derive_request_id(request, lease.attempt),
-                )
-                for lease in leases
-            ]
-        )  # fmt: skip
+        why = "Rendered again, as the overrides have changed"
+        returned = {
+            bytes(one.attempt): jd.HandBackTasks(
+                worker=one.worker, attempt=one.attempt, activity=why
+            )
+            for one in self._holds.leases.values()
+            if one.task.job == job_id
+        }
+        await self._propose_all(returned, request)
 
     async def clear_blocks(
         self, job_id: JobId, blocks: Collection[tuple[WorkerId, str]], request: RequestId
@@ -282,17 +245,13 @@ class JobControl(ManagerPart):
             for worker in self._live_state.workers.values()
             for task_type in worker.task_types
         }
-        decisions = [
-            (
-                ClearBlock(job=job_id, worker=worker, task_type=task_type),
-                derive_request_id(request, worker + task_type.encode()),
-            )
-            for worker, task_type in sorted(known.intersection(blocks))
-        ]
-        await self._propose_all(decisions)
+        cleared = {
+            worker + kind.encode(): jd.ClearBlock(job=job_id, worker=worker, task_type=kind)
+            for worker, kind in sorted(known.intersection(blocks))
+        }
+        await self._propose_all(cleared, request)
 
     async def task(self, key: TaskKey) -> tuple[Task, Job]:
-        """Return a task and its job. Raises `Unknown`."""
         task, job, _ = await find_task(self._reads, key)
         return task, job
 
@@ -301,12 +260,12 @@ class JobControl(ManagerPart):
     ) -> None:
         """Carry out what setting this status means. Raises `Unknown`, `Unfitting`."""
         task, _ = await self.task(key)
-        if (action := task_action(status, task.status)) is None:
+        if (action := rules.task_action(status, task.status)) is None:
             return
-        if action is TaskAction.REQUEUE:
+        if action is rules.TaskAction.REQUEUE:
             await self._requeue(key.job, (key.no,), reason, request, confirms=status is task.status)
             return
-        decision = SetTaskOutcome(
+        decision = jd.SetTaskOutcome(
             job=key.job,
             task=key.no,
             epoch=task.epoch,
@@ -331,17 +290,17 @@ class JobControl(ManagerPart):
     ) -> None:
         """Requeue many tasks of a job, or cancel those that have not ended.
 
-        This happens in batches, so that other requests are served in between. Raises `Unknown`, and
+        This happens in parts, so that other requests are served in between. Raises `Unknown`, and
         `Conflict` for a canceled job.
         """
-        for first in range(0, len(tasks), BATCH_SIZE):
-            batch = tasks[first : first + BATCH_SIZE]
-            batch_request = derive_request_id(request, first.to_bytes(4, "big"))
+        for first in range(0, len(tasks), AT_ONCE):
+            part = tasks[first : first + AT_ONCE]
+            part_request = derive_request_id(request, first.to_bytes(4, "big"))
             if status is TaskStatus.QUEUED:
-                await self._requeue(job, batch, reason, batch_request)
+                await self._requeue(job, part, reason, part_request)
             else:
-                decision = CancelTasks(job=job, tasks=batch, activity=reason)
-                await self._proposer.propose(decision, request=batch_request)
+                decision = jd.CancelTasks(job=job, tasks=part, activity=reason)
+                await self._proposer.propose(decision, request=part_request)
 
     async def _requeue(
         self,
@@ -360,7 +319,7 @@ class JobControl(ManagerPart):
                     tasks, reason = (*tasks, *pauses), TEST_REPEATED
             for _ in range(MAX_ATTEMPTS):
                 epoch = (await self.job(job_id)).epoch + 1
-                decision = RequeueTasks(
+                decision = jd.RequeueTasks(
                     job=job_id, tasks=tasks, epoch=epoch, activity=reason, confirms=confirms,
                     cause=Cause.TEST_REPEATED if pauses else Cause.OTHER,
                 )  # fmt: skip
@@ -391,22 +350,14 @@ class JobControl(ManagerPart):
             )
 
 
-# --- Removes jobs that were deleted permanently or never submitted completely, and their logs.
-
-MAX_REMOVAL_S = 0.5
-INCOMPLETE_JOB_TIMEOUT_MS = 10 * 60 * 1000
-
-
+@dataclass(eq=False)
 class JobRemoval(ManagerPart):
     """A deleted job can be restored until it is deleted permanently; then its rows are removed."""
 
-    def __init__(self, context: ManagerContext, shaman: ShamanStorage) -> None:
-        super().__init__(context)
-        self._shaman = shaman
-        self._removed: list[JobId] = []
+    _shaman: ShamanStorage
+    _removed: list[JobId] = field(default_factory=list)
 
     def on_event(self, event: JobRemoved) -> None:
-        """Update from an event."""
         self._removed.append(event.job)
 
     async def check(self) -> None:
@@ -424,7 +375,7 @@ class JobRemoval(ManagerPart):
         for job in deleted:
             if job.id not in awaited and self._shaman.is_checkout_released(job):
                 await self._logs.delete_job(job.id)
-                await self._proposer.propose(RemoveJob(job=job.id))
+                await self._proposer.propose(jd.RemoveJob(job=job.id))
                 if clock.steady_s() >= until_s:
                     return
 
@@ -432,10 +383,10 @@ class JobRemoval(ManagerPart):
         """Abandon unfinished submissions; permanently delete jobs that were deleted long ago."""
         for job in await self._reads.unfinished_jobs():
             if not job.complete and now_ms - job.updated_ms > INCOMPLETE_JOB_TIMEOUT_MS:
-                await self._proposer.propose(AbandonJob(job=job.id))
+                await self._proposer.propose(jd.AbandonJob(job=job.id))
         kept_since_ms = max(0, now_ms - self._settings.now.keep_deleted_ms)
         for job_id in await self._lists.deleted_before(kept_since_ms << 16):
-            await self._proposer.propose(RequestDeletion(job=job_id))
+            await self._proposer.propose(jd.RequestDeletion(job=job_id))
 
     async def delete_logs(self) -> None:
         """Delete the logs of removed jobs.
@@ -449,12 +400,9 @@ class JobRemoval(ManagerPart):
 
 async def resume_for_test(proposer: Proposer, job: JobId, request: RequestId) -> None:
     """Resume a job whose test frames and pause were requeued; it pauses again after them."""
-    decision = SetDesiredState(
+    decision = jd.SetDesiredState(
         job=job, desired=DesiredState.ACTIVE, activity=TEST_REPEATED, by_itself=True,
         cause=Cause.TEST_REPEATED,
     )  # fmt: skip
-    token = CURRENT_REQUESTER.set(None)  # in the journal, a person's resuming reads as approval
-    try:
+    with requested_by(None):  # in the journal, a person's resuming reads as approval
         await proposer.propose(decision, request=derive_request_id(request, b"test"))
-    finally:
-        CURRENT_REQUESTER.reset(token)

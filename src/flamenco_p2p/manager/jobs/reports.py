@@ -3,29 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Set
-from typing import Final, NamedTuple
+from dataclasses import dataclass
+from typing import NamedTuple
 
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import DismissFailure
-from flamenco_p2p.farm.job_reports import (
-    ErrorGroup,
-    JobGroup,
-    MachineTime,
-    Reason,
-    RenderingReport,
-    Repair,
-    RepairKind,
-)
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider.manager import ProviderRequests
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job, find_task
+from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
 from flamenco_p2p.manager.jobs.control import JobControl, OlderMembers
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.forecast import Forecast
@@ -35,55 +28,39 @@ from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import FileAvailability, WorkerAvailability
 from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.errors import describe_failure, group_errors, tasks_to_describe
+from flamenco_p2p.rules.jobs import waiting_reasons
 from flamenco_p2p.rules.jobs.approval import NOT_APPROVED, PAUSE, PendingPause
 from flamenco_p2p.rules.jobs.estimates import rendering_report
 from flamenco_p2p.rules.jobs.job_summary import was_stopped
 from flamenco_p2p.rules.jobs.one_blender import other_choice, version_remark
 from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
-from flamenco_p2p.rules.jobs.waiting_reasons import (
-    FarmContext,
-    job_waiting_reasons,
-    task_waiting_reasons,
-)
 from flamenco_p2p.rules.workers.presence import use_text
 from flamenco_p2p.store.reads.history import Timeline
 from flamenco_p2p.wire.jobs.job_reports import JobDetails, render_details
 from flamenco_p2p.wire.jobs.jobs import render_blocklist
 
 
+@dataclass(eq=False)
 class JobReports(ManagerPart):
     """Answers questions about jobs and tasks. All methods raise `Unknown`."""
 
-    def __init__(
-        self,
-        context: ManagerContext,
-        ready_tasks: ReadyTasks,
-        file_availability: FileAvailability,
-        sleep_scheduler: SleepScheduler,
-        worker_availability: WorkerAvailability,
-        fair_queue: FairQueue,
-        forecast: Forecast,
-        provider: ProviderRequests,
-    ) -> None:
-        super().__init__(context)
-        self._forecast = forecast
-        self._provider = provider
-        self._fair_queue = fair_queue
-        self._ready_tasks = ready_tasks
-        self._file_availability = file_availability
-        self._sleep_scheduler = sleep_scheduler
-        self._worker_availability = worker_availability
-        self.lists = self._lists
-        self.timeline = Timeline(context.reads)
+    _ready_tasks: ReadyTasks
+    _file_availability: FileAvailability
+    _sleep_scheduler: SleepScheduler
+    _worker_availability: WorkerAvailability
+    _fair_queue: FairQueue
+    _forecast: Forecast
+    _provider: ProviderRequests
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        self.lists, self.timeline = self._lists, Timeline(self._reads)
 
     async def _job(self, job_id: JobId) -> Job:
         return self._live_state.with_current_steps(await find_job(self._reads, job_id))
 
-    # --- a job in full
-
     async def details(self, job_id: JobId) -> JobDetails:
-        """Return a job with its details."""
         job = await find_job(self._reads, job_id)
         tasks = await self.lists.task_counts(job)
         blocked = await self._reads.blocked_workers(job_id)
@@ -101,7 +78,7 @@ class JobReports(ManagerPart):
         return list(dict.fromkeys(filter(None, remarks)))
 
     def _active_workers(self, job: JobId) -> list[Worker]:
-        leases = self._live_state.holds.leases.values()
+        leases = self._holds.leases.values()
         ids = {lease.worker for lease in leases if lease.task.job == job}
         ids -= self._live_state.absent.keys()
         workers = [
@@ -109,10 +86,7 @@ class JobReports(ManagerPart):
         ]
         return sorted(workers, key=lambda worker: (worker.name, worker.id))
 
-    # --- waiting reasons
-
-    async def why_job(self, job_id: JobId) -> tuple[Job, tuple[Reason, ...]]:
-        """Return a job, and the reasons why it waits."""
+    async def why_job(self, job_id: JobId) -> tuple[Job, tuple[reports.Reason, ...]]:
         job = await self._job(job_id)
         types = await self._history.ready_types(job_id) if job.tally.ready else ()
         if pause := await self._pending_pause(job):
@@ -124,45 +98,43 @@ class JobReports(ManagerPart):
             if (task := await self._reads.task(TaskKey(job_id, no))) is not None
         ]
         context = await self._scheduling_context(job, *[task for task, *_ in first])
-        reasons = job_waiting_reasons(with_processors(job, self._live_state), types, context)
+        reasons = waiting_reasons.job_waiting_reasons(
+            with_processors(job, self._live_state), types, context
+        )
         return job, (*reasons, NOT_APPROVED) if pause and job.tally.active else reasons
 
     async def _pending_pause(self, job: Job) -> PendingPause | None:
         queue = self._ready_tasks.queue_of(job.id)
         return await queue.pending_pause() if queue else None
 
-    async def why_task(self, key: TaskKey) -> tuple[Task, Job, tuple[Reason, ...]]:
-        """Return a task, its job, and the reasons why the task waits."""
+    async def why_task(self, key: TaskKey) -> tuple[Task, Job, tuple[reports.Reason, ...]]:
         task, job, failed_by = await find_task(self._reads, key)
         facts = await self._history.waiting_facts(task, job, failed_by)
         context = await self._scheduling_context(job, task)
         if (pause := await self._pending_pause(job)) and key.no > pause.no:
             context = structs.replace(context, condition=NOT_APPROVED, is_held=True)
         expected = with_processors(job, self._live_state)
-        return task, job, task_waiting_reasons(expected, facts, context)
+        return task, job, waiting_reasons.task_waiting_reasons(expected, facts, context)
 
-    async def _scheduling_context(self, job: Job, *tasks: Task) -> FarmContext:
+    async def _scheduling_context(self, job: Job, *tasks: Task) -> waiting_reasons.FarmContext:
         """Return what explains why these tasks wait, of which each has another type."""
         provider_trouble = await self._provider.trouble_for(job.id)
         ahead, place = self._fair_queue.place_of(job)
-        waiting_jobs = self._live_state.waiting_jobs
-        workers = sorted(
-            self._live_state.workers.values(), key=lambda worker: (worker.name, worker.id)
-        )
+        state = self._live_state
+        waiting_jobs = state.waiting_jobs
+        workers = sorted(state.workers.values(), key=lambda worker: (worker.name, worker.id))
         # Of a worker's several tasks, one of this job counts.
-        leases = sorted(
-            self._live_state.holds.leases.values(), key=lambda one: one.task.job == job.id
-        )
+        leases = sorted(self._holds.leases.values(), key=lambda one: one.task.job == job.id)
         ended = self._provider.demand.ended_workers()  # nobody can wake these
-        return FarmContext(
+        return waiting_reasons.FarmContext(
             workers=tuple(one for one in workers if one.id not in ended),
             task_of_worker={
                 worker: (present.second_attempt, "a second attempt")
-                for worker, present in self._live_state.availability.items()
+                for worker, present in state.availability.items()
                 if present.second_attempt is not None
             }
             | {lease.worker: (lease.task, lease.name) for lease in leases},
-            tags={tag.id: tag.name for tag in self._live_state.tags.values()},
+            tags={tag.id: tag.name for tag in state.tags.values()},
             blocked=frozenset(await self._reads.blocked_workers(job.id)),
             jobs_ahead=len(ahead),
             tasks_ahead=sum(other.tally.ready for other in ahead),
@@ -176,15 +148,15 @@ class JobReports(ManagerPart):
             held_back=job.id in self._ready_tasks.held_back,
             missing_files_reason=self._file_availability.unavailable_reason(job),
             declined=self._file_availability.declined_by(job),
-            presence={one.id: self._live_state.presence(one) for one in workers},
+            presence={one.id: state.presence(one) for one in workers},
             in_use={
                 id_: use_text(availability)
-                for id_, availability in self._live_state.availability.items()
+                for id_, availability in state.availability.items()
                 if not self._worker_availability.renders(id_, job)
             },
             trouble={
                 id_: availability.trouble
-                for id_, availability in self._live_state.availability.items()
+                for id_, availability in state.availability.items()
                 if availability.trouble
             },
             wakes_at_ms=await self._sleep_scheduler.wake_times(workers, clock.now_ms()),
@@ -195,21 +167,19 @@ class JobReports(ManagerPart):
             },
         )
 
-    # --- history
-
     async def attempts(self, key: TaskKey) -> list[Attempt]:
         """Return all attempts at a task, oldest first."""
         await find_task(self._reads, key)
         return await self._history.attempts(key)
 
-    async def task_groups(self, job_id: JobId) -> list[JobGroup]:
+    async def task_groups(self, job_id: JobId) -> list[reports.JobGroup]:
         """Return a job's tasks, summarized as a few groups."""
         await self._job(job_id)
         return await self._history.groups(job_id)
 
     async def machine_time(
         self, job_id: JobId
-    ) -> tuple[MachineTime, MachineTime | None, RenderingReport | None]:
+    ) -> tuple[reports.MachineTime, reports.MachineTime | None, reports.RenderingReport | None]:
         """Return the machine time of a job, and of the previous job from the same file.
 
         The last value says how much of the first one was rendering.
@@ -221,35 +191,27 @@ class JobReports(ManagerPart):
         known = self._live_state.named_worker(worker)
         return "" if known is None else known.name
 
-    async def error_groups(self, job_id: JobId) -> tuple[Job, list[ErrorGroup]]:
-        """Return a job, and its errors in groups."""
+    async def error_groups(self, job_id: JobId) -> tuple[Job, list[reports.ErrorGroup]]:
         job = await self._job(job_id)
         return job, group_errors(await self._history.failures(job_id), self._worker_name)
-
-
-# --- Tells what went wrong in a job, and carries out the repairs that it offers.
-
-_ACTIVITY: Final = "Repaired, to render what is missing"
 
 
 class JobError(NamedTuple):
     """Equal failures, which frames have failed for good and why, and what removes the cause."""
 
-    group: ErrorGroup
+    group: reports.ErrorGroup
     failure: str
-    repair: Repair | None
+    repair: reports.Repair | None
 
 
+@dataclass(eq=False)
 class Repairs(ManagerPart):
-    """Removes the cause of a failure, and lets the farm render what is missing."""
+    """Fixes the cause of a failure, and requeues what is missing."""
 
-    def __init__(self, context: ManagerContext, control: JobControl, reports: JobReports) -> None:
-        super().__init__(context)
-        self._control = control
-        self._reports = reports
+    _control: JobControl
+    _reports: JobReports
 
     async def errors(self, job_id: JobId) -> tuple[Job, list[JobError]]:
-        """Return a job and its errors. Raises `Unknown`."""
         job, groups = await self._reports.error_groups(job_id)
         wanted = sorted({no for group in groups for no in tasks_to_describe(group)})
         cells = await self._task_summaries.by_number(job_id, wanted)
@@ -268,7 +230,7 @@ class Repairs(ManagerPart):
         return job, errors
 
     async def dismiss(self, job_id: JobId, request: RequestId) -> None:
-        """Let a job's failure need no attention any more. Raises `Unknown`, `Conflict`."""
+        """Dismiss a job's failure. Raises `Unknown`, `Conflict`."""
         job = await self._control.job(job_id)
         if await self._reads.level() < FAIR_FAILURES:
             raise OlderMembers("Update them, or delete the job.")
@@ -276,7 +238,7 @@ class Repairs(ManagerPart):
             raise Conflict("The job has not failed.", remedy="Look at the job again.")
         await self._proposer.propose(DismissFailure(job=job_id), request=request)
 
-    async def carry_out(self, job_id: JobId, kind: RepairKind, request: RequestId) -> None:
+    async def carry_out(self, job_id: JobId, kind: reports.RepairKind, request: RequestId) -> None:
         """Carry out a repair. Raises `Unknown`, and `Conflict` if the job does not offer it."""
         job, errors = await self.errors(job_id)
         [(_, summary)] = self._live_state.with_summaries([job])
@@ -287,10 +249,10 @@ class Repairs(ManagerPart):
             raise Conflict(
                 "This repair does not apply to the job any more.", remedy="Look at the job again."
             )
-        if kind is RepairKind.CPU:
+        if kind is reports.RepairKind.CPU:
             await self._control.allow_cpu(job_id, request)
             request = derive_request_id(request)
-        if kind is RepairKind.BLENDER:
+        if kind is reports.RepairKind.BLENDER:
             if choice := other_choice(job, self._live_state.workers.values()):
                 await self._proposer.propose(choice, request=request)
             request = derive_request_id(request)
@@ -298,11 +260,10 @@ class Repairs(ManagerPart):
             changed = job.spec.overrides | overrides
             await self._control.set_overrides(job_id, changed, request)
             request = derive_request_id(request)
-        if job.status is JobStatus.FAILED or job.tally.failed or kind is RepairKind.BLENDER:
-            await self._control.requeue(job_id, _ACTIVITY, request)
+        if job.status is JobStatus.FAILED or job.tally.failed or kind is reports.RepairKind.BLENDER:
+            await self._control.requeue(job_id, "Repaired, to render what is missing", request)
 
 
-def _has_only(group: ErrorGroup, tasks: Set[int]) -> bool:
-    """Return whether all tasks of an error are among these."""
+def _has_only(group: reports.ErrorGroup, tasks: Set[int]) -> bool:
     described = tasks_to_describe(group)
     return len(described) == group.tasks and tasks >= {*described}

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 from collections.abc import Sequence
+from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -22,22 +23,15 @@ from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job
+from flamenco_p2p.manager.context import ManagerPart, find_job
 from flamenco_p2p.manager.jobs.control import resume_for_test
 from flamenco_p2p.manager.jobs.submission import compile_request
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
+from flamenco_p2p.rules.jobs import rerendering as rules
 from flamenco_p2p.rules.jobs.approval import is_in_review
-from flamenco_p2p.rules.jobs.rerendering import (
-    CompiledTask,
-    PackedTask,
-    TaskPage,
-    first_task_number,
-    plan_rerender,
-)
 from flamenco_p2p.store.apply.jobs import unpack_tasks
-from flamenco_p2p.store.reads.lists import TasksByName
 
 FRAMES: Final = "frames"
 MAX_TASKS: Final = 10_000
@@ -51,14 +45,10 @@ class RerenderResult(NamedTuple):
     added: tuple[TaskKey, ...]
 
 
+@dataclass(eq=False)
 class Rerendering(ManagerPart):
-    """Re-renders and adds frames."""
-
-    def __init__(self, context: ManagerContext, compiler: JobCompiler) -> None:
-        super().__init__(context)
-        self._compiler = compiler
-        self._tasks = TasksByName(context.reads)
-        self._lock = asyncio.Lock()
+    _compiler: JobCompiler
+    _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def render_frames(self, job_id: JobId, frames: str, request: RequestId) -> RerenderResult:
         """Render these frames, and what is made from them.
@@ -74,10 +64,10 @@ class Rerendering(ManagerPart):
             text = format_frames(wanted)
             tasks = await self._compile(job, settings | {FRAMES: text})
             other_tasks = await self._compile(job, settings | {FRAMES: str(wanted[-1] + 1)})
-            existing = await self._tasks.find(job_id, {task.name for task in tasks})
+            existing = await self._lists.tasks_by_name(job_id, {task.name for task in tasks})
             digest = hashlib.sha256(request).digest()
-            first = first_task_number(digest, tasks, await self._tasks.added_tasks(job_id))
-            plan = plan_rerender(tasks, {task.name for task in other_tasks}, existing, first)
+            first = rules.first_task_number(digest, tasks, await self._lists.added_tasks(job_id))
+            plan = rules.plan_rerender(tasks, {task.name for task in other_tasks}, existing, first)
             job = await find_job(self._reads, job_id)  # it may have been approved meanwhile
             tests: set[int] = set()
             cause = Cause.OTHER
@@ -92,7 +82,11 @@ class Rerendering(ManagerPart):
             for number, page in enumerate(plan.pages):
                 requeued = () if number else tuple(sorted({*plan.requeued, *tests}))
                 part_request = derive_request_id(request, number.to_bytes(4, "big"))
-                await self._extend(job_id, page, requeued, activity, cause, part_request)
+                extension = ExtendJob(
+                    job=job_id, payload=msgspec.msgpack.encode(page), again=requeued, epoch=0,
+                    activity=activity, cause=cause,
+                )  # fmt: skip
+                await self._extend(extension, part_request)
             if tests:
                 await resume_for_test(self._proposer, job_id, request)
             return RerenderResult(
@@ -126,10 +120,8 @@ class Rerendering(ManagerPart):
         settings: dict[str, Any] = msgspec.json.decode(job.spec.settings)
         return settings
 
-    async def _compile(self, job: Job, settings: dict[str, Any]) -> list[CompiledTask]:
-        spec = structs.replace(
-            job.spec, priority=job.priority, settings=msgspec.json.encode(settings)
-        )
+    async def _compile(self, job: Job, settings: dict[str, Any]) -> list[rules.CompiledTask]:
+        spec = structs.replace(job.spec, settings=msgspec.json.encode(settings))
         request = compile_request(job.id, spec, job.created_ms)
         async with self._compiler.compile(request) as compiled:
             if compiled.task_count > MAX_TASKS:
@@ -137,30 +129,17 @@ class Rerendering(ManagerPart):
                     f"These frames need {compiled.task_count:,} tasks, more than {MAX_TASKS:,}.",
                     remedy="Request them in several parts.",
                 )
-            slices = [each async for each in compiled.pages]
-        return await asyncio.to_thread(decode_tasks, slices)
+            pages = [each async for each in compiled.pages]
+        return await asyncio.to_thread(decode_tasks, pages)
 
-    async def _extend(
-        self,
-        job_id: JobId,
-        page: TaskPage,
-        requeued: tuple[int, ...],
-        activity: str,
-        cause: Cause,
-        request: RequestId,
-    ) -> None:
-        payload = msgspec.msgpack.encode(page)
+    async def _extend(self, extension: ExtendJob, request: RequestId) -> None:
+        """Propose it for the job's next epoch."""
         for _ in range(MAX_ATTEMPTS):
-            job = await find_job(self._reads, job_id)
+            job = await find_job(self._reads, extension.job)
             _require_extendable(job)
+            extension = structs.replace(extension, epoch=job.epoch + 1)
             try:
-                await self._proposer.propose(
-                    ExtendJob(
-                        job=job_id, payload=payload, again=requeued, epoch=job.epoch + 1,
-                        activity=activity, cause=cause,
-                    ),
-                    request=request,
-                )  # fmt: skip
+                await self._proposer.propose(extension, request=request)
             except Conflict:
                 # Another request or a failure has used that epoch meanwhile. The refusal is stored
                 # as the answer to this request id, so the next try needs another, always the same.
@@ -180,11 +159,11 @@ def _require_extendable(job: Job) -> None:
         )
 
 
-def decode_tasks(slices: Sequence[bytes]) -> list[CompiledTask]:
-    """Return the tasks in slices of a compiled job. Blocks."""
-    tasks: list[PackedTask] = []
+def decode_tasks(pages: Sequence[bytes]) -> list[rules.CompiledTask]:
+    """Return the tasks in pages of a compiled job. Blocks."""
+    tasks: list[rules.PackedTask] = []
     predecessors: dict[int, list[int]] = {}
-    for payload in slices:
+    for payload in pages:
         new_tasks, dependencies = unpack_tasks(payload)
         tasks += new_tasks
         for no, ranges in dependencies:
@@ -192,6 +171,8 @@ def decode_tasks(slices: Sequence[bytes]) -> list[CompiledTask]:
             for first, last in ranges:
                 numbers.extend(range(first, last + 1))
     return [
-        CompiledTask(no, name, type_, priority, steps, commands, tuple(predecessors.get(no, ())))
+        rules.CompiledTask(
+            no, name, type_, priority, steps, commands, tuple(predecessors.get(no, ()))
+        )
         for no, name, type_, priority, steps, commands in tasks
     ]

@@ -1,6 +1,6 @@
-"""Submits jobs: compiles them and stores their tasks slice by slice.
+"""Submits jobs: compiles them and stores their tasks page by page.
 
-A job becomes visible once it is complete. Slices pass through as bytes, so the event loop's work
+A job becomes visible once it is complete. Pages pass through as bytes, so the event loop's work
 depends on their number and not on that of the tasks.
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
-from typing import Final
+from dataclasses import dataclass, field
 
 import msgspec
 from msgspec import Struct, structs
@@ -17,24 +17,17 @@ from msgspec import Struct, structs
 from flamenco_p2p import clock
 from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler
 from flamenco_p2p.compiler.messages import CompileRequest
+from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, single_error
 from flamenco_p2p.farm.ids import JobId, format_id
-from flamenco_p2p.farm.job_decisions import (
-    AbandonJob,
-    AddTasks,
-    BeginJob,
-    CompleteJob,
-    SetConditions,
-)
 from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Job, JobSpec
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.manager.context import ManagerContext, ManagerPart
+from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.jobs.control import require_overrides_known
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING
 from flamenco_p2p.rules.queue.waiting import combine
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.jobs.jobs import parse_conditions_change
 
 
@@ -47,17 +40,12 @@ class Submission(Struct, frozen=True, kw_only=True):
     conditions: ConditionsChange = NO_CHANGE
 
 
+@dataclass(eq=False)
 class JobSubmitter(ManagerPart):
-    """Submits jobs."""
-
-    def __init__(
-        self, context: ManagerContext, compiler: JobCompiler, conditions: ConditionChanges
-    ) -> None:
-        super().__init__(context)
-        self._conditions = conditions
-        self._compiler = compiler
-        self._output_names = OutputNames(context.reads)
-        self._being_submitted: dict[JobId, asyncio.Event] = {}
+    _compiler: JobCompiler
+    _conditions: ConditionChanges
+    _being_submitted: dict[JobId, asyncio.Event] = field(default_factory=dict)
+    _reserved: set[str] = field(default_factory=set)  # output paths of jobs that are being stored
 
     async def check(self, submission: Submission) -> None:
         """Compile a submission and discard the result. Raises what `submit` would."""
@@ -67,7 +55,7 @@ class JobSubmitter(ManagerPart):
         async with self._compiler.compile(request) as compiled:
             await self._checked_conditions(submission, compiled)
             async for _ in compiled.pages:
-                pass  # reading the slices finds tasks that cannot be stored
+                pass  # reading the pages finds tasks that cannot be stored
 
     async def submit(self, submission: Submission) -> Job:
         """Submit a job; when this returns, it is durable and its tasks can be given out.
@@ -82,7 +70,7 @@ class JobSubmitter(ManagerPart):
                 await require_overrides_known(self._reads)
             created_ms = clock.now_ms()
             while not await self._store(submission, created_ms):
-                created_ms += STEP_MS
+                created_ms += 1000  # job types name a folder after the second
             job = await self._reads.job(submission.job)
         if job is None:
             raise InternalError("The job was submitted, but it is gone.", remedy="Submit it again.")
@@ -107,24 +95,43 @@ class JobSubmitter(ManagerPart):
         async with self._compiler.compile(request) as compiled:
             spec = _final_spec(submitted, compiled)
             conditions = await self._checked_conditions(submission, compiled)
-            begin = BeginJob(job=job, spec=spec, created_ms=created_ms)
-            async with self._output_names.reserve(
-                job, submitted.settings, spec.settings
-            ) as is_free:
+            begin = jd.BeginJob(job=job, spec=spec, created_ms=created_ms)
+            async with self._reserve(job, submitted.settings, spec.settings) as is_free:
                 if not is_free:
                     return False
                 await self._proposer.propose(begin)
             try:
                 if conditions != NO_CHANGE:
-                    await self._proposer.propose(SetConditions(job=job, change=conditions))
+                    await self._proposer.propose(jd.SetConditions(job=job, change=conditions))
                 await self._store_tasks(job, compiled)
             except NotManager:
                 raise  # the next manager gets the whole job again, and starts over
             except BaseException:
                 with suppress(FarmError):  # else housekeeping removes it later
-                    await self._proposer.propose(AbandonJob(job=job))
+                    await self._proposer.propose(jd.AbandonJob(job=job))
                 raise
         return True
+
+    @asynccontextmanager
+    async def _reserve(self, job: JobId, submitted: bytes, final: bytes) -> AsyncIterator[bool]:
+        """Reserve a job's output path until it is stored; yield False if it is another job's.
+
+        `submitted`, `final`: the job's settings before and after its script ran. A path without the
+        time is the artist's choice, and always free.
+        """
+        path = _output_path(final)
+        if "{timestamp}" not in _output_path(submitted):
+            yield True
+            return
+        if path in self._reserved:
+            yield False
+            return
+        self._reserved.add(path)
+        try:
+            known = await self._reads.newest_settings()
+            yield not any(_output_path(known[other]) == path for other in known.keys() - {job})
+        finally:
+            self._reserved.remove(path)
 
     async def _checked_conditions(
         self, submission: Submission, compiled: CompiledJob
@@ -140,17 +147,16 @@ class JobSubmitter(ManagerPart):
                 number = 0
                 async for part in compiled.pages:
                     if writing is not None:
-                        await writing  # reads only one slice ahead
+                        await writing  # reads only one page ahead
                     number += 1
-                    slice_ = AddTasks(job=job, slice=number, payload=part)
-                    writing = group.create_task(self._proposer.propose(slice_))
-        await self._proposer.propose(CompleteJob(job=job, task_count=compiled.task_count))
+                    page = jd.AddTasks(job=job, slice=number, payload=part)
+                    writing = group.create_task(self._proposer.propose(page))
+        await self._proposer.propose(jd.CompleteJob(job=job, task_count=compiled.task_count))
 
 
 def compile_request(
     job: JobId, spec: JobSpec, created_ms: int, type_etag: str = ""
 ) -> CompileRequest:
-    """Return the request to run the job type's script for a job."""
     return CompileRequest(
         job_id=format_id(job), name=spec.name, type=spec.type, priority=spec.priority,
         type_etag=type_etag, settings=spec.settings, metadata=spec.metadata,
@@ -169,45 +175,6 @@ def _final_spec(spec: JobSpec, compiled: CompiledJob) -> JobSpec:
         settings=compiled.settings,
         metadata=compiled.metadata,
     )
-
-
-# --- Gives each job an output path of its own, where its job type names a folder after the time.
-# Jobs of the same second would get the same folder. So the second one counts as created a second
-# later.
-
-STEP_MS: Final = 1000
-"""How exactly job types write the time."""
-
-_TIME: Final = "{timestamp}"
-
-
-class OutputNames:
-    """Knows the output paths of jobs, also of those that are just being stored."""
-
-    def __init__(self, reads: FarmReads) -> None:
-        self._reads = reads
-        self._reserved: set[str] = set()
-
-    @asynccontextmanager
-    async def reserve(self, job: JobId, submitted: bytes, final: bytes) -> AsyncIterator[bool]:
-        """Reserve a job's output path until it is stored; yield False if it is another job's.
-
-        `submitted`, `final`: the job's settings before and after its script ran. A path without the
-        time is the artist's choice, and always free.
-        """
-        path = _output_path(final)
-        if _TIME not in _output_path(submitted):
-            yield True
-            return
-        if path in self._reserved:
-            yield False
-            return
-        self._reserved.add(path)
-        try:
-            known = await self._reads.newest_settings()
-            yield not any(_output_path(known[other]) == path for other in known.keys() - {job})
-        finally:
-            self._reserved.remove(path)
 
 
 def _output_path(settings: bytes) -> str:

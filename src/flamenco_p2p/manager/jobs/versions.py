@@ -59,7 +59,6 @@ class JobVersions:
         series.insert(at, place)
 
     def remove(self, job: JobId) -> None:
-        """Forget a job."""
         if job not in self._places:
             return
         key, place = self._places.pop(job)

@@ -18,11 +18,16 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.units import describe_duration
 
 DIRECT_LINK: Final = "direct"
+MIN_FREE_BYTES: Final = 1024**3
+
+# Chassis types of the DMI standard.
+_LAPTOPS: Final = frozenset({8, 9, 10, 14, 30, 31, 32})
+_SERVERS: Final = frozenset({17, 22, 23, 25, 28, 29})
+
+TOLERANCE_S: Final = 60.0  # of clocks; less than people notice in times and schedules
 
 
 class FarmRelation(Enum):
-    """How two nodes are related."""
-
     SAME_FARM = "kin"  # of the same farm, now or before: they always reunite
     MAY_JOIN = "newcomer"  # one may join the other's farm
     FOREIGN = "stranger"  # they see each other, but stay apart
@@ -78,15 +83,6 @@ def is_trusted_network(fingerprint: str | None, trusted_networks: frozenset[str]
     return fingerprint == DIRECT_LINK or fingerprint in trusted_networks
 
 
-# --- Rate how well a machine suits as a voter, from 0 (only as a last resort) to 3 (a server).
-
-MIN_FREE_BYTES: Final = 1024**3
-
-# Chassis types of the DMI standard.
-_LAPTOPS: Final = frozenset({8, 9, 10, 14, 30, 31, 32})
-_SERVERS: Final = frozenset({17, 22, 23, 25, 28, 29})
-
-
 class MachineTraits(Struct, frozen=True, kw_only=True):
     """Properties of a machine; None: unknown.
 
@@ -101,7 +97,7 @@ class MachineTraits(Struct, frozen=True, kw_only=True):
 
 
 def voter_weight(machine: MachineTraits) -> int:
-    """Return the weight, 0 to 3."""
+    """Return how well a machine suits as a voter, from 0 (a last resort) to 3 (a server)."""
     if machine.free_bytes is not None and machine.free_bytes < MIN_FREE_BYTES:
         return 0
     if machine.chassis in _SERVERS:
@@ -113,13 +109,10 @@ def voter_weight(machine: MachineTraits) -> int:
     return 2
 
 
-# --- Find machines whose old self is still listed, after their data folder was deleted.
-
-
 def replaced_machines(
     nodes: Sequence[NodeView], with_workers: Container[NodeId | None]
 ) -> list[tuple[NodeId, NodeId]]:
-    """Return nodes that are gone, each with the one that has its place.
+    """Return nodes whose data folder was deleted, each with the one that has its place.
 
     Only one node can have a port of an address, and another machine would have another name. The
     manager knows no address of its own old self: that is its own address now. Nor does it know
@@ -134,11 +127,6 @@ def replaced_machines(
         if not one.online
         and (new := (places if one.id in with_workers else by_name).get((one.name, one.url)))
     ]
-
-
-# --- Find out whose clock is wrong.
-
-TOLERANCE_S: Final = 60.0  # less than people notice in times and schedules
 
 
 def wrong_clocks(ahead_s: Mapping[str, float]) -> Iterator[str]:

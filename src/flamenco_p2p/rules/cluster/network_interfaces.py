@@ -22,6 +22,7 @@ _VIRTUAL: Final = lazy_pattern(
     r"docker|br-[0-9a-f]{12}$|veth|virbr|vmnet|vboxnet|virtualbox|vmware|lxcbr|lxdbr|lxc|podman|cni"
     r"|flannel|cali|cilium|kube|nerdctl|tap|ifb|dummy|vethernet \((wsl|default)|bridge1\d\d$"
 )
+IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
 class Interface(Struct, frozen=True, order=True):
@@ -37,30 +38,26 @@ class Interface(Struct, frozen=True, order=True):
 
     @property
     def is_ipv6(self) -> bool:
-        """Whether this is an IPv6 address."""
         return ":" in self.address
 
     @property
     def network(self) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
-        """The interface's network."""
         return ipaddress.ip_network((self.address, self.prefix), strict=False)
 
     @property
     def loopback(self) -> bool:
-        """Whether the interface only leads to this machine."""
         return ipaddress.ip_address(self.address).is_loopback
 
     @property
     def broadcast(self) -> str | None:
-        """The network's broadcast address, or None."""
         if self.is_ipv6 or self.prefix >= 31:
             return None
         return str(self.network.broadcast_address)
 
 
-def parse_ip(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
+def parse_ip(address: str) -> IpAddress:
     """Return an address without its zone; as IPv4 if IPv6 only wraps it. Raises `ValueError`."""
-    ip = ipaddress.ip_address(address.partition("%")[0])
+    ip = _ip(address)
     if isinstance(ip, ipaddress.IPv6Address) and ip.ipv4_mapped is not None:
         return ip.ipv4_mapped
     return ip
@@ -94,11 +91,6 @@ def select_interfaces(found: Iterable[Interface], host: str) -> tuple[Interface,
     others = [each for each in up if not each.loopback and not _TUNNEL.match(each.name.lower())]
     outside = [each for each in others if not _VIRTUAL.match(each.name.lower())]
     return tuple(outside or others or [each for each in up if each.loopback])
-
-
-# --- List the URLs under which a node can be reached, the best first.
-
-IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
 def node_urls(

@@ -1,1 +1,1 @@
-"""One function for each decision: how it changes the tables."""
+"""One function for each decision: how it changes the tables. The decisions say what they mean."""

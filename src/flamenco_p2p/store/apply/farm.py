@@ -8,16 +8,8 @@ from collections.abc import Mapping
 from msgspec import UNSET, structs
 
 from flamenco_p2p.farm import decisions as d
+from flamenco_p2p.farm import events
 from flamenco_p2p.farm.errors import Conflict, ProgramTooOld, Refused, Unfitting, Unknown
-from flamenco_p2p.farm.events import (
-    FarmIdAdded,
-    LevelRaised,
-    NodeChanged,
-    SettingsChanged,
-    StateHashAgreed,
-    TagChanged,
-    TrustedNetworkAdded,
-)
 from flamenco_p2p.farm.ids import TagId
 from flamenco_p2p.farm.levels import DEVICE_NEEDS
 from flamenco_p2p.farm.statuses import WorkerStatus
@@ -40,41 +32,38 @@ class _TagRow(schema.Tags, LoadedRow):
     pass
 
 
-def found_farm(work: UnitOfWork, decision: d.CreateFarm | d.AcceptFarmMerge) -> None:
+def add_farm_id(work: UnitOfWork, decision: d.CreateFarm | d.AcceptFarmMerge) -> None:
     """Record the id of this farm, or of one that was merged into it."""
     work.insert(
         schema.Farms, "IGNORE", farm_id=decision.farm, name=decision.name, founded_ms=work.now_ms
     )
-    work.emit(FarmIdAdded(farm=decision.farm, name=decision.name))
+    work.emit(events.FarmIdAdded(farm=decision.farm, name=decision.name))
 
 
 def admit_node(work: UnitOfWork, decision: d.AdmitNode) -> None:
-    """Record a machine and its public key."""
     node, name, key = decision.node, decision.name, decision.public_key
     work.insert(schema.Nodes, "REPLACE", node_id=node, name=name, public_key=key, stamp=work.stamp)
-    work.emit(NodeChanged(node=node, name=name, public_key=key))
+    work.emit(events.NodeChanged(node=node, name=name, public_key=key))
 
 
 def add_trusted_network(work: UnitOfWork, decision: d.AddTrustedNetwork) -> None:
-    """Record a network on which new nodes may join by themselves."""
     work.insert(schema.TrustedNetworks, "IGNORE", fingerprint=decision.fingerprint)
-    work.emit(TrustedNetworkAdded(fingerprint=decision.fingerprint))
+    work.emit(events.TrustedNetworkAdded(fingerprint=decision.fingerprint))
 
 
 def raise_farm_level(work: UnitOfWork, decision: d.RaiseLevel) -> None:
-    """Raise the tables to a level, unless they have it."""
     if decision.level > newest_level():
         raise ProgramTooOld("The farm has been taken into use by a newer version of this program.")
     raise_level(work.db, decision.level)
     work.forget_rows()  # a migration may have changed them
     work.read_level()
-    work.emit(LevelRaised(level=work.level))
+    work.emit(events.LevelRaised(level=work.level))
 
 
-def check_state(work: UnitOfWork, decision: d.CheckConsistency) -> None:
+def check_consistency(work: UnitOfWork, decision: d.CheckConsistency) -> None:
     """Request the hash of the rows, or publish what it must be; change nothing."""
     if decision.hash:
-        work.emit(StateHashAgreed(index=decision.index, hash=decision.hash))
+        work.emit(events.StateHashAgreed(index=decision.index, hash=decision.hash))
     else:
         work.hash_requested = True
 
@@ -87,15 +76,14 @@ def change_settings(work: UnitOfWork, decision: d.ChangeSettings) -> None:
         {key: stored.get(key) for key in decision.values}, decision.values
     )
     if work.has_effect:
-        work.emit(SettingsChanged(values=decision.values))
+        work.emit(events.SettingsChanged(values=decision.values))
 
 
 def change_access(work: UnitOfWork, decision: d.ChangeAccess) -> None:
-    """Store who may use the farm."""
     _store_settings(work, decision.rows)
     for key in decision.deleted:
         work.db.execute(FARM["delete_setting"], (key,))
-    work.emit(SettingsChanged(values={**decision.rows, **dict.fromkeys(decision.deleted)}))
+    work.emit(events.SettingsChanged(values={**decision.rows, **dict.fromkeys(decision.deleted)}))
 
 
 def save_hook_progress(work: UnitOfWork, decision: d.SaveHookProgress) -> None:
@@ -128,7 +116,6 @@ def forget_requests(work: UnitOfWork, decision: d.ForgetRequests) -> None:
 
 
 def register_worker(work: UnitOfWork, decision: d.RegisterWorker) -> None:
-    """Add a worker; it has no status until it signs on."""
     fields = structs.asdict(decision)
     fields |= {name: work.stamp for name, one in WorkerRow.FIELDS.items() if one.kind is STAMP}
     if work.insert(WorkerRow, "IGNORE", id=fields.pop("worker"), blenders=(), **fields):
@@ -136,7 +123,6 @@ def register_worker(work: UnitOfWork, decision: d.RegisterWorker) -> None:
 
 
 def sign_on_worker(work: UnitOfWork, decision: d.SignOnWorker) -> None:
-    """Record that a worker is here, and what it can do."""
     worker = work.worker(decision.worker)
     before = worker.status
     worker.name, worker.address = decision.name, decision.address
@@ -158,7 +144,6 @@ def _known_to_all(work: UnitOfWork, blender: InstalledBlender) -> InstalledBlend
 
 
 def set_worker_status(work: UnitOfWork, decision: d.SetWorkerStatus) -> None:
-    """Record the status that a worker reports, or that it has stopped reporting."""
     worker = work.worker(decision.worker)
     before = worker.status
     worker.set(work.stamp, status=decision.status)
@@ -178,7 +163,6 @@ def _update_request(work: UnitOfWork, worker: WorkerRow, request: StatusRequest 
 
 
 def sign_off_worker(work: UnitOfWork, decision: d.SignOffWorker) -> None:
-    """Record that a worker leaves, and the status that it takes when it is back."""
     worker = work.worker(decision.worker)
     before = worker.status
     _update_request(work, worker, rules.request_after_sign_off(before, worker.request))
@@ -188,7 +172,6 @@ def sign_off_worker(work: UnitOfWork, decision: d.SignOffWorker) -> None:
 
 
 def request_worker_status(work: UnitOfWork, decision: d.RequestWorkerStatus) -> None:
-    """Record the status that people request of a worker."""
     worker = work.worker(decision.worker)
     if decision.status is WorkerStatus.RESTART and not worker.can_restart:
         raise Unfitting(
@@ -235,7 +218,6 @@ def _tag_exists(work: UnitOfWork, tag: TagId) -> bool:
 
 
 def set_sleep_schedule(work: UnitOfWork, decision: d.SetSleepSchedule) -> None:
-    """Set when a worker sleeps."""
     worker = work.worker(decision.worker)
     work.has_effect = work.has_changed(worker.sleep, decision.schedule)
     worker.set(work.stamp, sleep=decision.schedule)
@@ -254,7 +236,7 @@ def save_tag(work: UnitOfWork, decision: d.SaveTag) -> None:
     previous = (stored.name, stored.description) if stored is not None else None
     work.has_effect = work.has_changed(previous, (decision.name, decision.description))
     if work.has_effect:
-        work.emit(TagChanged(tag=Tag(id=decision.tag, **texts)))
+        work.emit(events.TagChanged(tag=Tag(id=decision.tag, **texts)))
 
 
 def remove_tag(work: UnitOfWork, decision: d.RemoveTag) -> None:
@@ -266,4 +248,4 @@ def remove_tag(work: UnitOfWork, decision: d.RemoveTag) -> None:
     if stored is None or stored.deleted_ms is not None:
         raise Unknown("There is no such tag.", remedy="Look at the list of tags.")
     work.update(schema.Tags, tag_id=decision.tag, deleted_ms=work.now_ms)
-    work.emit(TagChanged(tag=Tag(id=decision.tag, name=stored.name), removed=True))
+    work.emit(events.TagChanged(tag=Tag(id=decision.tag, name=stored.name), removed=True))

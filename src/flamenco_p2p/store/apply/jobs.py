@@ -91,7 +91,6 @@ def _refuse_during_merge(job: JobRow) -> None:
 
 
 def add_tasks(work: UnitOfWork, decision: jd.AddTasks) -> None:
-    """Add a slice of tasks and their dependencies."""
     job = work.job(decision.job)
     if decision.slice <= job.slices:
         return
@@ -135,7 +134,6 @@ def add_tasks(work: UnitOfWork, decision: jd.AddTasks) -> None:
 
 
 def complete_job(work: UnitOfWork, decision: jd.CompleteJob) -> None:
-    """Make the job visible, if all its tasks have arrived."""
     job = work.job(decision.job)
     if job.complete:
         return
@@ -157,13 +155,11 @@ def abandon_job(work: UnitOfWork, decision: jd.AbandonJob) -> None:
 
 
 def remove_job(work: UnitOfWork, decision: jd.RemoveJob) -> None:
-    """Delete a job with all its rows, and record that it was deleted."""
     drop_job(work, decision.job)
     work.insert(schema.RemovedJobs, "IGNORE", job_id=decision.job, hlc=work.hlc)
 
 
 def drop_job(work: UnitOfWork, job: JobId) -> None:
-    """Delete a job with all its rows, if it exists."""
     if (row := work.find_job(job)) is None:
         return
     _pause_waiting_jobs(work, row)
@@ -190,7 +186,6 @@ def request_deletion(work: UnitOfWork, decision: jd.RequestDeletion) -> None:
 
 
 def set_deleted(work: UnitOfWork, decision: jd.SetDeleted) -> None:
-    """Delete the job, or restore it."""
     job = work.job(decision.job)
     if job.delete_requested_ms is not None:
         raise Conflict("The job is being deleted for good.", remedy="Submit it again.")
@@ -208,7 +203,6 @@ def set_deleted(work: UnitOfWork, decision: jd.SetDeleted) -> None:
 
 
 def set_desired(work: UnitOfWork, decision: jd.SetDesiredState) -> None:
-    """Set whether the job should run, pause or be canceled."""
     job = work.job(decision.job)
     if job.status is JobStatus.COMPLETED:
         raise Unfitting("The job has just completed.", remedy="Requeue it to render it again.")
@@ -250,7 +244,6 @@ def set_conditions(work: UnitOfWork, decision: jd.SetConditions) -> None:
 
 
 def add_device_need(work: UnitOfWork, decision: jd.AddDeviceNeed) -> None:
-    """Add to what the job needs of devices, or allow processors."""
     job = work.job(decision.job)
     device = join_device_needs(job.device, _storable(work, decision.device))
     if work.has_changed(job.device, device):
@@ -261,7 +254,6 @@ def add_device_need(work: UnitOfWork, decision: jd.AddDeviceNeed) -> None:
 
 
 def dismiss_failure(work: UnitOfWork, decision: jd.DismissFailure) -> None:
-    """Let the job's failure need no attention any more."""
     job = work.job(decision.job)
     is_change = job.dismissed < job.epoch
     job.dismissed = job.epoch
@@ -269,7 +261,6 @@ def dismiss_failure(work: UnitOfWork, decision: jd.DismissFailure) -> None:
 
 
 def fail_job(work: UnitOfWork, decision: jd.FailJob) -> None:
-    """Mark the job as failed, until somebody starts it again."""
     job = work.job(decision.job)
     if job.status is JobStatus.COMPLETED:
         raise Unfitting("The job has just completed.", remedy="Requeue it to render it again.")
@@ -283,7 +274,6 @@ def fail_job(work: UnitOfWork, decision: jd.FailJob) -> None:
 
 
 def clear_block(work: UnitOfWork, decision: jd.ClearBlock) -> None:
-    """Let a worker have tasks of a type in the job again."""
     job = work.job(decision.job)
     is_change = work.has_changed(job.blocks(work.db, decision.worker, decision.task_type), False)
     set_block(work, job, decision.worker, decision.task_type, blocked=False)

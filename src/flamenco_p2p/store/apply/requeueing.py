@@ -30,7 +30,6 @@ TASKS = queries("tasks")
 
 
 def choose_blender(work: UnitOfWork, decision: jd.ChooseBlender) -> None:
-    """Let the job's frames come from one series of Blender; all of them, if they begin anew."""
     job, chosen = work.job(decision.job), decision.blender
     if (
         job.blender is None
@@ -52,7 +51,6 @@ def choose_blender(work: UnitOfWork, decision: jd.ChooseBlender) -> None:
 
 
 def requeue_job(work: UnitOfWork, decision: jd.RequeueJob) -> None:
-    """Requeue all tasks of a completed job, else only those that did not succeed."""
     job = work.job(decision.job)
     if decision.epoch <= job.requeued:
         return
@@ -105,7 +103,6 @@ def _refuse_canceled(job: JobRow) -> None:
 
 
 def requeue_tasks(work: UnitOfWork, decision: jd.RequeueTasks) -> None:
-    """Requeue these tasks, and the finished ones that used their results."""
     job = work.job(decision.job)
     _refuse_used_epoch(job, decision.epoch)
     _refuse_canceled(job)
@@ -260,7 +257,7 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
         set_block(work, task.job, decision.blocked, task.type, blocked=True)
 
 
-def lose_results(work: UnitOfWork, decision: jd.RequeueLostResults) -> None:
+def requeue_lost_results(work: UnitOfWork, decision: jd.RequeueLostResults) -> None:
     """Requeue tasks whose results no node has any more.
 
     Tasks that used them stay as they are. `lost` records which results these were, so that they can

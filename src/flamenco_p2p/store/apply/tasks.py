@@ -33,7 +33,6 @@ FINAL_STATES = {
 
 
 def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
-    """Assign a task to a worker. Raises `Conflict` if that is no longer possible."""
     worker = work.worker(decision.worker)
     task = work.task(TaskKey(decision.job, decision.task))
     job = task.job
@@ -189,7 +188,6 @@ def _mark_done(work: UnitOfWork, task: TaskRow, activity: str, worker: bytes) ->
 
 
 def fail_task(work: UnitOfWork, decision: jd.FailTask) -> None:
-    """Record a failure, and carry out what the manager decided to do about it."""
     task = work.task(TaskKey(decision.job, decision.task))
     attempt, epoch = _attempt_of(work, task, decision.worker, decision.attempt)
     if task.attempt != attempt or epoch != task.epoch:
@@ -234,8 +232,7 @@ def _fail_job_with_too_many_failures(work: UnitOfWork, job: JobRow) -> None:
         job.set_activity(f"{job.n_failed} of {job.n_total} tasks have failed")
 
 
-def settle_task(work: UnitOfWork, decision: jd.SetTaskOutcome) -> None:
-    """End a task on a person's request."""
+def set_task_outcome(work: UnitOfWork, decision: jd.SetTaskOutcome) -> None:
     task = work.task(TaskKey(decision.job, decision.task))
     if decision.epoch != task.epoch:
         raise Conflict("The task was requeued meanwhile.", remedy="Look again, then retry.")
@@ -266,7 +263,6 @@ def settle_task(work: UnitOfWork, decision: jd.SetTaskOutcome) -> None:
 
 
 def cancel_tasks(work: UnitOfWork, decision: jd.CancelTasks) -> None:
-    """Cancel those of the tasks that have not ended."""
     tasks = [work.task(TaskKey(decision.job, no)) for no in sorted(set(decision.tasks))]
     has_more = any(task.state is TaskState.WAITING for task in tasks)
     work.has_effect = has_more or not work.last_write_wins
@@ -285,7 +281,6 @@ def cancel_tasks(work: UnitOfWork, decision: jd.CancelTasks) -> None:
 
 
 def hand_back_tasks(work: UnitOfWork, decision: jd.HandBackTasks) -> None:
-    """Queue a worker's tasks again, without counting a failure."""
     return_tasks(work, decision.worker, decision.activity, decision.attempt)
 
 
@@ -390,7 +385,6 @@ def _update_undelivered(work: UnitOfWork, task: TaskRow) -> None:
 
 
 def record_results(work: UnitOfWork, decision: jd.RecordResults) -> None:
-    """Record what an attempt has made; it counts if the attempt completes the task."""
     task = work.task(TaskKey(decision.job, decision.task))
     row = work.db.execute(TASKS["attempt"], (*task.key, decision.attempt)).fetchone()
     if row is None or row[1] != decision.worker:
@@ -402,13 +396,12 @@ def record_results(work: UnitOfWork, decision: jd.RecordResults) -> None:
 def insert_results(
     work: UnitOfWork, task: TaskRow, attempt: AttemptId, files: Sequence[OutputFile]
 ) -> None:
-    """Record files of an attempt that exists."""
     key = {"job_id": task.job_id, "task_no": task.no, "attempt_id": attempt}
     for file in files:
         work.insert(schema.Results, "IGNORE", path=file.path, sha=file.sha, size=file.size, **key)
 
 
-def hold_files(work: UnitOfWork, decision: jd.UpdateFileLocations) -> None:
+def update_file_locations(work: UnitOfWork, decision: jd.UpdateFileLocations) -> None:
     """Record what a node has; ignore deleted jobs and earlier epochs."""
     for location in decision.held:
         if (job := work.find_job(location.job)) is None:
@@ -420,7 +413,6 @@ def hold_files(work: UnitOfWork, decision: jd.UpdateFileLocations) -> None:
 
 
 def record_input_location(work: UnitOfWork, job: JobId, node: NodeId, how: ReplicaState) -> None:
-    """Record what a node has of the files that a job brings along."""
     _locate(work, TaskKey(job, JOB_INPUTS), 0, node, how)
     work.emit(FileLocationChanged(job=job, node=node, how=how))
 
@@ -438,7 +430,7 @@ def _record_result_location(
         _update_undelivered(work, task)
 
 
-def reclaim_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> None:
+def restore_lost_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> None:
     """Restore lost results that have reappeared, unless a worker is making them again."""
     task = work.task(TaskKey(decision.job, decision.task))
     attempt = work.db.execute(FILES["attempt_to_reclaim"], (*task.key, decision.attempt)).fetchone()

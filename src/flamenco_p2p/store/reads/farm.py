@@ -1,6 +1,6 @@
-"""Reads the farm's records from its database.
+"""Reads the farm's records. Each query sees one snapshot, in one hop to a reading thread.
 
-Choosing tasks and checking leases need no read (manager/live_state, manager/work/ready_tasks).
+Choosing tasks and checking leases need no read: the manager has them in memory.
 """
 
 from __future__ import annotations
@@ -18,35 +18,14 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import TaskLeaseChanged
-from flamenco_p2p.farm.ids import (
-    AttemptId,
-    FarmId,
-    JobId,
-    NodeId,
-    RequestId,
-    TagId,
-    TaskKey,
-    WorkerId,
-)
+from flamenco_p2p.farm.ids import AttemptId, FarmId, JobId, NodeId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag, Worker
-from flamenco_p2p.rules.jobs.approval import (
-    PAUSE,
-    EarlyTask,
-    PendingPause,
-    ReviewedTask,
-    pending_pause,
-)
+from flamenco_p2p.rules.jobs import approval
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE
 from flamenco_p2p.store import released
-from flamenco_p2p.store.database import (
-    ReaderLock,
-    is_damage,
-    is_invalid_row,
-    open_reader,
-    queries,
-)
+from flamenco_p2p.store.database import ReaderLock, is_damage, is_invalid_row, open_reader, queries
 from flamenco_p2p.store.payloads import own_jobs_only
 from flamenco_p2p.store.rows import JobRow, WorkerRow, level_of
 from flamenco_p2p.store.tables import newest_level
@@ -139,7 +118,6 @@ class Reader:
             self._connections.clear()
 
     async def close(self) -> None:
-        """Stop the threads and close the connections."""
         await asyncio.to_thread(self._threads.shutdown)
         self.close_connections()
 
@@ -237,11 +215,8 @@ class FarmReads(Reader):
         self, db: sqlite3.Connection, key: TaskKey
     ) -> tuple[Task, Job, tuple[WorkerId, ...]] | None:
         """Return a task with its commands, its job, and the workers that failed it; or None."""
-        job = JobRow.load(db, key.job)
-        if job is None or not job.complete:
-            return None
-        row = job.task(db, key.no)
-        if row is None:
+        job = JobRow.load_complete(db, key.job)
+        if job is None or (row := job.task(db, key.no)) is None:
             return None
         (commands,) = db.execute(TASKS["commands"], key).fetchone()
         failed = db.execute(READS["failed_by"], (*key, row.epoch)).fetchall()
@@ -289,20 +264,15 @@ class FarmReads(Reader):
 
     @query
     def own_jobs_only(self, db: sqlite3.Connection, payload: bytes, node: NodeId) -> bytes:
-        """Return what is merged of a newcomer's payload."""
         return own_jobs_only(db, payload, node)
 
     @query
     def tags(self, db: sqlite3.Connection) -> list[Tag]:
-        """Return all tags, by name."""
-        rows = db.execute(FARM["tags"])
         return [
-            Tag(id=TagId(id_), name=name, description=description)
-            for id_, name, description in rows
+            Tag(id=id_, name=name, description=text) for id_, name, text in db.execute(FARM["tags"])
         ]
 
     async def level(self) -> int:
-        """Return the level of the farm's tables."""
         if self._final_level:
             return self._final_level
         return await self.ask(self._read_level)
@@ -341,16 +311,20 @@ class FarmReads(Reader):
         return {key: row[0] for key in keys for row in db.execute(TASKS["commands"], key)}
 
     @query
-    def pending_pause(self, db: sqlite3.Connection, job: JobId) -> PendingPause | None:
+    def pending_pause(self, db: sqlite3.Connection, job: JobId) -> approval.PendingPause | None:
         """Return the pause that holds a job's later tasks. Without one, this reads all tasks."""
-        rows = db.execute(released.query_at(level_of(db), TASKS["up_to_pause"]), (job, PAUSE))
-        return pending_pause([EarlyTask(*row) for row in rows])
+        rows = db.execute(
+            released.query_at(level_of(db), TASKS["up_to_pause"]), (job, approval.PAUSE)
+        )
+        return approval.pending_pause([approval.EarlyTask(*row) for row in rows])
 
     @query
-    def reviewed_tasks(self, db: sqlite3.Connection, job: JobId) -> list[ReviewedTask]:
+    def reviewed_tasks(self, db: sqlite3.Connection, job: JobId) -> list[approval.ReviewedTask]:
         """Return the test frames of the last pause that a job has reached. This reads all tasks."""
-        rows = db.execute(released.query_at(level_of(db), TASKS["before_last_pause"]), (job, PAUSE))
-        return [ReviewedTask(*row) for row in rows]
+        rows = db.execute(
+            released.query_at(level_of(db), TASKS["before_last_pause"]), (job, approval.PAUSE)
+        )
+        return [approval.ReviewedTask(*row) for row in rows]
 
     @query
     def workers(self, db: sqlite3.Connection) -> list[Worker]:

@@ -100,8 +100,6 @@ class ResultDetails(Struct, frozen=True):
 
 
 class FileReads(Reads):
-    """Results, and the nodes that have files."""
-
     def __init__(self, reads: FarmReads) -> None:
         super().__init__(reads)
         self._reads = reads
@@ -145,7 +143,6 @@ class FileReads(Reads):
 
     @query
     def output(self, db: sqlite3.Connection, task: TaskKey, path: str) -> OutputFile | None:
-        """Return a file that a finished task has made."""
         row = db.execute(FILES["result"], (*task, path)).fetchone()
         return None if row is None else OutputFile(path, *row)
 
@@ -197,7 +194,6 @@ class FileReads(Reads):
 
     @query
     def count_results(self, db: sqlite3.Connection, job: JobId) -> JobOutputs:
-        """Count the results of a job."""
         files, size, delivered = db.execute(FILES["count_results"], (job,)).fetchone()
         (safe,) = db.execute(FILES["count_safe"], (job,)).fetchone()
         return JobOutputs(
@@ -213,7 +209,6 @@ class FileReads(Reads):
         limit: int = PAGE,
     ) -> list[JobResult]:
         """Return a page of the files that a job has made, by task and path."""
-
         return _results(db, job, after, limit)
 
     @query
@@ -224,7 +219,6 @@ class FileReads(Reads):
         after: tuple[int, str] = (0, ""),
         limit: int = PAGE,
     ) -> list[ResultDetails]:
-        """Return a page of the files that a job has made, with details."""
         results = _results(db, job, after, limit)
         makers: dict[TaskKey, tuple[int, str, tuple[NodeId, ...], int]] = {}
         for task in {result.task for result in results}:
@@ -233,7 +227,7 @@ class FileReads(Reads):
         return [ResultDetails(result, *makers[result.task]) for result in results]
 
     async def links(self, job_id: JobId) -> dict[JobId, Link]:
-        """Return a job's links, by the job that it waits for."""
+        """Return a job's dependencies, by the job that it waits for."""
         job = await self._reads.job(job_id)
         return {} if job is None else {link.job: link for link in job.conditions.after}
 
@@ -359,7 +353,6 @@ class FileReads(Reads):
 
     @query
     def jobs_with_files(self, db: sqlite3.Connection) -> list[JobWithFiles]:
-        """Return all jobs with transferred files."""
         rows, successors = db.execute(FILES["travelling"]), _successors(db)
         return [
             JobWithFiles(

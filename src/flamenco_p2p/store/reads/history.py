@@ -14,16 +14,9 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec import structs
 
+from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.job_reports import (
-    Failure,
-    JobGroup,
-    MachineTime,
-    TimeUse,
-    WorkPeriod,
-    WorkTotal,
-)
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.rules.errors import normalize_message
@@ -34,12 +27,7 @@ from flamenco_p2p.rules.jobs.status import task_status
 from flamenco_p2p.rules.jobs.waiting_reasons import Dependency, TaskFacts
 from flamenco_p2p.rules.queue.shares import HISTORY_S, SLOT_S, Ledger, PastWork, account_of, recount
 from flamenco_p2p.rules.queue.waiting import FrameGate, Unfinished, task_frames
-from flamenco_p2p.rules.workers.timeline import (
-    TIMELINE_SLOTS,
-    AttemptGroup,
-    build_timeline,
-    relative_speeds,
-)
+from flamenco_p2p.rules.workers import timeline
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.rows import JobRow
@@ -51,11 +39,13 @@ SAMPLED_SECTIONS: Final = 16
 TASKS_PER_SECTION: Final = 25
 TASKS_OF_TYPE_PER_SECTION: Final = 10
 MAX_NAMED_DEPENDENCIES: Final = 5
+_MAX_FAILURES: Final = 200  # more tell nothing new
+
+RECENT_JOBS: Final = 20
+RECENT_ATTEMPTS: Final = 1000  # of each job
 
 
 class TaskHistory(Reads):
-    """The history of jobs and their tasks."""
-
     @query
     def attempts(self, db: sqlite3.Connection, task: TaskKey) -> list[Attempt]:
         """Return all attempts at a task, oldest first."""
@@ -77,10 +67,10 @@ class TaskHistory(Reads):
         return [remarks for row in rows if (remarks := stored_completion(*row).remarks)]
 
     @query
-    def failures(self, db: sqlite3.Connection, job: JobId) -> list[Failure]:
+    def failures(self, db: sqlite3.Connection, job: JobId) -> list[reports.Failure]:
         """Return all attempts of a job that failed or timed out."""
         return [
-            Failure(
+            reports.Failure(
                 task=TaskKey(job, no), attempt=AttemptId(attempt), worker=WorkerId(worker),
                 ended_ms=ended, message=message,
             )
@@ -121,7 +111,7 @@ class TaskHistory(Reads):
     @query
     def machine_time(
         self, db: sqlite3.Connection, job: Job, now_ms: int
-    ) -> tuple[MachineTime, MachineTime | None]:
+    ) -> tuple[reports.MachineTime, reports.MachineTime | None]:
         """Return the machine time of a job, and of the previous job from the same file."""
         before = db.execute(HISTORY["job_before"], (job.id,)).fetchone()
         this = _with_uses(_machine_time(db, job.id, job.spec.name, now_ms), db, job)
@@ -141,14 +131,12 @@ class TaskHistory(Reads):
         return [TaskDuration(sum(_machine_time(db, id_, name, now_ms).workers.values()), steps)]
 
     @query
-    def groups(self, db: sqlite3.Connection, job: JobId) -> list[JobGroup]:
-        """Return a job's tasks in groups."""
+    def groups(self, db: sqlite3.Connection, job: JobId) -> list[reports.JobGroup]:
         tasks = db.execute(HISTORY["all_tasks"], (job,)).fetchall()
         return task_groups(tasks, db.execute(HISTORY["all_dependencies"], (job,)))
 
     @query
     def ready_types(self, db: sqlite3.Connection, job: JobId) -> tuple[str, ...]:
-        """Return the types of a job's ready tasks."""
         types: list[str] = []
         last = ""
         while (row := db.execute(HISTORY["next_ready_type"], (job, last)).fetchone()) is not None:
@@ -179,30 +167,31 @@ class TaskHistory(Reads):
         )
 
 
-def _machine_time(db: sqlite3.Connection, job: JobId, name: str, now_ms: int) -> MachineTime:
+def _machine_time(
+    db: sqlite3.Connection, job: JobId, name: str, now_ms: int
+) -> reports.MachineTime:
     took = db.execute(HISTORY["machine_time"], (job, now_ms))
     workers = {WorkerId(worker): milliseconds / 1000 for worker, milliseconds in took}
-    return MachineTime(job=job, name=name, workers=workers)
+    return reports.MachineTime(job=job, name=name, workers=workers)
 
 
-def _with_uses(time: MachineTime, db: sqlite3.Connection, job: Job) -> MachineTime:
-    """Return a job's machine time with how it was used."""
-    uses: defaultdict[TimeUse, float] = defaultdict(float)
+def _with_uses(time: reports.MachineTime, db: sqlite3.Connection, job: Job) -> reports.MachineTime:
+    uses: defaultdict[reports.TimeUse, float] = defaultdict(float)
     failures: dict[WorkerId, int] = {}
     measured: list[TaskTimes] = []
     lost_attempts = 0
     for worker, lost, text in db.execute(HISTORY["machine_time_uses"], (job.id, job.epoch)):
         attempts = msgspec.json.decode(text, type=list[tuple[int, str, str]])
         lost_attempts += len(attempts) if lost else 0
-        if lost == TimeUse.FAILED:
+        if lost == reports.TimeUse.FAILED:
             failures[worker] = len(attempts)
         for milliseconds, completion, message in attempts:
             if lost:
-                use = TimeUse(lost)
+                use = reports.TimeUse(lost)
             elif (times := stored_completion(completion, message).times) is None:
-                use = TimeUse.UNKNOWN
+                use = reports.TimeUse.UNKNOWN
             else:
-                use = TimeUse.REST if times.rendering else TimeUse.OTHER_TASKS
+                use = reports.TimeUse.REST if times.rendering else reports.TimeUse.OTHER_TASKS
                 measured.append(times)
             uses[use] += milliseconds / 1000
     phases = {phase: sum(map(attrgetter(phase), measured)) for phase in PHASES}
@@ -221,14 +210,8 @@ def _dependency(row: tuple[int, str, int, int, int], job: Job) -> Dependency:
     return Dependency(no=no, name=name, status=status)
 
 
-# --- What the manager must know to judge a failure: who else failed, and who completes such tasks.
-
-
-_MOST: Final = 200  # more tell nothing new
-
-
 class FailureReads(Reads):
-    """The failed attempts of tasks and workers."""
+    """What the manager needs to judge a failure: who else failed, and who completes such tasks."""
 
     @query
     def needing_attention(self, db: sqlite3.Connection) -> dict[JobId, int]:
@@ -249,7 +232,7 @@ class FailureReads(Reads):
         """Return the failed tries of all tasks of a type; None if one is completed."""
         if job.tally.done and db.execute(HISTORY["any_done"], (job.id, task_type, None)).fetchone():
             return None
-        return _tries(db.execute(HISTORY["tries_of_type"], (job.id, task_type, _MOST)))
+        return _tries(db.execute(HISTORY["tries_of_type"], (job.id, task_type, _MAX_FAILURES)))
 
     @query
     def done_by_others(
@@ -279,7 +262,7 @@ class FailureReads(Reads):
                 done_by_others=bool(done), is_shared=bool(shared),
             )
             for job, no, ended, message, done, shared in db.execute(
-                HISTORY["in_a_row"], (worker, after_ms, _MOST)
+                HISTORY["in_a_row"], (worker, after_ms, _MAX_FAILURES)
             )
         )  # fmt: skip
 
@@ -291,36 +274,30 @@ def _tries(rows: Iterable[tuple[int, bytes, str]]) -> tuple[FailedTry, ...]:
     )
 
 
-# --- What workers did in the last hours, from the attempts of the jobs that changed in that time.
-
-RECENT_JOBS: Final = 20
-RECENT_ATTEMPTS: Final = 1000  # of each job
-
-
 class TimelineData(NamedTuple):
     """Work periods, totals and speeds of workers; see rules/workers/timeline."""
 
-    spans: list[WorkPeriod]
-    efforts: list[WorkTotal]
+    spans: list[reports.WorkPeriod]
+    efforts: list[reports.WorkTotal]
     speeds: dict[WorkerId, float]
 
 
 class Timeline(Reads):
-    """The work of all workers."""
-
     @query
     def since(self, db: sqlite3.Connection, since_ms: int, now_ms: int) -> TimelineData:
         """Return what workers have done since then."""
-        part_ms = max(1, (now_ms - since_ms) // TIMELINE_SLOTS)
+        part_ms = max(1, (now_ms - since_ms) // timeline.TIMELINE_SLOTS)
         rows = db.execute(HISTORY["timeline"], (since_ms, now_ms, part_ms))
-        groups = [AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]
-        return TimelineData(*build_timeline(groups, part_ms), relative_speeds(groups))
+        groups = [timeline.AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]
+        return TimelineData(
+            *timeline.build_timeline(groups, part_ms), timeline.relative_speeds(groups)
+        )
 
     @query
     def recent_speeds(self, db: sqlite3.Connection) -> dict[WorkerId, float]:
         """Return how fast workers rendered the last jobs; see `relative_speeds`."""
-        return relative_speeds(
-            AttemptGroup(worker, job, 0, 0, False, 0, done, 0, done, usual_ms)
+        return timeline.relative_speeds(
+            timeline.AttemptGroup(worker, job, 0, 0, False, 0, done, 0, done, usual_ms)
             for (job,) in db.execute(HISTORY["recent_jobs"], (RECENT_JOBS,)).fetchall()
             for worker, done, usual_ms in db.execute(HISTORY["frame_times"], (job, RECENT_ATTEMPTS))
         )
@@ -334,11 +311,8 @@ class Timeline(Reads):
         return [(job, row[0], row[1], row[2]) for job, row in rows if row is not None]
 
 
-# --- What decides the order of jobs: machine time of the last days, and what jobs wait for.
-
-
 class QueueReads(Reads):
-    """The past of the queue, and the links between its jobs."""
+    """The past of the queue, and the dependencies between its jobs."""
 
     @query
     def ledger(self, db: sqlite3.Connection, agreed: Mapping[str, int], now_ms: int) -> Ledger:

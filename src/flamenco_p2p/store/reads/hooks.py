@@ -59,7 +59,6 @@ class EndedAttempt(NamedTuple):
 
 
 def log_state(db: sqlite3.Connection) -> LogState:
-    """Return how far the tables are."""
     base = load_metadata(db)
     lineage = tuple((one.generation_id.hex(), one.fork_index) for one in base.lineage)
     merged = (meta_value(db, key) or 0 for key in ("events_merged_index", "events_merged_ms"))

@@ -9,12 +9,7 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.journal import JournalEntry, Requester
-from flamenco_p2p.rules.journal import (
-    MAX_ENTRIES,
-    Topic,
-    describe_action,
-    describe_requester,
-)
+from flamenco_p2p.rules import journal as rules
 from flamenco_p2p.rules.secrets import without_quotes
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query
@@ -31,14 +26,14 @@ class JournalQuery(Struct, frozen=True, kw_only=True):
     entry's id. `quotes`: what failed hooks and providers have said is shown, and searched.
     """
 
-    topics: tuple[Topic, ...] = ()
+    topics: tuple[rules.Topic, ...] = ()
     who: str = ""
     search: str = ""
     about: bytes | None = None
     since_ms: int = 0
     until_ms: int | None = None
     after: bytes | None = None
-    limit: int = MAX_ENTRIES
+    limit: int = rules.MAX_ENTRIES
     quotes: bool = False
 
     def matches(self, entry: JournalEntry) -> bool:
@@ -52,8 +47,6 @@ class JournalQuery(Struct, frozen=True, kw_only=True):
 
 
 class Journal(Reads):
-    """The entries of the journal."""
-
     @query
     def lines(self, db: sqlite3.Connection, query: JournalQuery) -> list[JournalEntry]:
         """Return a page of entries, newest first. Raises `Refused` if `after` is gone."""
@@ -80,9 +73,8 @@ def _lines(
 ) -> Iterator[JournalEntry]:
     for id_, hlc, name, place, deed, about, called, detail in db.execute(FARM["lines"], before):
         shown = without_quotes(detail) if deed in ("hook", "provider") and not quotes else detail
-        requester, (topic, what) = Requester(name, place), describe_action(deed, called, shown)
+        asker, (topic, what) = Requester(name, place), rules.describe_action(deed, called, shown)
         yield JournalEntry(
-            id=id_, at_ms=hlc >> 16, asker=requester, who=describe_requester(requester), what=what,
-            topic=topic,
-            deed=deed, about=about,
+            id=id_, at_ms=hlc >> 16, asker=asker, who=rules.describe_requester(asker), what=what,
+            topic=topic, deed=deed, about=about,
         )  # fmt: skip

@@ -31,7 +31,7 @@ from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.rows import JobRow
 from flamenco_p2p.wire.jobs.tasks import TaskCell, short_worker_id, stored_completion
 
-LISTS = queries("lists")
+LISTS, TASKS = queries("lists"), queries("tasks")
 
 
 class JobOrder(StrEnum):
@@ -76,8 +76,6 @@ class TaskQuery(Struct, frozen=True, kw_only=True):
 
 
 class ListedTask(Struct, frozen=True, gc=False):
-    """What a list shows of a task."""
-
     no: int
     name: str
     type: str
@@ -89,8 +87,6 @@ class ListedTask(Struct, frozen=True, gc=False):
 
 
 class Lists(Reads):
-    """Pages and counts of jobs and tasks."""
-
     @query
     def job_ids(self, db: sqlite3.Connection, query: JobQuery) -> tuple[list[JobId], int]:
         """Return a page of matching jobs, and how many match in all.
@@ -118,8 +114,8 @@ class Lists(Reads):
     @query
     def jobs(self, db: sqlite3.Connection, ids: Sequence[JobId]) -> list[Job]:
         """Return those of these jobs that still exist, in this order."""
-        rows = (JobRow.load(db, job) for job in ids)
-        return [row.record(db) for row in rows if row is not None and row.complete]
+        rows = (JobRow.load_complete(db, job) for job in ids)
+        return [row.record(db) for row in rows if row is not None]
 
     @query
     def job_names(self, db: sqlite3.Connection) -> list[tuple[JobId, str, str, int]]:
@@ -128,7 +124,6 @@ class Lists(Reads):
 
     @query
     def job_counts(self, db: sqlite3.Connection) -> dict[JobStatus, int]:
-        """Return the number of jobs by status."""
         rows = db.execute(LISTS["count_jobs"]).fetchall()
         return {JobStatus(status): count for status, count in rows}
 
@@ -142,7 +137,6 @@ class Lists(Reads):
 
     @query
     def deleted_before(self, db: sqlite3.Connection, hlc: int) -> list[JobId]:
-        """Return the jobs that were deleted before then."""
         rows = db.execute(LISTS["deleted_before"], (hlc.to_bytes(8, "big"),)).fetchall()
         return [JobId(id_) for (id_,) in rows]
 
@@ -150,8 +144,7 @@ class Lists(Reads):
     def tasks(
         self, db: sqlite3.Connection, job_id: JobId, query: TaskQuery, limit: int
     ) -> list[ListedTask]:
-        """Return a page of matching tasks."""
-        if (job := _complete(db, job_id)) is None:
+        if (job := JobRow.load_complete(db, job_id)) is None:
             return []
         statuses = {
             condition: status
@@ -168,7 +161,7 @@ class Lists(Reads):
     @query
     def count_tasks(self, db: sqlite3.Connection, job_id: JobId, query: TaskQuery) -> int:
         """Return how many tasks match, on all pages."""
-        if (job := _complete(db, job_id)) is None:
+        if (job := JobRow.load_complete(db, job_id)) is None:
             return 0
         if not (query.statuses or query.type or query.worker or query.search):
             return job.n_total
@@ -177,9 +170,25 @@ class Lists(Reads):
 
     @query
     def task_counts(self, db: sqlite3.Connection, job: Job) -> dict[TaskStatus, int]:
-        """Return the number of a job's tasks by status."""
         (soft_failed,) = db.execute(LISTS["count_soft_failed"], (job.id,)).fetchone()
         return count_by_status(job.tally, soft_failed, job.status)
+
+    @query
+    def tasks_by_name(
+        self, db: sqlite3.Connection, job: JobId, names: Collection[str]
+    ) -> dict[str, list[ExistingTask]]:
+        """Return the tasks of a job that have one of these names."""
+        by_name: dict[str, list[ExistingTask]] = {}
+        names_json = msgspec.json.encode(list(names)).decode()
+        for name, no, state in db.execute(LISTS["by_name"], (job, names_json)).fetchall():
+            (commands,) = db.execute(TASKS["commands"], (job, no)).fetchone()
+            by_name.setdefault(name, []).append(ExistingTask(no, TaskState(state), commands))
+        return by_name
+
+    @query
+    def added_tasks(self, db: sqlite3.Connection, job: JobId) -> dict[int, str]:
+        """Return the tasks that were added to a job after its submission: names by number."""
+        return dict(db.execute(LISTS["added"], (job, FIRST_ADDED_TASK)).fetchall())
 
 
 _Key = tuple[int, int, JobId]
@@ -206,11 +215,6 @@ def _matches_text(text: str, name: str, metadata: bytes, submitter: str) -> bool
     return any(text in value.casefold() for value in (name, submitter, *values))
 
 
-def _complete(db: sqlite3.Connection, job_id: JobId) -> JobRow | None:
-    job = JobRow.load(db, job_id)
-    return job if job is not None and job.complete else None
-
-
 def _conditions(statuses: Collection[TaskStatus], job: JobStatus) -> list[int]:
     """Return the conditions, as lists.sql computes them, of tasks with these statuses."""
     return [
@@ -233,12 +237,7 @@ def _filter(job: JobRow, query: TaskQuery) -> dict[str, object]:
     }  # fmt: skip
 
 
-# --- A job's tasks in brief, and which jobs have changed since a log entry.
-
-
 class TaskSummaries(Reads):
-    """The cells of tasks."""
-
     @query
     def page(
         self, db: sqlite3.Connection, job: JobId, *, after: int = 0, limit: int, since: int = -1
@@ -284,35 +283,6 @@ def _summary(
     tail = short_worker_id(None if worker is None else WorkerId(worker))
     seconds = max(0, round(took_ms)) / 1000
     return TaskCell(no, name, type_, status, done, steps, tail, seconds, frames_of_task(commands))
-
-
-# --- Finds a job's tasks by name, and those that were added after the submission.
-
-TASKS = queries("tasks")
-
-
-class TasksByName(Reads):
-    """The tasks of a job that gets more frames."""
-
-    @query
-    def find(
-        self, db: sqlite3.Connection, job: JobId, names: Collection[str]
-    ) -> dict[str, list[ExistingTask]]:
-        """Return the tasks of a job that have one of these names."""
-        by_name: dict[str, list[ExistingTask]] = {}
-        names_json = msgspec.json.encode(list(names)).decode()
-        for name, no, state in db.execute(LISTS["by_name"], (job, names_json)).fetchall():
-            (commands,) = db.execute(TASKS["commands"], (job, no)).fetchone()
-            by_name.setdefault(name, []).append(ExistingTask(no, TaskState(state), commands))
-        return by_name
-
-    @query
-    def added_tasks(self, db: sqlite3.Connection, job: JobId) -> dict[int, str]:
-        """Return the tasks that were added to a job after its submission: names by number."""
-        return dict(db.execute(LISTS["added"], (job, FIRST_ADDED_TASK)).fetchall())
-
-
-# --- Questions of `import` and `export`.
 
 
 def known_ids(db: sqlite3.Connection, ids: Sequence[bytes]) -> list[bytes]:

@@ -13,7 +13,7 @@ from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, RenderDevices
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import JobId, NodeId, WorkerId
-from flamenco_p2p.farm.job_decisions import AnyJobDecision, ChooseBlender
+from flamenco_p2p.farm.job_decisions import ChooseBlender
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment, BlenderNeed
 from flamenco_p2p.farm.levels import FAIR_FAILURES
@@ -94,7 +94,7 @@ async def test_machines_that_ask_at_once_cause_one_choice(
 ) -> None:
     await farm.job(*[frame()] * 8, blender=FILE)
     workers = [await machine(farm, f"w{number}", "3.4", "5.0") for number in range(4)]
-    choices: list[AnyJobDecision | d.AnyDecision] = []
+    choices: list[d.AnyDecision] = []
     propose = farm.replica.propose
 
     async def counted(decision: d.AnyDecision, **more: object) -> object:
