@@ -22,6 +22,7 @@ that an older version can still take over the file: after a rollback, or as a sn
 """
 
 T = TypeVar("T")
+Pick = Callable[[Mapping[str, Any]], tuple[Any, ...]]
 EnumT = TypeVar("EnumT", bound=StrEnum)
 
 
@@ -69,7 +70,7 @@ def optional(kind: Kind[T]) -> Kind[T | None]:
 
 
 def choice(enum: type[EnumT]) -> Kind[EnumT]:
-    return Kind("TEXT", "", enum, str)
+    return Kind("TEXT", "", {one.value: one for one in enum}.__getitem__, str)
 
 
 def json_blob(type_: type[T]) -> Kind[T]:
@@ -200,6 +201,7 @@ class Layout:
 
     `stored`: the columns that exist. `sent`: those of a row in a merge, in their order. `hashed`:
     those that members compare. `level`: the last one that has added columns to this table.
+    `defaults`: of the columns that are not sent yet; `absent`: of the fields without a column yet.
     """
 
     def __init__(self, table: type[Table], level: int) -> None:
@@ -212,9 +214,12 @@ class Layout:
         self.sent = {one.column: one for one in used if one.group or one.role is Role.KEY}
         self.hashed = {one.column for one in used if one.role is not Role.DERIVED}
         self.defaults = {one.column: one.kind.default for one in fields if one.level > level}
-        self.converted = [one for one in fields if one.kind.decode or one.name != one.column]
+        self.names = [one.name for one in self.stored.values()]
+        self.absent = {one.name: one.kind.default for one in fields if one.name not in self.names}
+        self.decoders = [(one.name, one.kind.decode) for one in fields if one.kind.decode]
         self.by_key = " AND ".join(f"{column} = ?" for column in self.key)
         self.select = f"SELECT {', '.join(self.stored)} FROM {self.table} WHERE {self.by_key}"
+        self.select_sent = f"SELECT {', '.join(self.sent)} FROM {self.table} WHERE {self.by_key}"
         self._groups: dict[Group, list[str]] = {}
         for one in used:
             if one.group is not None:
@@ -225,10 +230,11 @@ class Layout:
         if a == b:
             return a
         row = dict(a)
-        for group, columns in self._groups.items():
+        differing = {self.sent[name].group for name in a if a[name] != b[name]}
+        for group in filter(None, differing):
+            columns = self._groups[group]
             one, other = {name: a[name] for name in columns}, {name: b[name] for name in columns}
-            if one != other:
-                row |= rules.get(columns[0], group.rule)(one, other)
+            row |= rules.get(columns[0], group.rule)(one, other)
         return row
 
 
@@ -239,7 +245,7 @@ class Statement(NamedTuple):
     """SQL, how to pick its parameters from values by field name, and which ones to encode."""
 
     sql: str
-    pick: Callable[[Mapping[str, Any]], tuple[Any, ...]]
+    pick: Pick
     encoders: list[tuple[int, Callable[[Any], Any]]]
 
 
@@ -273,3 +279,10 @@ def statement(table: str, level: int, names: tuple[str, ...], on_conflict: str =
         fields += [shape.stored[column] for column in shape.key]
     encoders = [(at, one.kind.encode) for at, one in enumerate(fields) if one.kind.encode]
     return Statement(sql, itemgetter(*(one.name for one in fields)), encoders)
+
+
+@cache
+def shared_fields(table: str, names: tuple[str, ...]) -> tuple[list[str], Pick]:
+    """Return those of a record's fields that a table has, and how to pick their values."""
+    shared = [name for name in names if name in TABLES[table].FIELDS]
+    return shared, itemgetter(*shared)

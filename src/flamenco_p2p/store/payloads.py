@@ -209,8 +209,12 @@ def _clamped(sent: _Values, clocks: list[tuple[int, Clock]], latest: int) -> _Va
 
 def latest_hlc(payload: bytes) -> int:
     """Return the latest time in a payload: its decision must not be stamped earlier."""
+    return latest_hlc_in(unpack(payload))
+
+
+def latest_hlc_in(sections: list[Section]) -> int:
     latest = 0
-    for section in unpack(payload):
+    for section in sections:
         for at, clock in section.clocks():
             if times := [values[at] for values in section.values if values[at] is not None]:
                 time = stamps.place_of(max(times)) if clock is Clock.STAMP else int(max(times))

@@ -85,7 +85,10 @@ def read_decision(decision: AnyDecision, level: int) -> AnyDecision:
 
 
 def read_row(table: str, row: Row) -> Row:
-    """Return the columns that level 10 adds to an older row, or changes in it."""
+    """Return the columns that level 10 adds to an older row, or changes in it.
+
+    Their fields have the same names, so this also serves rows that are being loaded.
+    """
     if table == "tasks":
         return {"repeats_test": int(row["activity"] == sentences.TEST_REPEATED)}
     if table == "workers":

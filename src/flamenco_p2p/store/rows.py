@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Mapping, Sequence
-from functools import cache
+from functools import cached_property
 from itertools import compress
 from operator import is_not, itemgetter
 from typing import Any, Final, Literal, Self, TypeVar
@@ -36,13 +36,14 @@ from flamenco_p2p.rules.journal import JOB_END_ACTIONS, job_end_id
 from flamenco_p2p.rules.workers.worker_status import request_after_change
 from flamenco_p2p.store import released, schema
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.fields import Statement, Table, layout, statement
+from flamenco_p2p.store.fields import Statement, Table, layout, shared_fields, statement
 
 FARM, JOBS, TASKS = queries("farm"), queries("jobs"), queries("tasks")
 
 MAX_CACHED = 500
 
 _job_values: Final = itemgetter(*schema.Jobs.FIELDS)
+_IN_SPEC: Final = frozenset({*JobSpec.__struct_fields__, "chosen_blender"})
 TASK_DEFINITION: Final = ("name", "type", "priority", "steps")  # only a merge changes these
 _TASK_CHANGES: Final = tuple(sorted(schema.Tasks.FIELDS.keys() - {*TASK_DEFINITION, "away"}))
 
@@ -60,14 +61,11 @@ class LoadedRow(Table):
 
     def __init__(self, level: int, stored: Sequence[Any]) -> None:
         shape = layout(type(self), level)
-        values = dict(zip(shape.stored, stored, strict=True))
-        if shape.defaults:
-            values = shape.defaults | values
+        values = dict(zip(shape.names, stored, strict=True), **shape.absent)
         if level < TYPED_FIELDS:
             values |= released.read_row(self.TABLE, values)
-        for field in shape.converted:
-            value, decode = values.pop(field.column), field.kind.decode
-            values[field.name] = value if decode is None else decode(value)
+        for name, decode in shape.decoders:
+            values[name] = decode(values[name])
         self.__dict__ = values
         self.level = level
 
@@ -100,14 +98,8 @@ class LoadedRow(Table):
 
     def _record(self, kind: type[RecordT], **others: object) -> RecordT:
         """Return a record with the row's fields of the same names, and with these values."""
-        values = vars(self)
-        shared = {name: values[name] for name in _shared(self.TABLE, kind.__struct_fields__)}
-        return kind(**shared | others)
-
-
-@cache
-def _shared(table: str, names: tuple[str, ...]) -> list[str]:
-    return [name for name in names if name in schema.TABLES[table].FIELDS]
+        names, pick = shared_fields(self.TABLE, kind.__struct_fields__)
+        return kind(**dict(zip(names, pick(vars(self)), strict=True), **others))
 
 
 def _execute(db: sqlite3.Connection, how: Statement, values: Mapping[str, Any]) -> sqlite3.Cursor:
@@ -128,8 +120,9 @@ class JobRow(schema.Jobs, LoadedRow):
         row = cls.load(db, job_id)
         return row if row is not None and row.complete else None
 
-    @property
+    @cached_property
     def spec(self) -> JobSpec:
+        """As the row was last saved."""
         if self.blender is None or self.chosen_blender is None:
             return self._record(JobSpec)
         need = structs.replace(self.blender, chosen=self.chosen_blender)
@@ -168,6 +161,8 @@ class JobRow(schema.Jobs, LoadedRow):
         before, self._saved = self._saved, _job_values(vars(self))
         changed = tuple(compress(self.FIELDS, map(is_not, before, self._saved)))
         self.write(db, changed if "mod" in changed else ("mod", *changed))
+        if not _IN_SPEC.isdisjoint(changed):
+            vars(self).pop("spec", None)
         if self.level < TYPED_FIELDS and ("device" in changed or "chosen_blender" in changed):
             released.save_needs(db, self.id, self.spec)
 

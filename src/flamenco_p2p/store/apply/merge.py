@@ -23,7 +23,7 @@ from flamenco_p2p.store.apply.farm import raise_farm_level
 from flamenco_p2p.store.apply.jobs import drop_job
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.fields import EARLY_LEVEL, insert_sql, layout, update_sql
-from flamenco_p2p.store.payloads import COMPLETED_JOBS, latest_hlc, unpack
+from flamenco_p2p.store.payloads import COMPLETED_JOBS, latest_hlc_in, unpack
 from flamenco_p2p.store.rows import TASK_DEFINITION, TaskRow, UnitOfWork
 from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS, TABLES
 
@@ -39,10 +39,9 @@ def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
     Rows that need columns which do not exist yet raise the level, so that nothing is lost. Members
     that are too old for it cannot read these rows anyway.
     """
-    if latest_hlc(decision.payload) > work.hlc:
+    if latest_hlc_in(sections := unpack(decision.payload)) > work.hlc:
         # Later changes here would have an earlier stamp, and be lost in the next merge.
         raise Refused("Rows cannot be merged before they were written.")
-    sections = unpack(decision.payload)
     own_level = max(work.level, EARLY_LEVEL)
     level = max([own_level, *(section.level for section in sections)])
     tables: dict[str, list[Row]] = defaultdict(list)
@@ -127,13 +126,12 @@ class _Merge:
         shape, mod = layout(TABLES[table], self._level), self._work.mod
         rules = released.merge_rules(table, self._work.level)
         values = [column for column in shape.sent if column not in shape.key]
-        select = f"SELECT {', '.join(shape.sent)} FROM {table} WHERE {shape.by_key}"
         insert = insert_sql(shape, ("mod", *shape.sent, *if_new))
         update = update_sql(shape, ("mod", *values))
         changed = []
         for row in rows:
             key = [row[column] for column in shape.key]
-            if (stored := self._db.execute(select, key).fetchone()) is None:
+            if (stored := self._db.execute(shape.select_sent, key).fetchone()) is None:
                 self._db.execute(insert, (mod, *row.values(), *if_new.values()))
                 changed.append(row)
                 continue
@@ -176,11 +174,15 @@ class _Merge:
 
     def _merge_tasks(self, rows: list[Row]) -> None:
         shape = layout(TaskRow, self._level)
-        insert = insert_sql(shape, ("mod", "ready", *shape.sent))
+        insert, touch = insert_sql(shape, ("mod", "ready", *shape.sent)), update_sql(shape, ["mod"])
         for row in rows:
-            job = self._work.job(row["job_id"])
-            if (task := job.task(self._db, row["task_no"])) is not None:
-                self._merge_task(task, row)
+            job, key = self._work.job(row["job_id"]), _task_of(row)
+            if (stored := self._db.execute(shape.select_sent, key).fetchone()) is not None:
+                current = dict(zip(shape.sent, stored, strict=True))
+                if (merged := shape.merge(current, row)) == current:
+                    self._db.execute(touch, (self._work.mod, *key))
+                else:
+                    self._change_task(self._work.task(key), current, merged)
                 continue
             is_ready = row["state"] == TaskState.WAITING
             self._db.execute(insert, (self._work.mod, is_ready, *row.values()))
@@ -190,22 +192,15 @@ class _Merge:
                 "ready" if is_ready else TaskState(row["state"]).name.lower(), row["steps"], 1
             )
             if job.complete:
-                self._new_tasks.add(_task_of(row))
+                self._new_tasks.add(key)
 
-    def _merge_task(self, task: TaskRow, row: Row) -> None:
-        shape = layout(TaskRow, self._level)
-        current = {
-            column: field.kind.stored(getattr(task, field.name))
-            for column, field in shape.sent.items()
-        }
-        merged, was_done = shape.merge(current, row), task.state is TaskState.DONE
-        changed = [field for name, field in shape.sent.items() if merged[name] != current[name]]
-        for field in changed:
-            setattr(task, field.name, field.kind.read(merged[field.column]))
-        task.mod = self._work.mod
-        task.write(self._db, ("mod", *(one.name for one in changed if one.name in TASK_DEFINITION)))
-        if not changed:
-            return
+    def _change_task(self, task: TaskRow, current: Row, merged: Row) -> None:
+        was_done = task.state is TaskState.DONE
+        for column, field in layout(TaskRow, self._level).sent.items():
+            if merged[column] != current[column]:
+                setattr(task, field.name, field.kind.read(merged[column]))
+                if field.name in TASK_DEFINITION:
+                    task.write(self._db, (field.name,))
         task.job.steps_total += task.steps - current["steps"]
         task.job.steps_done += task.steps - current["steps"] if was_done else 0
         if task.epoch != current["epoch"]:
