@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
+from msgspec import UNSET
+
 from flamenco_p2p import routes
 from flamenco_p2p.client.answers import (
     AssignedTask,
@@ -65,6 +67,7 @@ class WorkerClient(BaseClient):
         blenders: Sequence[InstalledBlender],
         node: str | None,
         can_fetch: bool,
+        is_temporary: bool = False,
     ) -> StateWanted:
         """`node`: the id of the worker's node. `can_fetch`: it can download the files of jobs."""
         body = WorkerSignOn(
@@ -74,6 +77,7 @@ class WorkerClient(BaseClient):
             can_restart=can_restart,
             blenders=tuple(blenders),
             can_fetch=can_fetch,
+            is_temporary=is_temporary or UNSET,
             node=node or "",
         )
         return (await self.send(routes.SIGN_ON, body=body)).answer.read_as(StateWanted)

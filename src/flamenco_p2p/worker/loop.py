@@ -334,6 +334,7 @@ class Registration:
         answer = await self._farm.sign_on(
             name=self._options.name,
             software=self._options.software,
+            is_temporary=self._options.is_temporary,
             task_types=self.task_types,
             can_restart=self._options.can_restart,
             blenders=[

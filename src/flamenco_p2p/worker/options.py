@@ -26,6 +26,7 @@ class WorkerOptions(Struct, frozen=True, kw_only=True):
     folder: Path
     name: str
     software: str
+    is_temporary: bool = False
     programs: Programs
     task_types: Sequence[str] = ("blender", "ffmpeg", "file-management", "misc")
     node_id: bytes | None = None

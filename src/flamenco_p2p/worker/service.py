@@ -221,6 +221,7 @@ class WorkerService:
             folder=self._folder,
             name=self.config.name,
             software=f"flamenco-p2p {__version__}{TEMPORARY_MARK * self.config.temporary}",
+            is_temporary=self.config.temporary,
             programs=programs,
             task_types=programs.runnable_task_types(self.config.task_types),
             node_id=self._node,

@@ -80,6 +80,7 @@ async def sign_on(
         blenders=details.installed,
         node=details.node_id,
         can_fetch=details.can_fetch,
+        is_temporary=details.is_temporary,
     )
     while True:
         try:

@@ -53,7 +53,7 @@ class WorkerSignOn(Struct, frozen=True, kw_only=True):
     """A worker that signs on.
 
     The farm's own workers add their `blenders`, the `node` to which they belong, and `can_fetch`:
-    the worker can download the files of jobs.
+    the worker can download the files of jobs. `is_temporary`: its node leaves by itself.
     """
 
     name: str
@@ -63,6 +63,7 @@ class WorkerSignOn(Struct, frozen=True, kw_only=True):
     blenders: tuple[InstalledBlender, ...] = ()
     node: str = ""
     can_fetch: bool = False
+    is_temporary: bool | UnsetType = UNSET
 
     @property
     def node_id(self) -> NodeId | None:
