@@ -186,7 +186,7 @@ def golden() -> list[tuple[str, bytes]]:
 
 
 def test_there_is_an_example_of_every_decision() -> None:
-    assert list(dict.fromkeys(type(example) for example in EXAMPLES)) == list(TYPES)
+    assert {type(example) for example in EXAMPLES} == set(TYPES)
 
 
 def written_before() -> list[tuple[str, bytes]]:
