@@ -149,7 +149,7 @@ class Replica:
     async def propose(self, decision: AnyDecision, *, request: RequestId | None = None) -> Applied:
         """See `Proposer.propose`. Raises `NotManager` on a node that does not manage."""
         if type(decision) in released.DECISION_FIELDS:
-            decision = released.write_decision(decision, await self._reads.level())
+            decision = released.write_decision(decision, await self.reads.level())
         if self._broken is not None:
             raise self._broken
         if self.disk_full:
