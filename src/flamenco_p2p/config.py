@@ -28,7 +28,6 @@ from typing import Any
 from msgspec import Struct, field, structs
 
 from flamenco_p2p.farm.errors import Conflict
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import UndecodableText, decode_text, is_encoding_guessed, normalize_name
 from flamenco_p2p.farm.workers import UseSetting
 from flamenco_p2p.features.lock.records import link_in
@@ -271,8 +270,8 @@ def _read_file(path: Path, safe_values: Mapping[str, Any], warnings: list[str]) 
     return values
 
 
-_HTTP_URL = lazy_pattern(r"https?://[^\s/]+(/\S*)?")
-_WINDOWS_PATH = lazy_pattern(r'"((?:[A-Za-z]:|\\\\[^"\\\n]+)\\(?!\\)[^"\'\n]*)"')
+_HTTP_URL = re.compile(r"https?://[^\s/]+(/\S*)?")
+_WINDOWS_PATH = re.compile(r'"((?:[A-Za-z]:|\\\\[^"\\\n]+)\\(?!\\)[^"\'\n]*)"')
 _TYPOGRAPHY = str.maketrans("\u201c\u201d\u201e\u2018\u2019\u00a0", '"""\'\' ')
 
 

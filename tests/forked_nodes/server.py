@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import os
 import runpy
 from importlib import import_module
@@ -15,10 +14,8 @@ from PIL import Image
 from flamenco_p2p import api, cli
 from flamenco_p2p.api.app import route_of
 from flamenco_p2p.cluster.persistence import disk_reserve
-from flamenco_p2p.farm.patterns import _LazyPattern
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.worker import capacity, programs
-from flamenco_p2p.worker.blender import output_parser
 from tests.forked_children import fork_children
 from tests.forked_nodes import EMBEDDED_SCRIPT
 from tests.forks.serving import serve_python
@@ -50,10 +47,6 @@ def prepare() -> None:
 
 def compile_patterns() -> None:
     """Compile the regular expressions that each fork would compile with their first use."""
-    for one in gc.get_objects():
-        if type(one) is _LazyPattern:
-            assert one.pattern
-    output_parser._compiled_patterns()
     for operation in ROUTES:
         web.UrlDispatcher().add_resource(
             route_of(operation.path)

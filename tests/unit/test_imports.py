@@ -21,11 +21,6 @@ SELDOM_NEEDED = {
     "zoneinfo",
     "zstandard",
 }
-COMPILED_AT_ONCE = {  # used by the import itself, or checked by msgspec
-    "flamenco_p2p.farm.patterns", "flamenco_p2p.features.software.records",
-    "flamenco_p2p.store.database", "flamenco_p2p.cli.command_list",
-    "flamenco_p2p.wire.files.uploads", "flamenco_p2p.wire.files.transferred_files",
-}  # fmt: skip
 NODE_ONLY = {"nacl", "sqlite3", "aiohttp.web_app", "flamenco_p2p.config", "flamenco_p2p.store"}
 
 
@@ -57,31 +52,6 @@ def test_a_module_does_not_import_what_it_seldom_needs(module: str, unneeded: se
         [sys.executable, "-c", program], check=True, capture_output=True, text=True
     )
     assert not unneeded & set(result.stdout.split())
-
-
-def test_a_start_compiles_no_dataclasses_and_few_patterns_of_this_program() -> None:
-    """Compiling is a large part of an import; records and lazy patterns do not need it."""
-    program = """
-import dataclasses, re, re._compiler, sys
-def compile(*arguments, real=re._compiler.compile):
-    frame = sys._getframe(1)
-    while frame.f_code.co_filename == re.__file__:
-        frame = frame.f_back
-    print(frame.f_globals["__name__"])
-    return real(*arguments)
-re._compiler.compile = compile
-import flamenco_p2p.cli.node.run, flamenco_p2p.node, flamenco_p2p.worker.service
-for name, module in [*sys.modules.items()]:
-    for each in vars(module).values():
-        if isinstance(each, type) and each.__module__ == name and dataclasses.is_dataclass(each):
-            print(name)
-"""
-    result = subprocess.run(
-        [sys.executable, "-c", program], check=True, capture_output=True, text=True
-    )
-    compiling = {*result.stdout.split()}
-    assert "aiohttp.helpers" in compiling
-    assert {name for name in compiling if name.startswith("flamenco_p2p")} <= COMPILED_AT_ONCE
 
 
 @pytest.mark.parametrize(

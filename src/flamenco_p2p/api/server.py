@@ -19,7 +19,6 @@ from yarl import URL
 
 from flamenco_p2p.config import ALL_INTERFACES
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.features.lock.records import LINK_PREFIX
 from flamenco_p2p.system.sockets import allow_many_connections, between_connections, keep_listening
 
@@ -35,7 +34,7 @@ LINK_KEY: Final = web.RequestKey("link_key", str)
 _TLS_HANDSHAKE: Final = 22  # HTTP begins with a letter
 _SILENCE_S: Final = 300.0
 _HANDSHAKE_S: Final = 20.0
-_LINK: Final = lazy_pattern(rf"{LINK_PREFIX}([^/?]+)/*(.*)", re.DOTALL)
+_LINK: Final = re.compile(rf"{LINK_PREFIX}([^/?]+)/*(.*)", re.DOTALL)
 
 
 class HttpServer:

@@ -14,14 +14,13 @@ from typing import Final
 from flamenco_p2p.bundled_files import is_standalone
 from flamenco_p2p.cli.command_list import COMMANDS
 from flamenco_p2p.cli.early_announcement import data_dir_in
-from flamenco_p2p.farm.patterns import lazy_pattern
 
 _STARTED_AS: Final = "_FLAMENCO_P2P_STARTED_AS"
 _NAME: Final = "flamenco-p2p"
-_IN_A_HINT: Final = lazy_pattern(
+_IN_A_HINT: Final = re.compile(
     rf"(?<![^\s`(]){_NAME}(?=`| --[a-z]| (?:{'|'.join(COMMANDS)})(?![\w-]))"
 )
-_NEEDS_NO_FOLDER: Final = lazy_pattern(
+_NEEDS_NO_FOLDER: Final = re.compile(
     rf"--data-dir|{_NAME} join|\bthere\b|\bon a machine\b|` on (?!this)"
 )
 """In a line that names the folder itself, or whose command is for another machine."""

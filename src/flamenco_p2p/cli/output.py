@@ -16,16 +16,15 @@ import msgspec
 
 from flamenco_p2p import clock
 from flamenco_p2p.cli.hints import with_command
-from flamenco_p2p.farm.patterns import lazy_pattern
 
-_CONTROL_CHARACTERS: Final = lazy_pattern(
+_CONTROL_CHARACTERS: Final = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ud800-\udfff]"
 )
 """Control characters except line break and tab, characters that change the writing direction, and
 surrogates."""
 
-_COLOUR: Final = lazy_pattern(r"(\x1b\[[0-9;]*m)")
-_INCOMPLETE_ENDING: Final = lazy_pattern(r"(\x1b(\[[0-9;]{0,20})?|\r)\Z")
+_COLOUR: Final = re.compile(r"(\x1b\[[0-9;]*m)")
+_INCOMPLETE_ENDING: Final = re.compile(r"(\x1b(\[[0-9;]{0,20})?|\r)\Z")
 _RESET_COLOUR: Final = "\x1b[0m"
 
 _PROGRESS_INTERVAL_S: Final = 5.0

@@ -5,10 +5,9 @@ Rules decide by `Cause`. Versions up to 0.2.0 decide by the sentences, so these 
 
 from __future__ import annotations
 
+import re
 from enum import StrEnum
 from typing import Final
-
-from flamenco_p2p.farm.patterns import lazy_pattern
 
 TEST_FRAMES_READY: Final = "Its test frames are there: look at them, then let it go on"
 TEST_REPEATED: Final = "Test frames are rendered again"
@@ -20,8 +19,8 @@ IN_AN_EARLIER_FRAME: Final = (
 )
 """Precedes an error that came while Blender evaluated the frames before the task's own."""
 ALL_FAIL_ALIKE: Final = "All its tasks fail alike"
-_EXIT_CODE: Final = lazy_pattern(r" \(command exited abnormally with code -?[0-9]+\)")
-_FRAME: Final = lazy_pattern(r" \(at frame (-?[0-9]{1,9})\)$")
+_EXIT_CODE: Final = re.compile(r" \(command exited abnormally with code -?[0-9]+\)")
+_FRAME: Final = re.compile(r" \(at frame (-?[0-9]{1,9})\)$")
 
 
 class Cause(StrEnum):

@@ -7,6 +7,7 @@ path; the farm knows a random id for it.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from enum import IntEnum, StrEnum
 from typing import ClassVar, Final, NamedTuple, Protocol
@@ -16,11 +17,10 @@ from msgspec import UNSET, Struct, UnsetType, field
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey
-from flamenco_p2p.farm.patterns import lazy_pattern
 
 MAX_BLOB_BYTES: Final = 2**42  # bounds everything that grows with a file's size
 
-_SHA: Final = lazy_pattern("[0-9a-f]{64}")
+_SHA: Final = re.compile("[0-9a-f]{64}")
 JOB_INPUTS: Final = 0
 """The task number that stands for the job's own input files."""
 

@@ -13,8 +13,6 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple, NewType
 
-from flamenco_p2p.farm.patterns import lazy_pattern
-
 JobId = NewType("JobId", bytes)
 WorkerId = NewType("WorkerId", bytes)
 AttemptId = NewType("AttemptId", bytes)
@@ -29,7 +27,7 @@ FIRST_ADDED_TASK = 1 << (TASK_BITS - 1)
 UUID: Final = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 """Matches the text of an id."""
 
-_UUID: Final = lazy_pattern(UUID, re.IGNORECASE)
+_UUID: Final = re.compile(UUID, re.IGNORECASE)
 
 
 class TaskKey(NamedTuple):

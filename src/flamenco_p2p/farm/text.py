@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import codecs
 import locale
+import re
 from collections.abc import Sequence
 from typing import Final
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.patterns import lazy_pattern
 
 DAY_NAMES: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 _BYTE_ORDER_MARKS: Final = (
@@ -25,7 +25,7 @@ _BYTE_ORDER_MARKS: Final = (
 _UNICODE: Final = "utf-8"
 _MOST_COMMON_CODE_PAGE: Final = "cp1252"
 _SNIFFED_BYTES: Final = 200
-_CONTROL: Final = lazy_pattern(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
+_CONTROL: Final = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
 
 
 class UndecodableText(Refused):

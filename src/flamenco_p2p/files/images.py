@@ -9,6 +9,7 @@ import errno
 import hashlib
 import logging
 import os
+import re
 import shutil
 import struct
 import zlib
@@ -20,7 +21,6 @@ from pathlib import Path
 from typing import BinaryIO, Final
 from uuid import uuid4
 
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.system import disk
 
 log = logging.getLogger(__name__)
@@ -40,7 +40,7 @@ _SIZES: Final = {
     b"\x80\x2a\x5f\xd7": (20, ">I"),
     b"\xd7\x5f\x2a\x80": (20, "<I"),
 }
-_HDR_SIZE: Final = lazy_pattern(rb"\n\n-Y ([0-9]+) \+X ([0-9]+)\n")
+_HDR_SIZE: Final = re.compile(rb"\n\n-Y ([0-9]+) \+X ([0-9]+)\n")
 _HDR_CODED: Final = range(8, 32768)  # widths with run-length encoding
 _PNG_MAGIC: Final = b"\x89PNG\r\n\x1a\n"
 _EXR_MAGIC: Final = b"\x76\x2f\x31\x01"

@@ -13,6 +13,7 @@ from __future__ import annotations
 import errno
 import hashlib
 import os
+import re
 import stat
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -23,7 +24,6 @@ from typing import Final, NamedTuple, Protocol
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.blobs.staging import blob_of, clear_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import Unreadable, copy_and_hash
 from flamenco_p2p.files.images import are_equal_pictures
@@ -49,7 +49,7 @@ from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOu
 
 MAX_ALTERNATIVE_NAMES: Final = 100
 _PART_LENGTH: Final = 22  # of `_part_name`
-_ALTERNATIVE_MARK: Final = lazy_pattern(r" \(farm( [0-9]+)?\)(?=(\.[^./]*)?$)")
+_ALTERNATIVE_MARK: Final = re.compile(r" \(farm( [0-9]+)?\)(?=(\.[^./]*)?$)")
 _NO_SUCH_NAME: Final = frozenset({errno.EINVAL, errno.ENOENT, errno.EILSEQ, errno.ENAMETOOLONG})
 _NO_FOLDER: Final = frozenset({errno.EEXIST, errno.ENOTDIR})
 _NO_RIGHT: Final = frozenset({errno.EACCES, errno.EPERM})

@@ -14,21 +14,20 @@ from typing import Final, NamedTuple
 from flamenco_p2p.farm.activity import IN_AN_EARLIER_FRAME, error_text, split_frame
 from flamenco_p2p.farm.ids import UUID, WorkerId
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure, RepairKind
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import end_sentence, join_names
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 
 MAX_MESSAGE_LENGTH: Final = 300
 
 _PLACEHOLDERS: Final = (
-    (lazy_pattern(UUID, re.IGNORECASE), "<id>"),
+    (re.compile(UUID, re.IGNORECASE), "<id>"),
     # A drive, a share or a path with a slash, up to a character that ends paths in messages.
-    (lazy_pattern(r"(?:[A-Za-z]:[\\/]|\\\\)[^\s'\"“”<>|*?,;]+"), "<path>"),
-    (lazy_pattern(r"(?<![\w/])(?:\{\w+\}|~|\.{1,2})?/[^\s'\"“”<>|*?,;:]+"), "<path>"),
-    (lazy_pattern(r"\b0[xX][0-9a-fA-F]+\b"), "<hex>"),
-    (lazy_pattern(r"\b(?=[0-9a-fA-F]*[0-9])(?=[0-9a-fA-F]*[a-fA-F])[0-9a-fA-F]{8,}\b"), "<hex>"),
-    (lazy_pattern(r"(?!(?<=[A-Z])\d[A-Z])\d+(?:[.,:]\d+)*"), "#"),  # not in a name like P2P
-    (lazy_pattern(r"(?:# (?:day|hour|minute|second)s?\b(?:,? (?:and )?(?=#))?)+"), "<time>"),
+    (re.compile(r"(?:[A-Za-z]:[\\/]|\\\\)[^\s'\"“”<>|*?,;]+"), "<path>"),
+    (re.compile(r"(?<![\w/])(?:\{\w+\}|~|\.{1,2})?/[^\s'\"“”<>|*?,;:]+"), "<path>"),
+    (re.compile(r"\b0[xX][0-9a-fA-F]+\b"), "<hex>"),
+    (re.compile(r"\b(?=[0-9a-fA-F]*[0-9])(?=[0-9a-fA-F]*[a-fA-F])[0-9a-fA-F]{8,}\b"), "<hex>"),
+    (re.compile(r"(?!(?<=[A-Z])\d[A-Z])\d+(?:[.,:]\d+)*"), "#"),  # not in a name like P2P
+    (re.compile(r"(?:# (?:day|hour|minute|second)s?\b(?:,? (?:and )?(?=#))?)+"), "<time>"),
 )
 
 _MAX_TASKS: Final = 100  # of an error, for `describe_failure`
@@ -46,22 +45,20 @@ _WORTH_MENTIONING: Final = 10_000_000  # bytes; less was measured before the pro
 
 # `Error: …`, `ERROR (bke.modifier): …`, since Blender 5 also `00:05.274  cycles  | ERROR …`, and
 # after a crash `  what():  …` or Windows' `Error   : …`. Tracebacks follow messages about Python.
-_ERROR: Final = lazy_pattern(
+_ERROR: Final = re.compile(
     r"^(?:(?:Error|ERROR)(?: \([\w.]+\))? *:|[\d:.]+ +[\w.]+ +\| ERROR|  what\(\): ) "
     r"(?!Python|Not freed memory)(.+)"
 )
-_EXCEPTION: Final = lazy_pattern(r"^(?:Error: Python: )?[\w.]*(?:\wError|Exception): ")
+_EXCEPTION: Final = re.compile(r"^(?:Error: Python: )?[\w.]*(?:\wError|Exception): ")
 # Blender's last lines are often only about its clean-up.
-_EPILOGUE: Final = lazy_pattern(r"^Blender quit|^Error: (?:Not freed memory|script failed)|^\s*$")
+_EPILOGUE: Final = re.compile(r"^Blender quit|^Error: (?:Not freed memory|script failed)|^\s*$")
 
 STRICT_CHECK_MESSAGES: Final = (
     "basic constraints", "key usage", "authority key identifier", "subject key identifier",
     "serial number", "not marked critical",
 )  # fmt: skip
 """Parts of OpenSSL's messages about certificates that only newer versions of Python reject."""
-_VERIFY_FAILED: Final = lazy_pattern(
-    r"certificate verify failed: (.*?)(?: \(_ssl\.c.*)?$", re.DOTALL
-)
+_VERIFY_FAILED: Final = re.compile(r"certificate verify failed: (.*?)(?: \(_ssl\.c.*)?$", re.DOTALL)
 
 
 class _FileChange(NamedTuple):

@@ -16,28 +16,27 @@ from msgspec import Struct, json
 from flamenco_p2p.farm.ids import UUID, format_id
 from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.farm.journal import JournalEntry
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.units import describe_duration
 
 MAX_JOBS_PER_MESSAGE: Final = 20
 _WORTH_TELLING_MS: Final = 1000
 WELCOME_MESSAGE: Final = "From now on this farm reports its finished and failed jobs here."
 
-_HOURS: Final = lazy_pattern(r"([01]?\d|2[0-3]):([0-5]\d)\s*[-–]\s*([01]?\d|2[0-3]):([0-5]\d)")  # noqa: RUF001 -- people type both
+_HOURS: Final = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)\s*[-–]\s*([01]?\d|2[0-3]):([0-5]\d)")  # noqa: RUF001 -- people type both
 
 ZERO_WIDTH_SPACE: Final = "\u200b"  # invisible; breaks up links, mentions and markup
-_LINK: Final = lazy_pattern(r"(?i):(?=//)|(?<=\bwww)\.|:(?=[\w+-]+:)")  # also `:smile:`
-_DOMAIN: Final = lazy_pattern(r"(?i)(?<=[\w-])\.(?=(?:com|net|org|info|io|app|dev|xyz|[a-z]{2})\b)")
-_MARKDOWN: Final = lazy_pattern(r"([\\`*_~|<>\[\]#])")
+_LINK: Final = re.compile(r"(?i):(?=//)|(?<=\bwww)\.|:(?=[\w+-]+:)")  # also `:smile:`
+_DOMAIN: Final = re.compile(r"(?i)(?<=[\w-])\.(?=(?:com|net|org|info|io|app|dev|xyz|[a-z]{2})\b)")
+_MARKDOWN: Final = re.compile(r"([\\`*_~|<>\[\]#])")
 _ENTITIES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CARD: Final = "application/vnd.microsoft.card.adaptive"
 
 MAX_ADDRESSES: Final = 50
 
-_ADDRESS: Final = lazy_pattern(
+_ADDRESS: Final = re.compile(
     r"(?=.{3,254}\Z)[\w+'&=-]+(?:\.[\w+'&=-]+)*@([a-z\d-]+(?:\.[a-z\d-]+)+)", re.A | re.I
 )
-_HOST: Final = lazy_pattern(r"[a-z\d:._-]+", re.A | re.I)
+_HOST: Final = re.compile(r"[a-z\d:._-]+", re.A | re.I)
 
 # MQTT: scheme -> (over WebSocket, encrypted, default port)
 _SCHEMES: Final = {

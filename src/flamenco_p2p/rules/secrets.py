@@ -14,7 +14,6 @@ from urllib.parse import unquote, urlsplit
 
 import msgspec
 
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.features.hooks.records import Hook
 from flamenco_p2p.features.lock.records import LINK_PREFIX, Access
 from flamenco_p2p.features.lock.rules import find_link
@@ -25,12 +24,12 @@ _MIN_SECRET: Final = 8
 _MIN_TOKEN: Final = 16  # shorter parts of addresses are words, such as "webhooks"
 _MIN_FRAGMENT: Final = 4
 _CUT_LINE: Final = 10 * 1024  # workers cut lines at 40 KiB; a character has up to four bytes
-_PART: Final = lazy_pattern(r"[^\s/&=;,]+")
-_CREDENTIAL: Final = lazy_pattern(r"(?i)auth|cookie|key|pass|secret|sig|token")
-_KEY: Final = lazy_pattern(r"[0-9a-f]{32,}")
-_KEY_FRAGMENT: Final = lazy_pattern(r"(?<![\w-])[0-9a-f]{12,31}(?![\w-])")
-_LINE_PREFIX: Final = lazy_pattern(r"pid=[0-9]+ > ")
-_QUOTE: Final = lazy_pattern(r"([:,]|answers|redirects to) “(?:.*”|.*)")
+_PART: Final = re.compile(r"[^\s/&=;,]+")
+_CREDENTIAL: Final = re.compile(r"(?i)auth|cookie|key|pass|secret|sig|token")
+_KEY: Final = re.compile(r"[0-9a-f]{32,}")
+_KEY_FRAGMENT: Final = re.compile(r"(?<![\w-])[0-9a-f]{12,31}(?![\w-])")
+_LINE_PREFIX: Final = re.compile(r"pid=[0-9]+ > ")
+_QUOTE: Final = re.compile(r"([:,]|answers|redirects to) “(?:.*”|.*)")
 
 
 def without_quotes(failure: str) -> str:

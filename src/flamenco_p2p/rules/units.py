@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
-
-from flamenco_p2p.farm.patterns import lazy_pattern
 
 _UNITS_MS: Final = {
     "h": 3_600_000.0, "m": 60_000.0, "s": 1000.0, "ms": 1.0, "us": 1e-3, "µs": 1e-3, "μs": 1e-3,
     "ns": 1e-6,
 }  # fmt: skip
-_WORDS: Final = lazy_pattern(
+_WORDS: Final = re.compile(
     r"(?<=[0-9]) *(?:(h)(?:ou)?r?s?|(m)(?:in(?:ute)?s?)?|(s)(?:ec(?:ond)?s?)?)(?![a-zµμ]) *"
 )
-_PART: Final = lazy_pattern(r"([0-9]+\.?[0-9]*|\.[0-9]+)(ms|us|µs|μs|ns|h|m|s)")
+_PART: Final = re.compile(r"([0-9]+\.?[0-9]*|\.[0-9]+)(ms|us|µs|μs|ns|h|m|s)")
 MAX_DURATION_MS: Final = 100 * 365 * 24 * 3_600_000
 
 

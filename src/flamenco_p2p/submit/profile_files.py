@@ -15,7 +15,6 @@ import msgspec
 from msgspec import Struct, field, structs
 
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.system.errors import file_error_text
@@ -35,10 +34,10 @@ _LEFT_OUT: Final = frozenset({"__pycache__", ".git", ".svn", ".mypy_cache", ".DS
 _PROGRAMS: Final = (".so", ".pyd", ".dll", ".dylib", ".exe")
 
 _TABLES: Final = "tables"
-_SEARCH_PATH: Final = lazy_pattern(
+_SEARCH_PATH: Final = re.compile(
     r"^search_path:[ \t]*(?P<line>[^\n]*)\n(?P<list>(?:[ \t]*-[^\n]*\n)*)", re.MULTILINE
 )
-_SOURCE: Final = lazy_pattern(
+_SOURCE: Final = re.compile(
     r"(?P<key>\bsrc:[ \t]*)"
     r"(?:\"(?P<double>[^\"\n]+)\"|'(?P<single>[^'\n]+)'|(?P<plain>[^\s,}][^,}\n]*))"
 )

@@ -16,7 +16,6 @@ from typing import Any, Final, NamedTuple
 
 import psutil
 
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.system.tools import answer_of, runs_on, text_of
 from flamenco_p2p.wire.workers.machines import Graphics, Hardware, Load
 
@@ -32,7 +31,7 @@ _WINDOWS: Final = (
 )  # fmt: skip
 _MAC: Final = ("system_profiler", "SPDisplaysDataType", "-json")
 _SUPPLIES: Final = Path("/sys/class/power_supply")
-_PCI: Final = lazy_pattern(r'"(?:VGA compatible|3D|Display) controller" "[^"]*" "([^"]*)"')
+_PCI: Final = re.compile(r'"(?:VGA compatible|3D|Display) controller" "[^"]*" "([^"]*)"')
 
 
 @lru_cache(maxsize=1)

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import shutil
 import socket
 from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -22,7 +23,6 @@ import psutil
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NetworkCard
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.cluster.members import MachineTraits
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
 from flamenco_p2p.system import networks
@@ -181,7 +181,7 @@ def _free_bytes(folder: Path) -> int | None:
 
 PORT: Final = 9
 # Since version 27, macOS shows 02:00:00:00:00:00 in place of each address.
-_ETHERNET: Final = lazy_pattern(r"(?!0[02](?::00){5})(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
+_ETHERNET: Final = re.compile(r"(?!0[02](?::00){5})(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
 
 
 def own_cards(host: str) -> tuple[NetworkCard, ...]:

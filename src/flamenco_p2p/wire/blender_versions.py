@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Final
 
@@ -10,10 +11,9 @@ from msgspec import UNSET, Struct, UnsetType
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
 from flamenco_p2p.farm.devices import RenderDevices
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.wire.json import BadBody
 
-_VERSION: Final = lazy_pattern(r"([0-9]{1,4})\.([0-9]{1,4})(?:\.([0-9]{1,4}))?")
+_VERSION: Final = re.compile(r"([0-9]{1,4})\.([0-9]{1,4})(?:\.([0-9]{1,4}))?")
 
 
 class BlenderNeed(Struct, frozen=True, kw_only=True):

@@ -12,7 +12,6 @@ from typing import Annotated, Final, TypeVar
 import msgspec
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import UndecodableText, strip_byte_order_mark, truncate
 
 T = TypeVar("T")
@@ -33,12 +32,12 @@ _KINDS: Final = {
     "object": "an object",
     "null": "null",
 }
-_MALFORMED: Final = lazy_pattern(r"(?:JSON is malformed: )?(.+) \(byte ([0-9]+)\)", re.DOTALL)
+_MALFORMED: Final = re.compile(r"(?:JSON is malformed: )?(.+) \(byte ([0-9]+)\)", re.DOTALL)
 _AT: Final = " - at `$"
-_WRONG_KIND: Final = lazy_pattern(r"Expected `([a-z |]+)`, got `([a-z]+)`")
-_OUT_OF_BOUNDS: Final = lazy_pattern(r"Expected `[a-z |]+` ([<>]=) (-?[0-9]+)")
-_MISSING: Final = lazy_pattern(r"Object missing required field `(.+)`", re.DOTALL)
-_BAD_CHOICE: Final = lazy_pattern(r"Invalid enum value (.+)", re.DOTALL)
+_WRONG_KIND: Final = re.compile(r"Expected `([a-z |]+)`, got `([a-z]+)`")
+_OUT_OF_BOUNDS: Final = re.compile(r"Expected `[a-z |]+` ([<>]=) (-?[0-9]+)")
+_MISSING: Final = re.compile(r"Object missing required field `(.+)`", re.DOTALL)
+_BAD_CHOICE: Final = re.compile(r"Invalid enum value (.+)", re.DOTALL)
 
 
 class BadBody(Refused):

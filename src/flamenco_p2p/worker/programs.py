@@ -19,7 +19,6 @@ from msgspec import Struct, field, structs
 
 from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, RenderDevices
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.features.software.records import NO_MORE_PROGRAMS, MorePrograms
 from flamenco_p2p.rules.errors import error_line
 from flamenco_p2p.system.disk import real_path
@@ -38,9 +37,9 @@ EMBEDDED_SCRIPT: Final = SCRIPTS / "embedded_blender.py"
 _NEW_IDLE_LIMIT_S: Final = 120.0
 _IDLE_LIMIT_S: Final = _NEW_IDLE_LIMIT_S if sys.platform == "darwin" else 15.0
 _ANSWER_LIMIT_S: Final = 300.0  # for the first start of about 800 MB from a slow disk
-_VERSION: Final = lazy_pattern(r"^Blender (\d+)\.(\d+)(?:\.(\d+))?")
-_ENCODER: Final = lazy_pattern(r"^ *[VAS][.A-Z]{5} ([^ =]+) ")
-_MISSING_LIBRARY: Final = lazy_pattern(r"(\S+): cannot open shared object file")
+_VERSION: Final = re.compile(r"^Blender (\d+)\.(\d+)(?:\.(\d+))?")
+_ENCODER: Final = re.compile(r"^ *[VAS][.A-Z]{5} ([^ =]+) ")
+_MISSING_LIBRARY: Final = re.compile(r"(\S+): cannot open shared object file")
 LIBRARIES_DEBIAN: Final = (
     "libx11-6 libxrender1 libxfixes3 libxi6 libxkbcommon0 libsm6 libice6 libgl1 libegl1"
 )
@@ -76,7 +75,7 @@ _STEAM_FOLDERS: Final = (
     ".var/app/com.valvesoftware.Steam/.local/share/Steam",
     "snap/steam/common/.local/share/Steam",
 )
-_STEAM_LIBRARY: Final = lazy_pattern(r'"path"\s+"(.+)"')
+_STEAM_LIBRARY: Final = re.compile(r'"path"\s+"(.+)"')
 
 
 class BlenderProgram(Struct, frozen=True):

@@ -16,15 +16,14 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.system.disk import read_json, write_atomically
 from flamenco_p2p.system.tools import runs_on
 
 _BATCH_FILES: Final = (".bat", ".cmd")
 _WINDOWS_PROGRAMS: Final = (".exe", ".com", *_BATCH_FILES)
-_SHELL: Final = lazy_pattern(r"(ba|da|k|z)?sh")
-_PYTHON: Final = lazy_pattern(r"python[\d.]*")
-_PLAIN_OPTION: Final = lazy_pattern(r"-[eux]+")  # after others, the next word may be no script
+_SHELL: Final = re.compile(r"(ba|da|k|z)?sh")
+_PYTHON: Final = re.compile(r"python[\d.]*")
+_PLAIN_OPTION: Final = re.compile(r"-[eux]+")  # after others, the next word may be no script
 
 
 class HookCommand(msgspec.Struct, frozen=True):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import unquote, urlsplit
@@ -12,7 +13,6 @@ from msgspec import structs
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import format_id, parse_id
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.features.hooks.records import Happening, Hook, HookProgress, JobProgress, Position
 from flamenco_p2p.rules.notifications import parse_webhook_url
 
@@ -24,9 +24,9 @@ MAX_REQUESTED_PAUSE_S: Final = 3600
 _KEPT_GENERATIONS: Final = 8
 _FIRST_PAUSE_S: Final = 0.05
 MAX_PAUSE_S: Final = 15.0
-_NAME: Final = lazy_pattern(r"[a-z0-9][a-z0-9_-]{0,39}")
-_HEADER: Final = lazy_pattern(r"[A-Za-z0-9_-]+:[ -~]*")
-_SECRET: Final = lazy_pattern(r"[^\s/&=;,]{6,}")
+_NAME: Final = re.compile(r"[a-z0-9][a-z0-9_-]{0,39}")
+_HEADER: Final = re.compile(r"[A-Za-z0-9_-]+:[ -~]*")
+_SECRET: Final = re.compile(r"[^\s/&=;,]{6,}")
 
 Lineage = tuple[tuple[str, int], ...]
 

@@ -7,6 +7,7 @@ of Flamenco lack some columns.
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any, Final, TypeVar
@@ -16,7 +17,6 @@ from msgspec import Struct, field, structs
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import format_id, new_job_id, parse_id
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.features.migration import wire
@@ -36,7 +36,7 @@ from flamenco_p2p.wire.workers.workers import WorkerSleepSchedule, parse_sleep_s
 MAX_STEP_BYTES: Final = 250 * 1024  # the API takes 256 KiB
 _MAX_ACTIVITY: Final = 1000
 _ENDED: Final = (TaskStatus.COMPLETED, TaskStatus.FAILED, TaskStatus.CANCELED)
-_TIME: Final = lazy_pattern(
+_TIME: Final = re.compile(
     r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(\.\d{1,6})?\d* ?([+-]\d\d:?\d\d)?"
 )
 _AT_REST: Final = {"active": "queued", "pause-requested": "paused"}

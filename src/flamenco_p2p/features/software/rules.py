@@ -18,7 +18,6 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, RenderDevices
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.farm.workers import InstalledBlender, Worker
 from flamenco_p2p.features.software.records import (
@@ -37,7 +36,7 @@ from flamenco_p2p.rules.jobs.scheduling import is_schedulable, job_sort_key, ope
 STOPPED: Final = "stopped"
 """The setting `update_to` after an update that was cancelled or has failed."""
 
-_WISH: Final = lazy_pattern(r"(\S+) ([0-9a-f]{16}) ([0-9]{1,18}) ([0-9]{1,6})( chosen)?")
+_WISH: Final = re.compile(r"(\S+) ([0-9a-f]{16}) ([0-9]{1,18}) ([0-9]{1,6})( chosen)?")
 
 
 class Wish(NamedTuple):
@@ -153,8 +152,8 @@ def next_machine(
 
 # --- Find what a new version of this program needs and an installation lacks.
 
-_REQUIREMENT: Final = lazy_pattern(r"\s*([A-Za-z0-9._-]*)(?:\[.*\])?([^;]*)(?:;(.*))?")
-_PLATFORM: Final = lazy_pattern(r"\s*sys_platform == ['\"](\w+)['\"]\s*")
+_REQUIREMENT: Final = re.compile(r"\s*([A-Za-z0-9._-]*)(?:\[.*\])?([^;]*)(?:;(.*))?")
+_PLATFORM: Final = re.compile(r"\s*sys_platform == ['\"](\w+)['\"]\s*")
 
 
 def unmet(

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import shutil
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -26,7 +27,6 @@ from flamenco_p2p.farm.ids import (
     format_task_id,
     parse_task_id,
 )
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.artifacts.store import (
     ArtifactFolder,
     PartWriter,
@@ -45,7 +45,7 @@ BUFFER_S = 0.1
 MAX_BUFFERED_TASKS = 20_000  # tasks with unwritten lines
 DUPLICATE_SEARCH_BYTES = 256 * 1024  # how far back to look for a chunk that was sent twice
 
-_MARK: Final = lazy_pattern(
+_MARK: Final = re.compile(
     rb"\d{4}-\d\d-\d\dT\S+ assigned to worker .* \[attempt ([0-9a-f-]{36})\]\r?\n?"
 )
 _MAX_LINE: Final = 64 * 1024

@@ -27,7 +27,6 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
@@ -45,7 +44,7 @@ ABANDONED_AFTER_S: Final = 24 * 3600.0
 MISSING_SHOWN: Final = 10
 
 _LETTERS: Final = "abcdefghijklmnopqrstuvwxyz0123456789"
-_TO_BLOB: Final = lazy_pattern(r"(?:^|.*/)([0-9a-f]{2})/([0-9a-f]{62})/([0-9]+)\.blob", re.DOTALL)
+_TO_BLOB: Final = re.compile(r"(?:^|.*/)([0-9a-f]{2})/([0-9a-f]{62})/([0-9]+)\.blob", re.DOTALL)
 
 
 class FilesMissing(Refused):

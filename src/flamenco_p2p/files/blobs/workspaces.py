@@ -13,6 +13,7 @@ The node never runs anything in these folders. Everything here blocks; any threa
 from __future__ import annotations
 
 import os
+import re
 import stat
 import subprocess
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -26,7 +27,6 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.blobs.staging import (
     Reservation,
     StagingArea,
@@ -56,7 +56,7 @@ from flamenco_p2p.wire.files.checkout_manifest import (
 
 _MANIFEST: Final = "manifest"
 
-_BAKED: Final = lazy_pattern(r"/meta/[^/]*[.]json\Z")
+_BAKED: Final = re.compile(r"/meta/[^/]*[.]json\Z")
 
 _SETPRIV: Final = ("setpriv", "--bounding-set", "-dac_override")
 _MODES_TEST: Final = 'test -w "$0" && ! test -w "$1"'

@@ -3,22 +3,21 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 from urllib.parse import urlsplit
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.patterns import lazy_pattern
-
 ALL_INTERFACES: Final = frozenset({"", "0.0.0.0", "::", "*"})  # noqa: S104 -- only compared
 
 # Tunnels lead to other networks and do not carry broadcasts.
-_TUNNEL: Final = lazy_pattern(
+_TUNNEL: Final = re.compile(
     r"tun|utun|wg|ppp|ipsec|tailscale|zt|nordlynx|proton|mullvad|gpd|hamachi|awdl|llw|anpi|ham\d"
 )
 # Networks between this machine and its containers and virtual machines.
-_VIRTUAL: Final = lazy_pattern(
+_VIRTUAL: Final = re.compile(
     r"docker|br-[0-9a-f]{12}$|veth|virbr|vmnet|vboxnet|virtualbox|vmware|lxcbr|lxdbr|lxc|podman|cni"
     r"|flannel|cali|cilium|kube|nerdctl|tap|ifb|dummy|vethernet \((wsl|default)|bridge1\d\d$"
 )

@@ -5,9 +5,8 @@ The version decides which workers can open a job's file: an older Blender refuse
 
 from __future__ import annotations
 
+import re
 from typing import Final, Literal
-
-from flamenco_p2p.farm.patterns import lazy_pattern
 
 HEADER_BYTES: Final = 17
 """Bytes of the decompressed file that contain the version."""
@@ -16,7 +15,7 @@ Compression = Literal["none", "zstd", "gzip"]
 
 # Up to 4.x `BLENDER-v304`: pointer size, byte order, version. Since 5.0 `BLENDER17-01v0500`: header
 # length, pointer size, format, byte order, version.
-_HEADER: Final = lazy_pattern(rb"BLENDER(?:[-_][vV]([0-9]{3})|[0-9]{2}[-_][0-9]{2}[vV]([0-9]{4}))")
+_HEADER: Final = re.compile(rb"BLENDER(?:[-_][vV]([0-9]{3})|[0-9]{2}[-_][0-9]{2}[vV]([0-9]{4}))")
 
 
 def compression_of(head: bytes) -> Compression | None:

@@ -10,11 +10,11 @@ from __future__ import annotations
 
 import hashlib
 import posixpath
+import re
 import unicodedata
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.files.file_names import (
     LONG_PATHS_FOLDER,
     RESERVED_NAMES,
@@ -32,8 +32,8 @@ MAX_PATH_LENGTH: Final = 140
 MAX_NAME_LENGTH: Final = 100  # characters, without ending
 
 # Braces would be read as a variable.
-_INVALID_CHARACTERS: Final = lazy_pattern(r'[<>:"|?*\\\x00-\x1f\x7f{}\ud800-\udfff]')
-_INVALID_ENDING: Final = lazy_pattern("[. ]$")  # Windows drops these
+_INVALID_CHARACTERS: Final = re.compile(r'[<>:"|?*\\\x00-\x1f\x7f{}\ud800-\udfff]')
+_INVALID_ENDING: Final = re.compile("[. ]$")  # Windows drops these
 _RESERVED_FOLDERS: Final = frozenset({DEEP_FOLDER, LONG_PATHS_FOLDER})
 
 Parts = tuple[str, ...]

@@ -17,26 +17,25 @@ import unicodedata
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import truncate
 from flamenco_p2p.rules.files.windows_names import DEVICE, escaped, with_stand_ins
 
 MAX_PATH_LENGTH: Final = 160  # characters below the checkout; version 0.2.0 submits such paths
 LONG_PATHS_FOLDER: Final = "~long"
 
-RESERVED_NAMES: Final = lazy_pattern(DEVICE)
+RESERVED_NAMES: Final = re.compile(DEVICE)
 _KEPT_END: Final = 40  # characters of a name, with its frame number
 
 MAX_CHECKOUT_PATH_LENGTH: Final = 1024  # characters
 MAX_NAME_BYTES: Final = 255
 MAX_FOLDER_NAME_BYTES: Final = 200  # of a checkout, with room for a unique ending
-_DRIVE: Final = lazy_pattern("[A-Za-z]:")
-_INVALID_CHARACTERS: Final = lazy_pattern(r'[?*:;{}\\"<>|\x00-\x1f\x7f]')
+_DRIVE: Final = re.compile("[A-Za-z]:")
+_INVALID_CHARACTERS: Final = re.compile(r'[?*:;{}\\"<>|\x00-\x1f\x7f]')
 
 TILE_MARKS: Final = {"<UDIM>": "[0-9]{4}", "<UVTILE>": "u[0-9]+_v[0-9]+"}
-_TILE: Final = lazy_pattern("|".join((*TILE_MARKS, TILE_MARKS["<UVTILE>"])))
+_TILE: Final = re.compile("|".join((*TILE_MARKS, TILE_MARKS["<UVTILE>"])))
 # Longer ones are no frame numbers, and such names must be shortened for some systems.
-_LAST_NUMBER: Final = lazy_pattern("(?<![0-9])[0-9]{1,20}(?=[^0-9]*$)")
+_LAST_NUMBER: Final = re.compile("(?<![0-9])[0-9]{1,20}(?=[^0-9]*$)")
 
 
 class _Folder(NamedTuple):

@@ -16,7 +16,6 @@ from typing import Any, Final, Literal, NamedTuple
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import FolderView
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.files.file_names import InvalidPath, validate_file_path
 from flamenco_p2p.rules.files.windows_names import MAX_PATH, escaped, with_stand_ins
 
@@ -30,7 +29,7 @@ USUAL_REASON: Final = (
 OUTPUT_ROOT_SETTING: Final = "render_output_root"
 OUTPUT_PATH_SETTING: Final = "render_output_path"
 
-_WINDOWS: Final = lazy_pattern(r"[A-Za-z]:[/\\]|\\\\")
+_WINDOWS: Final = re.compile(r"[A-Za-z]:[/\\]|\\\\")
 
 
 class TransferChoice(NamedTuple):

@@ -13,7 +13,6 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, format_frames, parse_frames
 
@@ -37,13 +36,11 @@ _OPTIONS: Final = {
 
 VIDEO_FRAMES: Final = " (farm frames)"
 """Ends the name of the folder in which the frames of a scene's own video wait for it."""
-_VIDEO: Final = lazy_pattern(
-    r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE
-)
-_LAST_HASHES: Final = lazy_pattern(r"(#+)(?=[^#/\\]*$)")  # those in folder names are literal
-_BACKUP_NAME: Final = lazy_pattern(r"\.(old|unfinished)[0-9]*$")
+_VIDEO: Final = re.compile(r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE)
+_LAST_HASHES: Final = re.compile(r"(#+)(?=[^#/\\]*$)")  # those in folder names are literal
+_BACKUP_NAME: Final = re.compile(r"\.(old|unfinished)[0-9]*$")
 # Blender replaces these extensions, and appends its own to other names.
-_IMAGE_EXTENSION: Final = lazy_pattern(
+_IMAGE_EXTENSION: Final = re.compile(
     r"\.(avif|bmp|cin|dds|dpx|exr|hdr|j2c|jp2|jpe?g|pdd|png|psb|psd|rgba?|sgi|tga|tiff?|tx|webp)$",
     re.IGNORECASE,
 )

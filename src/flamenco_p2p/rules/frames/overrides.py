@@ -17,7 +17,6 @@ import msgspec
 
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.jobs import Overrides, OverrideValue
-from flamenco_p2p.farm.patterns import lazy_pattern
 
 MAX_OVERRIDES: Final = 100
 MAX_VALUE_CHARS: Final = 1000
@@ -44,13 +43,13 @@ _COLLECTIONS: Final = (
 _TEXT: Final = r"""(?:"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*')"""
 # Of linked data, Blender writes the library behind the name.
 _STEP: Final = rf"\.[A-Za-z]\w*|\[\s*(?:-?\d+|{_TEXT}(?:\s*,\s*(?:{_TEXT}|None))?)\s*\]"
-_PATH: Final = lazy_pattern(rf"[A-Za-z]\w*(?:{_STEP})*", re.ASCII)
-_DATA_BLOCK: Final = lazy_pattern(rf"(?:{_COLLECTIONS})\[.*", re.ASCII | re.DOTALL)
-_LAST_KEY: Final = lazy_pattern(r"""(.*)\[\s*(["'].*["'])\s*\]""", re.DOTALL)
-_SCENE: Final = lazy_pattern(r"^(?:bpy\.\w+\.)?(?:scene|scenes\[.*?\])\.")
-_VECTOR: Final = lazy_pattern(r"^\((.+,.+)\)$")
-_SIZE: Final = lazy_pattern(r"(\d{1,5})\s*[x*\u00d7]\s*(\d{1,5})")
-_PERCENTAGE: Final = lazy_pattern(r"(\d{1,5})\s*%")
+_PATH: Final = re.compile(rf"[A-Za-z]\w*(?:{_STEP})*", re.ASCII)
+_DATA_BLOCK: Final = re.compile(rf"(?:{_COLLECTIONS})\[.*", re.ASCII | re.DOTALL)
+_LAST_KEY: Final = re.compile(r"""(.*)\[\s*(["'].*["'])\s*\]""", re.DOTALL)
+_SCENE: Final = re.compile(r"^(?:bpy\.\w+\.)?(?:scene|scenes\[.*?\])\.")
+_VECTOR: Final = re.compile(r"^\((.+,.+)\)$")
+_SIZE: Final = re.compile(r"(\d{1,5})\s*[x*\u00d7]\s*(\d{1,5})")
+_PERCENTAGE: Final = re.compile(r"(\d{1,5})\s*%")
 
 
 def parse_overrides(texts: Sequence[str]) -> Overrides:

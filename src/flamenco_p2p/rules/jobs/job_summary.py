@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Final, NamedTuple
@@ -13,7 +14,6 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobGroup, JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors import needs_new_file, normalize_message, remedy_for
@@ -39,7 +39,7 @@ _TEST_FRAMES: Final = 3
 _NUMBERS: Final = ("no", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine")
 
 MAX_GROUPS: Final = 40
-_NUMBERS_IN_NAME: Final = lazy_pattern(r"\d+(?:[-.,_ ]+\d+)*")
+_NUMBERS_IN_NAME: Final = re.compile(r"\d+(?:[-.,_ ]+\d+)*")
 
 
 class _Frames(NamedTuple):

@@ -6,6 +6,7 @@ as it is, and one that is online could render it then.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection
 from functools import lru_cache
 from typing import Final, NamedTuple
@@ -16,7 +17,6 @@ from flamenco_p2p.farm.activity import error_text
 from flamenco_p2p.farm.devices import DENOISER
 from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE, Repair, RepairKind
 from flamenco_p2p.farm.jobs import Job, Overrides
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.rules.errors import normalize_message, repair_kinds
@@ -34,7 +34,7 @@ _LABELS: Final = {
 _TEXTURE_LIMIT: Final = "cycles.texture_limit_render"
 _TEXTURE_SIZES: Final = (2048, 1024, 512)  # one after the other, while memory runs out
 _SAMPLE_PROPERTIES: Final = ("cycles.samples", "eevee.taa_render_samples")
-_SAMPLES: Final = lazy_pattern(r"([0-9]+) ?(%?)")
+_SAMPLES: Final = re.compile(r"([0-9]+) ?(%?)")
 _SENTENCES: Final = {
     RepairKind.BLENDER: "No machine that is on has the Blender from which its other frames come.",
     RepairKind.CPU: "The scene is set to GPU Compute, and no machine that is on has a suitable "
@@ -43,7 +43,7 @@ _SENTENCES: Final = {
     "do it.",
 }
 _ABSENT: Final = (WorkerStatus.OFFLINE, WorkerStatus.ERROR)
-_END_OF_SENTENCE: Final = lazy_pattern(r"(?<=[.!?])\s+(?=[A-Z“])")
+_END_OF_SENTENCE: Final = re.compile(r"(?<=[.!?])\s+(?=[A-Z“])")
 
 
 class Obstacle(NamedTuple):

@@ -6,6 +6,7 @@ a job waits again if one of those is requeued.
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -16,7 +17,6 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.jobs import Conditions, ConditionsChange, Link
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import DAY_NAMES, count_noun, join_names, truncate
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
@@ -32,13 +32,13 @@ _STANDSTILLS: Final = {
     JobStatus.PAUSE_REQUESTED: ("", "Resume"),
 }
 
-_FRAMES_IN_NAME: Final = lazy_pattern(r"[-_ ](\d+(?:[-,]\d+)*)$")
+_FRAMES_IN_NAME: Final = re.compile(r"[-_ ](\d+(?:[-,]\d+)*)$")
 Frames = Mapping[int, Sequence[int]]  # by the number of a task
 
-_DAYS: Final = lazy_pattern(r"^([0-9.]+) *d(?:ays?)? *")
-_TWELVE_HOURS: Final = lazy_pattern(r"(?i)(?<![^ ])(1[0-2]|0?[1-9])(:[0-9]{2})? *([ap])\.?m\.?$")
-_NAMED_DAY: Final = lazy_pattern(r"(?i)(today|tomorrow) +(?:at +)?(.+)")
-_SHORT_HOUR: Final = lazy_pattern(r"(?<![^ ])(?=[0-9]:)")
+_DAYS: Final = re.compile(r"^([0-9.]+) *d(?:ays?)? *")
+_TWELVE_HOURS: Final = re.compile(r"(?i)(?<![^ ])(1[0-2]|0?[1-9])(:[0-9]{2})? *([ap])\.?m\.?$")
+_NAMED_DAY: Final = re.compile(r"(?i)(today|tomorrow) +(?:at +)?(.+)")
+_SHORT_HOUR: Final = re.compile(r"(?<![^ ])(?=[0-9]:)")
 
 
 class Unfinished(NamedTuple):

@@ -11,7 +11,6 @@ from typing import Any, Final
 from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.text import truncate
 from flamenco_p2p.rules.notifications import (
     parse_mail_address,
@@ -28,7 +27,7 @@ MAX_TEXT_LENGTH: Final = 4096
 MAX_COUNT: Final = 1_000_000
 MAX_NETWORKS: Final = 100
 
-_ABSOLUTE_PATH: Final = lazy_pattern(r"/|[A-Za-z]:([/\\]|$)|\{[^{}]+\}")
+_ABSOLUTE_PATH: Final = re.compile(r"/|[A-Za-z]:([/\\]|$)|\{[^{}]+\}")
 
 _PARSERS: Final[Mapping[str, Callable[[str], object]]] = {
     "broker": parse_mqtt_address, "webhook": parse_webhook_url, "hours": parse_quiet_hours,

@@ -19,22 +19,21 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.settings.validation import InvalidSetting, check_text
 
 AUDIENCES: Final = ("workers", "users")
 ALL: Final = "all"
 
-_REFERENCE: Final = lazy_pattern(r"\{([^{}]+)\}")
+_REFERENCE: Final = re.compile(r"\{([^{}]+)\}")
 _SEPARATORS: Final = "/\\"
-_IDENTIFIER: Final = lazy_pattern(r"[A-Za-z_]\w*")
+_IDENTIFIER: Final = re.compile(r"[A-Za-z_]\w*")
 
 JOBS_VARIABLE: Final = "jobs"  # set by the farm
 # Set by each worker for each task: the folders of the job's copied files, and of its outputs.
 CHECKOUT_VARIABLE: Final = "checkout"
 OUTPUTS_VARIABLE: Final = "outputs"
 _TASK_FOLDERS: Final = frozenset({CHECKOUT_VARIABLE, OUTPUTS_VARIABLE})
-_TASK_FOLDER: Final = lazy_pattern(r"\{(?:checkout|outputs)\}(?=[/\\])")
+_TASK_FOLDER: Final = re.compile(r"\{(?:checkout|outputs)\}(?=[/\\])")
 MAX_NAME_LENGTH: Final = 100
 MAX_VALUES: Final = 100
 

@@ -7,11 +7,11 @@ what people do at the machine.
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
 from typing import Final
 
 from flamenco_p2p.farm.cluster import Contact
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import (
     Absence,
@@ -24,7 +24,7 @@ from flamenco_p2p.farm.workers import (
 
 MIN_WORKER_SILENCE_MS: Final = 25_000  # Flamenco's worker reports every ten seconds during a task
 _MAX_NAMED: Final = 3
-_FRAMES: Final = lazy_pattern(r"render-(\d[\d,-]*)")
+_FRAMES: Final = re.compile(r"render-(\d[\d,-]*)")
 _SIGNED_OFF: Final = (WorkerStatus.OFFLINE, WorkerStatus.NEW)
 
 

@@ -5,6 +5,8 @@ Each function checks first, and refuses before it has changed anything.
 
 from __future__ import annotations
 
+import re
+
 import msgspec
 from msgspec import structs
 
@@ -16,7 +18,6 @@ from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.levels import OVERRIDES, TYPED_FIELDS
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.store import released, schema
@@ -28,7 +29,7 @@ from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS
 JOBS = queries("jobs")
 TASKS = queries("tasks")
 
-_SERIES = lazy_pattern(r"[0-9]{1,4}\.[0-9]{1,4}")
+_SERIES = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}")
 
 
 unpack_tasks = msgspec.msgpack.Decoder(

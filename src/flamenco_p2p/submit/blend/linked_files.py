@@ -14,25 +14,23 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
-from flamenco_p2p.farm.patterns import lazy_pattern
-
-_ASSET: Final = lazy_pattern(
+_ASSET: Final = re.compile(
     rb'@@@(?P<long>[^\n]+?)@@@|@(?P<short>[^@\n]+)@|templateAssetPath = "(?P<clips>[^"\n]+)"'
 )
-_INCLUDE: Final = lazy_pattern(rb'^[ \t]*#[ \t]*include[ \t]*["<](?P<path>[^">\n]+)[">]', re.M)
-_MATERIALS: Final = lazy_pattern(rb"^mtllib[ \t]+(?P<path>[^\r\n]*[^\s])", re.M)
-_TEXTURE: Final = lazy_pattern(
+_INCLUDE: Final = re.compile(rb'^[ \t]*#[ \t]*include[ \t]*["<](?P<path>[^">\n]+)[">]', re.M)
+_MATERIALS: Final = re.compile(rb"^mtllib[ \t]+(?P<path>[^\r\n]*[^\s])", re.M)
+_TEXTURE: Final = re.compile(
     rb"^[ \t]*(?:map_\w+|bump|disp|decal|refl|norm)[ \t]+"
     rb"(?:-\w+(?:[ \t]+(?:[-\d.]+|on|off))*[ \t]+)*"  # options with their values
     rb"(?P<path>[^\r\n]*[^\s])",
     re.M,
 )
-_IMPORT: Final = lazy_pattern(
+_IMPORT: Final = re.compile(
     r"(?:^|[;:])[ \t]*(?:from +(\.*)([\w.]*) +)?import +(\([^)]*|[^\n;]+)", re.M
 )
-_QUOTED_FILE: Final = lazy_pattern(rb"""["'](?://)?(\w[^"'\\\n:]*\.[A-Za-z]\w{0,7})["']""")
+_QUOTED_FILE: Final = re.compile(rb"""["'](?://)?(\w[^"'\\\n:]*\.[A-Za-z]\w{0,7})["']""")
 _CRATE: Final = b"PXR-USDC"
-_WITH_ENDING: Final = lazy_pattern(r"[^\n]*\.[A-Za-z][A-Za-z0-9]{1,5}")
+_WITH_ENDING: Final = re.compile(r"[^\n]*\.[A-Za-z][A-Za-z0-9]{1,5}")
 
 
 class Link(NamedTuple):

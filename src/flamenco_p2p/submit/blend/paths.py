@@ -8,9 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.farm.patterns import lazy_pattern
-
-VARIABLE: Final = lazy_pattern("[{%#<]")  # begins a place for a number, as in “f_{frame}.ply”
+VARIABLE: Final = re.compile("[{%#<]")  # begins a place for a number, as in “f_{frame}.ply”
 _OF_A_NODE: Final = frozenset({"node.json", "raft.db"})
 # The folder of a project contains one of these.
 MARKERS: Final = (".blender_project", ".git", ".svn", ".hg", ".subversion")

@@ -9,12 +9,12 @@ period are in one part, one behind the other.
 
 from __future__ import annotations
 
+import re
 from typing import Annotated, Final, NamedTuple
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 
 from flamenco_p2p.farm.ids import UUID, JobId, NodeId, TaskKey, format_id, format_task_id, parse_id
-from flamenco_p2p.farm.patterns import lazy_pattern
 
 URL_PREFIX: Final = "/job-files"
 
@@ -33,7 +33,7 @@ MAX_PIECES: Final = 500
 CANNOT_STORE: Final = -1
 """A node that cannot store a part answers this instead of the part's size."""
 
-_PART = lazy_pattern(
+_PART = re.compile(
     rf"(?P<job>{UUID})/(?P<name>(?:{LOGS}/[0-9a-f]{{16}}-[0-9a-f]{{8}}/)?task-{UUID}\.txt"
     rf"|{PICTURES}/last-rendered(?:-small|-tiny)?\.[0-9]{{14}}\.[0-9]{{1,9}}\.jpg"
     rf"|{THUMBNAILS}/[0-9a-f]{{16}}-[0-9a-f]{{8}}\.pack)"

@@ -27,7 +27,6 @@ from flamenco_p2p.farm.ids import (
 )
 from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.wire.blender_versions import BlenderNeed, render_need
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, ContentName, ResultFile
@@ -52,9 +51,9 @@ Commands = Annotated[
 _SHORT_ID_DIGITS = 8
 
 _GB: Final = 1e9
-_BEGINNING: Final = lazy_pattern(r"Completed(?: with up to [0-9.]+ GB of memory)?")
+_BEGINNING: Final = re.compile(r"Completed(?: with up to [0-9.]+ GB of memory)?")
 _NUMBER: Final = r"([0-9]{1,9}\.[0-9]+)"  # so many gigabytes still fit into the log
-_MESSAGE: Final = lazy_pattern(
+_MESSAGE: Final = re.compile(
     rf"Completed(?: with up to {_NUMBER} GB of memory)?"
     rf"( \((?:no rendering|rendering {_NUMBER} s(?:, starting {_NUMBER} s)?"
     rf"(?:, reopening {_NUMBER} s)?(?:, copying {_NUMBER} s)?(?:, saving {_NUMBER} s)?)[^)]*\))?"

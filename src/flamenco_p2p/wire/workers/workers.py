@@ -5,6 +5,7 @@ A worker that has never signed on is shown as offline.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
@@ -13,7 +14,6 @@ from msgspec import UNSET, Struct, UnsetType, structs
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm
 from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId, format_id, parse_id, parse_task_id
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.wire.blender_versions import InstalledBlender, parse_installed, render_installed
@@ -25,7 +25,7 @@ DEFAULT_NAME = "worker"  # for a worker that sends no name: an error would end i
 
 WEEK: Final = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
 LETTERS: Final = 2  # that are enough to tell one day from another
-_TIME: Final = lazy_pattern(r"([0-9]{1,2}):([0-9]{2})")
+_TIME: Final = re.compile(r"([0-9]{1,2}):([0-9]{2})")
 
 
 class WorkerRegistration(Struct, frozen=True, kw_only=True):

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import logging
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -30,7 +31,6 @@ from flamenco_p2p.farm.devices import (
     GraphicsCard,
     RenderDevices,
 )
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.system import hardware
 from flamenco_p2p.system.hardware import GraphicsDrivers, card_memory_mib, graphics_drivers
@@ -51,7 +51,7 @@ SCRIPT: Final = SCRIPTS / "render_devices.py"
 _MARK: Final = "flamenco-p2p devices: "  # as in the script
 _IDLE_LIMIT_S: Final = 15.0
 _ANSWER_LIMIT_S: Final = 120.0
-_NO_DISPLAY: Final = lazy_pattern(
+_NO_DISPLAY: Final = re.compile(
     r"No OpenGL vendor detected|Unable to open a display|epoxy_get_proc"
 )
 _CLOCK_CHANGES_S: Final = 60.0  # setting the clock shifts the time of the machine's start

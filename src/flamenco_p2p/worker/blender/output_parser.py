@@ -18,34 +18,33 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.devices import DENOISER, FEATURES
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.rules.errors import error_in, is_out_of_memory, quote_error
 
 # Blender 5 puts a time and a category before the message: `00:00.327  render           | Saved: …`.
 _LINE_PREFIX: Final = r"(?:^\s*|render +\| +)"
-_SAVED: Final = lazy_pattern(_LINE_PREFIX + r"Saved: '(.+)'")
+_SAVED: Final = re.compile(_LINE_PREFIX + r"Saved: '(.+)'")
 _REMOVED: Final = "A script has removed: "  # by scripts/render_outputs
-_FRAME_TIME: Final = lazy_pattern(
+_FRAME_TIME: Final = re.compile(
     _LINE_PREFIX + r"Time: ([0-9:]+[0-9.]*)(?: \(Saving: ([0-9:]+[0-9.]*)\))?"
 )
-_SKIPPED: Final = lazy_pattern(_LINE_PREFIX + r"[sS]kipping existing frame(?: \"(.+)\")?")
-_APPENDED: Final = lazy_pattern(_LINE_PREFIX + r"(?:Video a|A)ppend frame ")
-_NOTHING_TO_DO: Final = lazy_pattern(r"No frames rendered, skipped to not overwrite")
-_STATISTICS: Final = lazy_pattern(_LINE_PREFIX + r"Fra:|^Progress: ")  # or by scripts/frame_server
-_CARD_TYPE: Final = lazy_pattern(r"^Cycles renders with (\w+): ")  # by scripts/render_devices
-_SAMPLES: Final = lazy_pattern(r"(?:Sample|Rendering) (\d+) ?/ ?(\d+)")
-_SAMPLE_TIME: Final = lazy_pattern(r"Time: ?((?:[0-9]+:)*[0-9]+\.?[0-9]*) .*\| Sample [0-9]")
-_TILES: Final = lazy_pattern(r"Rendered (\d+)/(\d+) Tiles")
-_REMAINING: Final = lazy_pattern(r"Remaining: ?([0-9:]+[0-9.]*)")
-_READ_BLEND: Final = lazy_pattern(r"(?:^|\| )Read blend: ")
-_DRIVER_ERROR: Final = lazy_pattern(r"^Error in (?:Py)?Driver")
-_SCRIPT_FAILED: Final = lazy_pattern(r"^Error: script failed, ")
-_UNREADABLE_SCRIPT: Final = lazy_pattern(r"^Error: Python: (\w+: Python file .+)")
+_SKIPPED: Final = re.compile(_LINE_PREFIX + r"[sS]kipping existing frame(?: \"(.+)\")?")
+_APPENDED: Final = re.compile(_LINE_PREFIX + r"(?:Video a|A)ppend frame ")
+_NOTHING_TO_DO: Final = re.compile(r"No frames rendered, skipped to not overwrite")
+_STATISTICS: Final = re.compile(_LINE_PREFIX + r"Fra:|^Progress: ")  # or by scripts/frame_server
+_CARD_TYPE: Final = re.compile(r"^Cycles renders with (\w+): ")  # by scripts/render_devices
+_SAMPLES: Final = re.compile(r"(?:Sample|Rendering) (\d+) ?/ ?(\d+)")
+_SAMPLE_TIME: Final = re.compile(r"Time: ?((?:[0-9]+:)*[0-9]+\.?[0-9]*) .*\| Sample [0-9]")
+_TILES: Final = re.compile(r"Rendered (\d+)/(\d+) Tiles")
+_REMAINING: Final = re.compile(r"Remaining: ?([0-9:]+[0-9.]*)")
+_READ_BLEND: Final = re.compile(r"(?:^|\| )Read blend: ")
+_DRIVER_ERROR: Final = re.compile(r"^Error in (?:Py)?Driver")
+_SCRIPT_FAILED: Final = re.compile(r"^Error: script failed, ")
+_UNREADABLE_SCRIPT: Final = re.compile(r"^Error: Python: (\w+: Python file .+)")
 # A syntax error has no first line of its own, only the place in the file.
-_TRACEBACK: Final = lazy_pattern(
+_TRACEBACK: Final = re.compile(
     r"Traceback \(most recent call last\):|^(?:Error: Python:)?\s+File \".*\", line \d+$"
 )
-_PART_OF_TRACEBACK: Final = lazy_pattern(
+_PART_OF_TRACEBACK: Final = re.compile(
     r"^\s|^$|^During handling of the above|^The above exception was"
 )
 _LINES_KEPT: Final = 20
@@ -73,9 +72,7 @@ CARD_FAILED: Final = "The graphics card or its driver failed while Blender was r
 NO_DRAWING: Final = "EEVEE needs OpenGL, and this machine has no driver for it."
 
 _LACKS: Final = "This Blender lacks"
-_LACKS_SOMETHING: Final = lazy_pattern(
-    _LACKS + r"|This Blender (?:has no|does not know the) render"
-)
+_LACKS_SOMETHING: Final = re.compile(_LACKS + r"|This Blender (?:has no|does not know the) render")
 
 _UNREADABLE: Final = f"Blender could not read {{0}}. {MAYBE_INCOMPLETE}"
 _DAMAGED_OR_NEWER: Final = (

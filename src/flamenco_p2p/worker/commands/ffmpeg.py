@@ -20,7 +20,6 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p.farm.devices import VIDEOS, DeviceNeed
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.files.file_names import split_number
@@ -54,7 +53,7 @@ _PICTURES: Final = (
     *(".png", ".jpg", ".jpeg", ".tif", ".tiff", ".webp", ".bmp", ".tga", ".jp2", ".j2c"),
     *(".exr", ".hdr", ".dpx", ".cin", ".rgb"),
 )
-_BRACES: Final = lazy_pattern(r"\{([^{}]*,[^{}]*)\}")
+_BRACES: Final = re.compile(r"\{([^{}]*,[^{}]*)\}")
 
 SCENE_SETTINGS: Final = "scene"
 """Value for `VideoRequest.video`: use the scene's settings and Blender's own file name."""
@@ -62,7 +61,7 @@ SCENE_SETTINGS: Final = "scene"
 _SCRIPT: Final = SCRIPTS / "video_rendering.py"
 _VIDEO_PREFIX: Final = "Video: "  # the script prints this before the path
 _REMARK_PREFIX: Final = "Remark: "
-_COLOURS: Final = lazy_pattern(r"bt709|bt470|bt2020|smpte")
+_COLOURS: Final = re.compile(r"bt709|bt470|bt2020|smpte")
 _BLENDER_COLOUR_TAGS: Final = (
     "h264_metadata=video_full_range_flag=0:colour_primaries=1:transfer_characteristics=1"
     ":matrix_coefficients=6"

@@ -31,7 +31,6 @@ from flamenco_p2p.farm.files import (
     TaskFolders,
 )
 from flamenco_p2p.farm.ids import parse_task_id
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.artifacts.previews import (
     THUMBNAIL_SIZE,
     ShownRange,
@@ -216,7 +215,7 @@ _UPLOAD_BYTES: Final = 128 * 1024  # as JSON, they stay within what a request ma
 _SHOW_INTERVAL_S: Final = 5.0
 """The farm shows one large picture of each worker, so quick frames need not all be sent."""
 
-_FRAME: Final = lazy_pattern(r"([0-9]{1,18})[^0-9]*$")  # views add a suffix, such as "_L"
+_FRAME: Final = re.compile(r"([0-9]{1,18})[^0-9]*$")  # views add a suffix, such as "_L"
 
 
 class PreviewImages(NamedTuple):

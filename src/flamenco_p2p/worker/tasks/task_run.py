@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -18,7 +19,6 @@ from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.patterns import lazy_pattern
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.rules.errors import add_memory_use
 from flamenco_p2p.rules.frames.image_slices import image_part
@@ -376,7 +376,7 @@ class TaskRun:
 
 # --- What a task needs of this machine, and what the machine lacked if the task has failed.
 
-_SERIES: Final = lazy_pattern(r"([0-9]+)\.([0-9]+)")
+_SERIES: Final = re.compile(r"([0-9]+)\.([0-9]+)")
 
 
 def required_blender(needed: BlenderNeed | None) -> BlenderRequirement | None:
