@@ -173,7 +173,7 @@ def test_the_waiting_blender_reads_the_scene_if_it_is_the_wanted_one(
     with closing(doors(started)) as at:
         worker_of(at)
     target = TargetNode(data_dir=started.data_dir, manager=None)
-    request = job_builder.JobRequest(file=small_scene, job_type=job_builder.DEFAULT_JOB_TYPE)
+    request = job_builder.JobRequest(file=small_scene)
     scene = job_builder.check_request(request)
     frames = {"key": "last", "type": "int32", "eval": "C.scene.frame_end"}
 

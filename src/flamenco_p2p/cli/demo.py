@@ -24,10 +24,10 @@ from PIL import Image
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.bundled_files import example_scene, is_standalone
-from flamenco_p2p.cli.farm_requests import connected_node
 from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
+from flamenco_p2p.cli.submission.terminal import Terminal
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.distribution.installation import program_command
@@ -35,9 +35,8 @@ from flamenco_p2p.farm.errors import FarmError, InternalError, Refused
 from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import Scene
-from flamenco_p2p.library.submission import prepare_job
+from flamenco_p2p.library.submission import Submitted
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
-from flamenco_p2p.submit.job_submission import submit_job
 from flamenco_p2p.system.node_search import ADDRESS_FILE, read_address
 from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.worker.process import folder_of_this_process
@@ -157,13 +156,13 @@ async def _run_demo(
     async with demo_farm(folder) as farm:
         manager = await farm.manager()
         print_note(f"The demo farm has {len(farm.nodes)} nodes. Its manager is {manager.name}.")
-        async with connected_node(farm.target) as node:
-            async with job_builder.scene_in_blender(request, scene, programs) as open_scene:
-                job = await prepare_job(node, request, scene, open_scene)
-            submitted = await submit_job(node, job, print_note)
-        output = Path(job_builder.output_folder(submitted.settings) or ".")
+        submitter = await asyncio.to_thread(Terminal, farm.target, quiet=True)
+        async with job_builder.scene_in_blender(request, scene, programs) as open_scene:
+            job = await submitter.build_job(request, open_scene)
+        submitted = Submitted(await submitter.send_job(job))
+        output = Path(submitted.folder)
         print_note(f"Frames and video go to {output}")
-        progress = JobProgress(submitted.id, submitted.name)
+        progress = JobProgress(submitted.job.id, submitted.job.name)
         with display(quiet=quiet) as screen:
             async with asyncio.TaskGroup() as group:
                 kill = group.create_task(_kill_manager(farm, progress, screen))

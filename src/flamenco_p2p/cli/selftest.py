@@ -40,6 +40,7 @@ from flamenco_p2p.cli.farm_requests import connected_node
 from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay, TaskFailure
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.output import escape_controls, print_line, print_note
+from flamenco_p2p.cli.submission.terminal import Terminal
 from flamenco_p2p.cli.target import data_dir_option, target_node
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.config import DEFAULT_PORT, PREFIX, load_config, os_name
@@ -51,9 +52,7 @@ from flamenco_p2p.features.software.copy_folder import CopyFolder
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.output_folder import find_delivered
 from flamenco_p2p.library import job_builder
-from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.results import wait_for_results
-from flamenco_p2p.library.submission import prepare_job, submitted_id
 from flamenco_p2p.rules.doctor import run_checks
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.background import background
@@ -262,19 +261,17 @@ class SelfTest:
             job_type="simple-blender-render",
             settings={"frames": f"1-{FRAME_COUNT}", "render_output_root": str(self._results)},
         )
-        async with (
-            connected_node(self._target) as farm,
-            job_builder.scene_in_blender(request, scene, self._programs) as open_scene,
-        ):
-            job = await prepare_job(farm, request, scene, open_scene)
+        submitter = await asyncio.to_thread(Terminal, self._target, quiet=True)
+        async with job_builder.scene_in_blender(request, scene, self._programs) as open_scene:
+            job = await submitter.build_job(request, open_scene)
         submission_request = SubmissionWanted(
             blendfile=str(scene.path),
             job=Raw(msgspec.json.encode(job)),
             way="peer",  # so that the farm records a checksum of each result
             output=str(self._results),
         )
-        submission = await submit_scene(self._target, submission_request, lambda _: None)
-        self._job = JobProgress(submitted_id(submission), "The job")
+        submission = await submitter.submit_files(submission_request, may_lack_files=False)
+        self._job = JobProgress(submission.job_id or "", "The job")
         async with background(follow(self._target, self._job, self._display)):
             await wait_until_midway(self._job, lambda done, _: done > 0)
         return (

@@ -14,17 +14,8 @@ import msgspec
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.data_folder import default_folder
 from flamenco_p2p.farm.ids import parse_id
-from flamenco_p2p.library import script_submission
-from flamenco_p2p.library.arguments import (
-    AnyPath,
-    check_topics,
-    jobs_in,
-    node_address,
-    path_text,
-    plain,
-    require,
-    seconds,
-)
+from flamenco_p2p.library import arguments, script_submission
+from flamenco_p2p.library.arguments import AnyPath, plain, require
 from flamenco_p2p.library.async_job import AsyncJob, Worker, wait_for_all
 from flamenco_p2p.library.lookup import find_job_or_deleted
 from flamenco_p2p.library.members import Event, Members, all_events
@@ -53,19 +44,21 @@ class AsyncFarm:
         if not address and data_dir is None:
             address = os.environ.get("FLAMENCO_P2P_MANAGER")
         named = data_dir or os.environ.get("FLAMENCO_P2P_DATA_DIR")
-        folder = Path(path_text("data_dir", named)).absolute() if named else default_folder()
+        folder = (
+            Path(arguments.path_text("data_dir", named)).absolute() if named else default_folder()
+        )
         is_one = isinstance(address, str) or not isinstance(address, Iterable)
         addresses: Iterable[Any] = ([address] if is_one else address) if address else ()
-        targets = [TargetNode(folder, node_address(one)) for one in addresses]
-        patience = seconds("patience", patience, 60.0)
+        targets = [TargetNode(folder, arguments.node_address(one)) for one in addresses]
+        patience = arguments.seconds("patience", patience, 60.0)
         self._members = Members(targets or [TargetNode(folder, is_named=bool(named))], patience)
 
     async def submit(
         self, file: AnyPath | None = None, **options: Unpack[SubmitOptions]
     ) -> AsyncJob:
         """Submit a .blend with its files, or a job without one; return once the farm has it."""
-        job, output = await script_submission.submit(self._members, file, options)
-        return AsyncJob(self._members, await self.call(lambda farm: farm.job_now(job)), output)
+        new = await script_submission.submit(self._members, file, options)
+        return AsyncJob(self._members, new.data, new.output)
 
     async def job(self, name: str) -> AsyncJob:
         """Return the job with this id, beginning of an id or name; "last": the newest one."""
@@ -92,7 +85,7 @@ class AsyncFarm:
         give_up: bool = False,
     ) -> list[AsyncJob]:
         """Wait for all these jobs as `wait` does for one, and return them."""
-        listed = jobs_in(jobs, AsyncJob)
+        listed = arguments.jobs_in(jobs, AsyncJob)
         await wait_for_all(listed, timeout, give_up=give_up)
         return listed
 
@@ -113,7 +106,7 @@ class AsyncFarm:
 
         The first one is named "connected". It comes again when events may have been missed.
         """
-        check_topics(topics)
+        arguments.check_topics(topics)
         await self._members.repeat(self._members.answering)
         async with aclosing(all_events(self._members, topics)) as events:
             async for event in events:

@@ -3,48 +3,44 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import os
-from collections.abc import Iterable, Mapping
-from contextlib import ExitStack
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import islice
 from numbers import Number
 from pathlib import Path
 from types import UnionType
-from typing import Any, Final, Protocol, SupportsIndex, TypedDict, cast, get_args, runtime_checkable
+from typing import (
+    Any,
+    Final,
+    Protocol,
+    SupportsIndex,
+    TypedDict,
+    TypeVar,
+    cast,
+    get_args,
+    runtime_checkable,
+)
 
-import msgspec
-from msgspec import UNSET, Raw, structs
-
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
+from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, single_error
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import OverrideValue
-from flamenco_p2p.library import job_builder, scene_output
-from flamenco_p2p.library.addon_consent import with_consent
+from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.arguments import AnyPath, path_text, plain, require
 from flamenco_p2p.library.conditions import TypedConditions
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.node_submission import submit_scene
-from flamenco_p2p.library.submission import (
-    ignored_fields_note,
-    lacks_only_files,
-    newer_fields,
-    prepare_job,
-    replacing_files,
-    submitted_id,
-)
+from flamenco_p2p.library.submission import Submitted, Submitter
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.frames.overrides import check_overrides
-from flamenco_p2p.submit.job_settings import OpenScene
+from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.jobs.submissions import Submission, SubmissionWanted, WantedWay
-
-log = logging.getLogger("flamenco_p2p")
 
 _PROBE_INTERVAL_S: Final = 1.0
 _MAX_SILENT_PROBES: Final = 5  # a node that restarts is back sooner
@@ -52,6 +48,10 @@ _PATH_SETTINGS: Final = ("blendfile", "render_output_root", "render_output_path"
 _SWITCHES: Final = (
     "paused", "test", "still", "same_blender_only", "allow_cpu", "missing_ok", "with_addons",
     "by_frame",
+)  # fmt: skip
+_AS_IN_THE_REQUEST: Final = (
+    "name", "comment", "owner", "tag", "priority", "paused", "same_blender_only", "allow_cpu",
+    "way", "missing_ok", "with_addons",
 )  # fmt: skip
 _KINDS: Final[Mapping[str, tuple[type | UnionType, str]]] = {
     **dict.fromkeys(("type", "name", "comment", "tag", "way", "owner"), (str, "a text")),
@@ -64,6 +64,7 @@ _KINDS: Final[Mapping[str, tuple[type | UnionType, str]]] = {
 }
 
 Frames = str | SupportsIndex | Iterable[SupportsIndex]
+T = TypeVar("T")
 
 
 @runtime_checkable
@@ -106,6 +107,65 @@ class SubmitOptions(TypedDict, total=False):
     with_addons: bool
 
 
+async def submit(members: Members, file: AnyPath | None, options: SubmitOptions) -> Submitted:
+    """Raises `FarmError`; `TypeError` for an unknown option, or a value of the wrong type."""
+    request = await asyncio.to_thread(_request, file, _checked(options))
+    async with job_builder.open_request(request, members.named[0]) as scene:
+        return await _AnyMember(members).submit(request, scene)
+
+
+class _AnyMember(Submitter):
+    """Repeats each step at another node if the first one fails."""
+
+    missing_ok_hint = "pass missing_ok=True"
+
+    def __init__(self, members: Members) -> None:
+        super().__init__(members.named[0])
+        self._members = members
+
+    async def node(self) -> TargetNode:
+        """Prefer the named node: only this machine's own delivers the frames."""
+        return await self._members.answering(named_first=True)
+
+    async def call(self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
+        return await self._members.call(request)
+
+    async def send_job(self, job: dict[str, Any]) -> dict[str, Any]:
+        key = format_id(clock.fresh_job_id())
+        reply = await self.call(lambda farm: farm.send(routes.SUBMIT_JOB, body=job, key=key))
+        return await self.call(lambda farm: farm.job_now(reply.record.id))
+
+    async def send_files(self, wanted: SubmissionWanted) -> Submission:
+        key = format_id(clock.fresh_job_id())
+        return await self._members.repeat(partial(self._send_to_one_node, wanted, key))
+
+    async def _send_to_one_node(self, wanted: SubmissionWanted, key: str) -> Submission:
+        """Raises `TemporarilyUnavailable` if the node fails."""
+        target = await self.node()
+        with single_error():
+            async with background(self._raise_when_lost(target)):
+                submission = await submit_scene(target, wanted, self.show_progress, key)
+        if submission.error and not await self._answers(target):
+            raise TemporarilyUnavailable(submission.error.message, remedy=submission.error.remedy)
+        return submission
+
+    async def _raise_when_lost(self, target: TargetNode) -> None:
+        silent = 0
+        while silent < _MAX_SILENT_PROBES:
+            await asyncio.sleep(_PROBE_INTERVAL_S)
+            silent = 0 if await self._answers(target) else silent + 1
+        raise TemporarilyUnavailable(
+            "The node has failed during the submission.", remedy="Submit again."
+        )
+
+    async def _answers(self, target: TargetNode) -> bool:
+        try:
+            await self._members.probe(target)
+        except FarmError:
+            return False
+        return True
+
+
 def frames_text(frames: Frames) -> str:
     """Return frames as people type them."""
     if isinstance(frames, str):
@@ -141,6 +201,30 @@ def _checked(options: Mapping[str, object]) -> SubmitOptions:
     return cast("SubmitOptions", given | switches)
 
 
+def _request(file: AnyPath | None, options: SubmitOptions) -> job_builder.JobRequest:
+    if not 0 <= (priority := options.get("priority", 50)) <= 100:
+        raise Refused(f"{priority} is not a priority.", remedy="Give a number from 0 to 100.")
+    settings = _without_none(options.get("settings", {}))
+    same: dict[str, Any] = {key: one for key, one in options.items() if key in _AS_IN_THE_REQUEST}
+    return job_builder.JobRequest(
+        file=None if file is None else Path(path_text("file", file)),
+        job_type=options.get("type", DEFAULT_JOB_TYPE),
+        settings={key: _setting_text(key, value) for key, value in settings.items()},
+        overrides=check_overrides(_overrides(options)),
+        metadata=_metadata(options.get("metadata", {})),
+        conditions=_without_none(options.get("conditions", {})),
+        typed_conditions=_conditions(options),
+        scene_output=options.get("output") == job_builder.SCENE_OUTPUT,
+        whole_folders=() if file is None else _whole_folders(options.get("with_folders", ())),
+        **same,
+    ).with_shortcuts(
+        frames=frames_text(options["frames"]) if "frames" in options else None,
+        output=path_text("output", options["output"]) if "output" in options else None,
+        test=options.get("test", False),
+        still=options.get("still", False),
+    )
+
+
 def _conditions(options: SubmitOptions) -> TypedConditions:
     start = options.get("not_before")
     if isinstance(start, timedelta):
@@ -155,68 +239,6 @@ def _conditions(options: SubmitOptions) -> TypedConditions:
         max_machines=options.get("max_machines"),
         limits=tuple(require("Each of limits", one, str, "a text") for one in limits),
     )
-
-
-async def submit(members: Members, file: AnyPath | None, options: SubmitOptions) -> tuple[str, str]:
-    """Submit a job; return its id, and the folder to which its results are copied, or "".
-
-    Raises `FarmError`; `TypeError` for an unknown option, or a value of the wrong type.
-    """
-    options = _checked(options)
-    fields: dict[str, Any] = {"owner": options["owner"]} if options.get("owner") else {}
-    conditions = _without_none(options.get("conditions", {}))
-    if named := _conditions(options):
-        for key, value in (await members.call(named.for_api)).items():
-            if conditions.setdefault(key, value) != value:
-                raise TypeError(f"{key} is given twice: by itself, and in conditions.")
-    if conditions:
-        fields["conditions"] = conditions
-    job, output = await _submit(members, file, options, fields)
-    given = newer_fields(fields | {"overrides": _overrides(options)})
-    if given and (note := await members.call(lambda farm: ignored_fields_note(farm, job, given))):
-        log.warning(note)
-    return job, output
-
-
-async def _submit(
-    members: Members, file: AnyPath | None, options: SubmitOptions, fields: dict[str, Any]
-) -> tuple[str, str]:
-    metadata = _metadata(options.get("metadata", {}))
-    request = await asyncio.to_thread(_request, file, options)
-    scene = await asyncio.to_thread(job_builder.check_request, request)
-    key = format_id(clock.fresh_job_id())
-
-    async def prepare(open_scene: OpenScene | None) -> dict[str, Any]:
-        job = await members.call(
-            lambda farm: prepare_job(farm, request, scene, open_scene, lambda _: None, log.warning)
-        )
-        job["metadata"] |= metadata
-        return job | fields
-
-    if scene is None:
-        job = await prepare(None)
-        return (await members.call(lambda farm: farm.submit_job(job, idempotency_key=key))).id, ""
-    own, way = members.named[0], options.get("way", "auto")
-    programs = await job_builder.own_blenders(own)
-    async with job_builder.scene_in_blender(request, scene, programs, own, way) as open_scene:
-        job, profile = await asyncio.gather(
-            prepare(open_scene), job_builder.scene_profile(request, scene, programs)
-        )
-    wanted = SubmissionWanted(
-        blendfile=str(scene.path), job=Raw(msgspec.json.encode(job)), way=way,
-        output=request.settings.get("render_output_root", "") if "output" in options else "",
-        missing_ok=options.get("missing_ok", False),
-        profile=await asyncio.to_thread(
-            with_consent, profile, own.data_dir, wanted=options.get("with_addons"), ask=None,
-            say=log.warning,
-        ),
-        whole_folders=await asyncio.to_thread(_whole_folders, options.get("with_folders", ())),
-    )  # fmt: skip
-    with ExitStack() as undo:
-        if request.scene_output:
-            target = await members.answering(named_first=True)
-            await asyncio.to_thread(_make_room, undo, target, wanted, job["settings"])
-        return await _submit_files(members, wanted, key, may_lack_files="missing_ok" not in options)
 
 
 def _without_none(values: Mapping[str, Any]) -> dict[str, Any]:
@@ -254,88 +276,9 @@ def _overrides(options: SubmitOptions) -> dict[str, Any]:
     return overrides
 
 
-def _request(file: AnyPath | None, options: SubmitOptions) -> job_builder.JobRequest:
-    path = None if file is None else Path(path_text("file", file))
-    settings = {
-        key: _setting_text(key, value)
-        for key, value in _without_none(options.get("settings", {})).items()
-    }
-    if "frames" in options:
-        settings["frames"] = frames_text(options["frames"])
-    if options.get("test"):
-        settings["test_first"] = "true"
-    to_scene = options.get("output") == scene_output.SCENE
-    if "output" in options and not to_scene:
-        settings["render_output_root"] = job_builder.absolute_output_folder(
-            path_text("output", options["output"]), path
-        )
-    if not 0 <= (priority := options.get("priority", 50)) <= 100:
-        raise Refused(f"{priority} is not a priority.", remedy="Give a number from 0 to 100.")
-    job_type = options.get("type", job_builder.DEFAULT_JOB_TYPE)
-    if options.get("still"):
-        job_type = job_builder.image_job_type(job_type, test=options.get("test", False))
-    return job_builder.JobRequest(
-        file=path, job_type=job_type,
-        name=options.get("name", ""), settings=settings, priority=priority,
-        paused=options.get("paused", False), comment=options.get("comment", ""),
-        tag=options.get("tag", ""), same_blender_only=options.get("same_blender_only", False),
-        allow_cpu=options.get("allow_cpu", False), scene_output=to_scene,
-        overrides=check_overrides(_overrides(options)),
-    )  # fmt: skip
-
-
 def _whole_folders(folders: Iterable[AnyPath]) -> tuple[str, ...]:
     listed = _listed("with_folders", folders)
     paths = tuple(os.path.abspath(path_text("with_folders", one)) for one in listed)  # noqa: PTH100 -- symlinks stay
     if missing := [path for path in paths if not Path(path).is_dir()]:
         raise Refused(f"There is no folder {missing[0]}.", remedy="Check with_folders.")
     return paths
-
-
-def _make_room(
-    undo: ExitStack, target: TargetNode, wanted: SubmissionWanted, settings: dict[str, Any]
-) -> None:
-    """Let the job replace the frames in the scene's output folder. Blocks."""
-    undo.enter_context(replacing_files(target, wanted, settings, confirm=None, say=log.warning))
-
-
-async def _submit_files(
-    members: Members, wanted: SubmissionWanted, key: str, *, may_lack_files: bool
-) -> tuple[str, str]:
-    submission = await members.repeat(partial(_submit_at_one_node, members, wanted, key))
-    if may_lack_files and lacks_only_files(submission):
-        wanted, key = structs.replace(wanted, missing_ok=True), format_id(clock.fresh_job_id())
-        submission = await members.repeat(partial(_submit_at_one_node, members, wanted, key))
-    for problem in submission.problems:
-        log.warning("%s %s", problem.sentence, problem.remedy)
-    job = submitted_id(submission, "" if wanted.missing_ok else "pass missing_ok=True")
-    return job, submission.output or ""
-
-
-async def _submit_at_one_node(members: Members, wanted: SubmissionWanted, key: str) -> Submission:
-    """Raises `TemporarilyUnavailable` if the node fails. This machine's own delivers the frames."""
-    target = await members.answering(named_first=True)
-    with single_error():
-        async with background(_raise_when_lost(members, target)):
-            submission = await submit_scene(target, wanted, lambda _: None, key)
-    if submission.error is not UNSET and not await _answers(members, target):
-        raise TemporarilyUnavailable(submission.error.message, remedy=submission.error.remedy)
-    return submission
-
-
-async def _raise_when_lost(members: Members, target: TargetNode) -> None:
-    silent = 0
-    while silent < _MAX_SILENT_PROBES:
-        await asyncio.sleep(_PROBE_INTERVAL_S)
-        silent = 0 if await _answers(members, target) else silent + 1
-    raise TemporarilyUnavailable(
-        "The node has failed during the submission.", remedy="Submit again."
-    )
-
-
-async def _answers(members: Members, target: TargetNode) -> bool:
-    try:
-        await members.probe(target)
-    except FarmError:
-        return False
-    return True

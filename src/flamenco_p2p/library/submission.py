@@ -1,126 +1,260 @@
-"""The steps of a submission that need a node, shared by scripts and the command `submit`."""
+"""The sequence of a submission, for commands and scripts.
+
+Blender reads the scene's settings, the person agrees to copy add-ons and to replace files, and the
+node gets the job. It scans and stores the files (`flamenco_p2p.submit`), as it does for the add-on.
+"""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager
-from dataclasses import replace
+import json
+import logging
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import TypeVar
 
-from msgspec import UNSET
+import msgspec
+from msgspec import UNSET, Raw, structs
 
+from flamenco_p2p import routes
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.library import job_builder, scene_output
-from flamenco_p2p.library.lookup import find_tag
-from flamenco_p2p.library.node_submission import find_existing_output
-from flamenco_p2p.library.submitted_job import SubmittedJob
-from flamenco_p2p.library.target import Connectable, TargetNode
-from flamenco_p2p.rules.files.transfer_mode import output_folder
+from flamenco_p2p.library import job_builder
+from flamenco_p2p.library.job_builder import JobRequest
+from flamenco_p2p.library.lookup import connected_node, find_tag
+from flamenco_p2p.library.node_submission import submit_scene
+from flamenco_p2p.library.scene_output import OldFiles, backed_up, skip_existing
+from flamenco_p2p.library.target import TargetNode
+from flamenco_p2p.rules.files.transfer_mode import local_path
+from flamenco_p2p.rules.frames.overrides import check_against_settings
+from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_settings import OpenScene
+from flamenco_p2p.submit.job_submission import submit_job
 from flamenco_p2p.submit.problems import MISSING_FILES
-from flamenco_p2p.submit.profile_files import brings_addons
-from flamenco_p2p.wire.files.transferred_files import ExistingOutputWanted
-from flamenco_p2p.wire.jobs.submissions import Submission, SubmissionWanted
+from flamenco_p2p.system.disk import read_json
+from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.jobs.submissions import BlenderProfile, Problem, Submission, SubmissionWanted
+
+log = logging.getLogger("flamenco_p2p")
+
+T = TypeVar("T")
 
 
-async def prepare_job(
-    farm: FarmClient,
-    request: job_builder.JobRequest,
-    scene: job_builder.Scene | None,
-    open_scene: OpenScene | None,
-    on_reading: Callable[[float], None] = lambda _: None,
-    on_skipped: Callable[[str], None] = lambda _: None,
-) -> dict[str, Any]:
-    """Return the job as the API takes it. `open_scene`: the Blender that opens `scene`."""
-    if request.tag:
-        request = replace(request, tag=(await find_tag(farm, request.tag))["id"])
-    job_type = await job_builder.find_job_type(farm, request.job_type)
-    if scene is None or open_scene is None:
-        return await asyncio.to_thread(job_builder.base_job, request, scene, job_type)
-    return await job_builder.build_scene_job(
-        request, scene, job_type, open_scene, on_reading, on_skipped
-    )
+@dataclass(frozen=True)
+class Submitted:
+    """A new job, and where its results go."""
+
+    data: AnyJson  # the job as the API returns it
+    output: str = ""  # the folder on this machine to which results are delivered
+    transfer_reason: str = ""  # a sentence on how machines get its files
+
+    @cached_property
+    def job(self) -> Job:
+        return as_record(self.data, Job)
+
+    @property
+    def folder(self) -> str:
+        """The folder of its frames, as a path of this machine; "" if it has none."""
+        settings = as_record(self.job.settings, AnyJson)
+        return local_path(job_builder.output_folder(settings) or "", self.output)
 
 
-def replacing_files(
-    target: TargetNode,
-    submission: SubmissionWanted,
-    settings: dict[str, Any],
-    *,
-    confirm: Callable[[str], None] | None,
-    say: Callable[[str], None] | None,
-) -> AbstractContextManager[None]:
-    """Return `scene_output.replaced` for the files that a job saves where its scene says."""
-    is_copied = submission.way == "auto" and brings_addons(submission.profile)
-    folder, passes = Path(output_folder(settings)), set(scene_output.passes_of(settings))
+class Submitter:
+    """Submits jobs to one node, without questions.
 
-    def find_others(files: Sequence[Path]) -> set[Path]:
-        names = {file: file.relative_to(folder).as_posix() for file in files}
-        wanted = ExistingOutputWanted(
-            blendfile=submission.blendfile,
-            folder=str(folder),
-            names=tuple(names[file] for file in files if file not in passes),
-            passes=tuple(names[file] for file in files if file in passes),
-            way="peer" if is_copied else submission.way,
-            overwrites=bool(settings.get("overwrite")),
+    The command overrides how it talks to a person, and the library how it reaches the farm.
+    """
+
+    missing_ok_hint = ""  # how to submit a job without its missing files
+
+    def __init__(self, target: TargetNode) -> None:
+        self.target = target
+
+    async def submit(self, request: JobRequest, scene: OpenScene | None) -> Submitted:
+        """Submit a job. `scene`: from `open_request`. Raises `FarmError`."""
+        if scene is None:
+            job = await self.build_job(request, None)
+            submitted = Submitted(await self.send_job(job))
+        else:
+            job, profile = await asyncio.gather(
+                self.build_job(request, scene), find_profile(scene.blender, scene.blendfile)
+            )
+            wanted = SubmissionWanted(
+                blendfile=str(scene.blendfile),
+                job=Raw(msgspec.json.encode(job)),
+                way=request.way,
+                output=request.output,
+                missing_ok=bool(request.missing_ok),
+                profile=await self.with_consent(profile, wanted=request.with_addons),
+                whole_folders=request.whole_folders,
+            )
+            others = await self._make_room(wanted, job["settings"]) if request.scene_output else []
+            async with backed_up(others):
+                done = await self.submit_files(wanted, may_lack_files=request.missing_ok is None)
+            data = await self.call(lambda farm: farm.job_now(done.job_id or ""))
+            submitted = Submitted(data, done.output or "", done.why)
+        await self._warn_of_ignored_fields(job, submitted)
+        return submitted
+
+    async def build_job(self, request: JobRequest, scene: OpenScene | None) -> AnyJson:
+        """Return the job as the API takes it. Raises `Refused`."""
+        resolved, job_type = await self.call(lambda farm: _look_up_names(farm, request))
+        job = await asyncio.to_thread(job_builder.base_job, resolved, scene, job_type)
+        if scene is None:
+            return job
+        answer = await scene.evaluate(
+            job_type=job_type,
+            given=job["settings"],
+            job_name=job["name"],
+            overrides=request.overrides,
+            scene_output=request.scene_output,
+            idle_s=request.idle_s,
+            on_wait=self.show_reading,
         )
-        return {folder / name for name in asyncio.run(find_existing_output(target, wanted)).others}
+        if request.overrides:  # the file may be set to another device
+            job["device"] = {"gpu": answer.scene.gpu} | job.get("device", {})
+        check_against_settings(request.overrides, answer.values, scene_output=request.scene_output)
+        skips = request.scene_output and not answer.scene.overwrite
+        if skips and (note := await asyncio.to_thread(skip_existing, answer.values)):
+            self.inform(note)
+        return job | {"settings": answer.values}
 
-    noun = "file" if settings.get("other_files") else "frame"
-    old = scene_output.files_to_replace(settings)
-    return scene_output.replaced(old, find_others, confirm=confirm, say=say, noun=noun)
+    async def with_consent(self, profile: BlenderProfile, *, wanted: bool | None) -> BlenderProfile:
+        """Return the profile with the add-ons that may be copied, and store the choice.
+
+        `wanted`: the choice for all of them; None: as chosen earlier, else ask.
+        """
+        if not profile.addons:
+            return profile
+        file = self.target.data_dir / "addons-to-copy.json"
+        known = await asyncio.to_thread(read_json, file, AnyJson) or {}
+        chosen = dict(known)
+        for addon in profile.addons:
+            if (choice := known.get(addon.module) if wanted is None else wanted) is None:
+                choice = self.ask(
+                    f"The scene uses the add-on “{addon.title or addon.module}”: {addon.reason}.\n"
+                    "Copy it to the machines that render your jobs?",
+                    default=True,
+                )
+            if choice is not None:
+                chosen[addon.module] = choice
+        try:
+            if chosen != known:
+                await asyncio.to_thread(file.parent.mkdir, parents=True, exist_ok=True)
+                text = json.dumps(chosen, indent=2, sort_keys=True)
+                await asyncio.to_thread(file.write_text, text, encoding="utf-8")
+        except OSError as error:
+            self.warn(f"The choice of add-ons cannot be stored: {error}")
+        addons = (structs.replace(one, copy=bool(chosen.get(one.module))) for one in profile.addons)
+        return structs.replace(profile, addons=tuple(addons))
+
+    async def _make_room(self, wanted: SubmissionWanted, settings: AnyJson) -> list[Path]:
+        """Let the job replace the farm's files where its scene saves; return the other files."""
+        old, node = await asyncio.to_thread(OldFiles, wanted, settings), await self.node()
+        if others := await old.release(node):  # also without old files, for the preview video
+            self.ask(old.question(others), abort=True)
+            await old.release(node, keep=set(others))
+        if old.paths:
+            self.inform(old.note(len(others)))
+        return others
+
+    async def submit_files(self, wanted: SubmissionWanted, *, may_lack_files: bool) -> Submission:
+        """Submit a .blend with its files; return the completed submission. Raises `Refused`.
+
+        If something is missing, a person can submit the job without it. Where nobody can answer,
+        `may_lack_files` decides about files: Blender renders without them, too.
+        """
+        submission = first = await self.send_files(wanted)
+        self.show_problems(first.problems)
+        if not wanted.missing_ok and any(problem.blocks for problem in first.problems):
+            goes_on = self.ask("Submit the job anyway?")
+            if goes_on is None and (goes_on := may_lack_files and _lacks_only_files(first)):
+                self.show_missing_accepted()
+            if goes_on:
+                submission = await self.send_files(structs.replace(wanted, missing_ok=True))
+                self.show_problems([p for p in submission.problems if p not in first.problems])
+            elif first.error and self.missing_ok_hint and _lacks_only_files(first):
+                remedy = f"Correct this, or {self.missing_ok_hint}."
+                raise Refused(first.error.message, remedy=remedy)
+        if submission.error:
+            raise Refused(submission.error.message, remedy=submission.error.remedy)
+        if not submission.job_id:
+            raise Refused("The submission was stopped.", remedy="Submit again.")
+        return submission
+
+    async def _warn_of_ignored_fields(self, sent: AnyJson, new: Submitted) -> None:
+        """An older manager silently drops the fields that it does not know."""
+        given = [key for key in ("overrides", "owner") if sent.get(key)]
+        given += ["conditions"] if any(sent.get("conditions", {}).values()) else []
+        if given and (advice := await self.call(FarmClient.update_advice)):
+            job = await self.call(lambda farm: farm.call(routes.FETCH_JOB_DETAILS, new.job.id))
+            if ignored := [key for key in given if not getattr(job, key)]:
+                self.warn(
+                    f"The job runs without its {join_names(ignored)}: the farm's manager has an "
+                    f"older version. {advice} To stop the job: flamenco-p2p pause {job.id}"
+                )
+
+    # Reaching the farm
+
+    async def node(self) -> TargetNode:
+        """Return the node that takes the job's files."""
+        return self.target
+
+    async def call(self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
+        async with connected_node(self.target) as farm:
+            return await request(farm)
+
+    async def send_job(self, job: AnyJson) -> AnyJson:
+        """Submit a job without files; return it as the farm has it."""
+        return dict((await self.call(lambda farm: submit_job(farm, job, self.warn))).json)
+
+    async def send_files(self, wanted: SubmissionWanted) -> Submission:
+        return await submit_scene(self.target, wanted, self.show_progress)
+
+    # Talking to a person
+
+    def ask(self, question: str, *, default: bool = False, abort: bool = False) -> bool | None:
+        """Return the answer; None if nobody can give one. `abort`: a no ends the program."""
+        return None
+
+    def warn(self, text: str) -> None:
+        log.warning(text)
+
+    def inform(self, text: str) -> None:
+        """Say something that a quiet command leaves out."""
+        self.warn(text)
+
+    def show_problems(self, problems: Sequence[Problem]) -> None:
+        for problem in problems:
+            self.inform(f"{problem.sentence} {problem.remedy}")
+
+    def show_missing_accepted(self) -> None:
+        """Called when the job is submitted without its missing files, unasked."""
+
+    def show_reading(self, seconds: float) -> None:
+        """Called every second while Blender reads the scene."""
+
+    def show_progress(self, submission: Submission) -> None:
+        """Called while the files are scanned and stored."""
 
 
-def lacks_only_files(submission: Submission) -> bool:
+async def _look_up_names(farm: FarmClient, request: JobRequest) -> tuple[JobRequest, AnyJson]:
+    """Return the request with ids instead of names, and its job type."""
+    conditions = dict(request.conditions)
+    if request.typed_conditions:
+        for key, value in (await request.typed_conditions.for_api(farm)).items():
+            if conditions.setdefault(key, value) != value:
+                raise TypeError(f"{key} is given twice: by itself, and in conditions.")
+    tag = request.tag and (await find_tag(farm, request.tag))["id"]
+    job_type = await job_builder.find_job_type(farm, request.job_type)
+    return replace(request, tag=tag, conditions=conditions), job_type
+
+
+def _lacks_only_files(submission: Submission) -> bool:
     """Return whether only missing files have stopped a submission; Blender renders without them."""
     blocking = {problem.kind for problem in submission.problems if problem.blocks}
     return submission.error is not UNSET and bool(blocking) and blocking <= MISSING_FILES
-
-
-def submitted_id(submission: Submission, without_files: str = "") -> str:
-    """Return the id of a submission's job. Raises `Refused`.
-
-    `without_files`: how to submit it anyway. That is only advised if Blender could render it.
-    """
-    if submission.error is not UNSET:
-        advises = without_files and lacks_only_files(submission)
-        remedy = f"Correct this, or {without_files}." if advises else submission.error.remedy
-        raise Refused(submission.error.message, remedy=remedy)
-    if submission.job_id is UNSET:
-        raise Refused("The submission was stopped.", remedy="Submit again.")
-    return submission.job_id
-
-
-def newer_fields(job: Mapping[str, Any]) -> list[str]:
-    """Return those fields of a job to submit that an older manager skips without a word."""
-    given = [key for key in ("overrides", "owner") if job.get(key)]
-    return [*given, "conditions"] if any(job.get("conditions", {}).values()) else given
-
-
-async def ignored_fields_note(farm: FarmClient, job: str, given: Sequence[str]) -> str:
-    """Return which of its `newer_fields` a submitted job lacks, with the remedy; "" if none."""
-    if not (advice := await farm.update_advice()):
-        return ""
-    details = await farm.job_details(job)
-    if not (ignored := [key for key in given if not details.get(key)]):
-        return ""
-    return (
-        f"The job runs without its {join_names(ignored)}: the farm's manager has an older version. "
-        f"{advice} To stop the job: flamenco-p2p pause {job}"
-    )
-
-
-async def load_submitted(target: Connectable, job: str, submission: Submission) -> SubmittedJob:
-    """Return the job of a submission that is done."""
-    async with target.connect() as farm:
-        files = await farm.job_files(job)
-        return SubmittedJob(
-            await farm.job(job),
-            output=submission.output or "",
-            transfer_reason=submission.why,
-            needs_fetch=files["way"] == "peer" and "home" not in files,
-        )

@@ -113,13 +113,14 @@ async def opened_scene(
         blender = running_blender(argv, folder / _LOG)
         start = partial(stack.enter_async_context, blender)
         process = None if ask_node else await start()
-        yield OpenScene(blendfile, saved_by, folder, ask_node, process, start)
+        yield OpenScene(blender_argv, blendfile, saved_by, folder, ask_node, process, start)
 
 
 @dataclass(frozen=True, slots=True)
 class OpenScene:
     """A Blender that opens a .blend, and then answers one request. See `opened_scene`."""
 
+    blender: Sequence[str]  # its command
     blendfile: Path
     saved_by: tuple[int, int]
     folder: Path  # for its answer and its log

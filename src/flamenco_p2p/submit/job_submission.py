@@ -9,12 +9,13 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, Final, TypeVar
 
-from flamenco_p2p import clock
-from flamenco_p2p.client.answers import Job
+from flamenco_p2p import clock, routes
+from flamenco_p2p.client.base_client import Reply
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.wire.jobs.jobs import Job
 
 T = TypeVar("T")
 
@@ -28,14 +29,14 @@ async def submit_job(
     *,
     key: str = "",
     pauses_s: Iterable[float] = PAUSES_S,
-) -> Job:
+) -> Reply[Job]:
     """Submit a job. If the answer is lost, the request is repeated, and makes no second job.
 
     `key`: a UUID that no other job has; by default a new one.
     """
     key = key or format_id(clock.fresh_job_id())
     return await retry_while_unavailable(
-        lambda: farm.submit_job(job, idempotency_key=key), on_retry, pauses_s=pauses_s
+        lambda: farm.send(routes.SUBMIT_JOB, body=job, key=key), on_retry, pauses_s=pauses_s
     )
 
 

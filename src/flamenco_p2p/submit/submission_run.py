@@ -174,13 +174,13 @@ class SubmissionRun:
             submitted = await submit_job(
                 farm, job, self._show_retry, key=self.key, pauses_s=_endless_pauses()
             )
-            self._job_id = submitted.id
+            self._job_id = submitted.record.id
             files = job.get("storage", {}).get("files")
             if files and "home" not in files:
                 node = self._context.target.node
-                await self._retry(lambda: farm.report_job_files(node, submitted.id))
+                await self._retry(lambda: farm.report_job_files(node, self._job_id))
             if self._is_cancelled:
-                await self._retry(lambda: farm.delete_job(submitted.id))
+                await self._retry(lambda: farm.delete_job(self._job_id))
 
     async def _retry(self, request: Callable[[], Awaitable[T]]) -> T:
         return await retry_while_unavailable(request, self._show_retry, pauses_s=_endless_pauses())

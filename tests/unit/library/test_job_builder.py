@@ -7,13 +7,8 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.library.job_builder import (
-    JobRequest,
-    base_job,
-    check_request,
-    local_time_zone,
-    output_folder,
-)
+from flamenco_p2p.library.job_builder import JobRequest, base_job, check_request, output_folder
+from flamenco_p2p.submit.new_job import local_time_zone
 
 ECHO = {
     "name": "echo-sleep-test",

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.client.answers import Job
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.submit.job_submission import submit_job
@@ -17,16 +16,16 @@ class Flaky(FarmClient):
         super().__init__("http://127.0.0.1:1")
         self.lost, self.error, self.keys = lost, error, list[str | None]()
 
-    async def submit_job(self, job: object, *, idempotency_key: str | None = None) -> Job:
-        self.keys.append(idempotency_key)
+    async def send(self, _route: object, *, body: object, key: str) -> str:
+        self.keys.append(key)
         if len(self.keys) <= self.lost:
             raise self.error
-        return Job(id="1", name="x", type="y", status="queued")
+        return "the reply"
 
 
 async def test_a_submission_is_repeated_with_the_same_key_after_a_lost_answer() -> None:
     farm, messages = Flaky(1, FarmUnreachable("http://x", "cut off")), list[str]()
-    assert (await submit_job(farm, {}, messages.append)).id == "1"
+    assert await submit_job(farm, {}, messages.append) == "the reply"
     assert len(farm.keys) == 2
     assert farm.keys[0] is not None
     assert farm.keys[0] == farm.keys[1]

@@ -5,31 +5,26 @@ from __future__ import annotations
 import asyncio
 import math
 import os
-from contextlib import AsyncExitStack, nullcontext
-from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
-import msgspec
-from msgspec import Raw
 
 from flamenco_p2p.cli.command_list import OptionGroupsCommand
 from flamenco_p2p.cli.jobs.condition_options import condition_options
 from flamenco_p2p.cli.libraries import lean_imports
-from flamenco_p2p.cli.output import can_ask, escape_controls, print_json, print_note
 from flamenco_p2p.cli.target import TargetNode, node_options, target_node
 from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.library import job_builder, scene_output
+from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.conditions import TypedConditions
 from flamenco_p2p.rules.frames.overrides import parse_overrides
 from flamenco_p2p.rules.units import format_duration, parse_duration
 from flamenco_p2p.submit.job_settings import IDLE_S
-from flamenco_p2p.wire.jobs.submissions import BlenderProfile, SubmissionWanted, WantedWay
-from flamenco_p2p.worker.programs import Programs
+from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 
 if TYPE_CHECKING:
-    from flamenco_p2p.library.submitted_job import SubmittedJob
+    from flamenco_p2p.cli.submission.terminal import Terminal
+    from flamenco_p2p.library.submission import Submitted
 
 
 def _complete_job_type(
@@ -94,7 +89,7 @@ class _OutputFolder(click.Path):
 @click.option(
     "--type",
     "job_type",
-    default=job_builder.DEFAULT_JOB_TYPE,
+    default=DEFAULT_JOB_TYPE,
     show_default=True,
     shell_complete=_complete_job_type,
     help="Job type; `flamenco-p2p job-types` lists them.",
@@ -148,7 +143,6 @@ class _OutputFolder(click.Path):
 )
 @click.option(
     "--with-addons/--without-addons",
-    "with_addons",
     default=None,
     help="Copy the add-ons that FILE uses to the machines, now and later. Default: ask once for "
     "each.",
@@ -171,30 +165,19 @@ class _OutputFolder(click.Path):
 @node_options
 def submit(
     *,
-    file: Path | None,
-    job_type: str,
-    name: str,
     frames: str | None,
     output: str | None,
-    priority: int,
-    assignments: tuple[str, ...],
-    overrides: tuple[str, ...],
-    paused: bool,
     test: bool,
     still: bool,
+    assignments: tuple[str, ...],
+    overrides: tuple[str, ...],
     conditions: TypedConditions,
-    comment: str,
-    tag: str,
-    same_blender_only: bool,
-    allow_cpu: bool,
-    way: WantedWay,
-    idle_limit: str,
-    missing_ok: bool | None,
     whole_folders: tuple[Path, ...],
-    with_addons: bool | None,
+    idle_limit: str,
     only_check: bool,
     wait: bool,
     as_json: bool,
+    **fields: Any,
 ) -> None:
     """Submit FILE, a .blend, to the farm.
 
@@ -202,166 +185,39 @@ def submit(
     machines, unless all machines see them in a shared folder. FILE is not needed for job types that
     render nothing.
     """
-    settings = _parse_assignments(assignments)
-    if frames is not None:
-        settings["frames"] = frames
-    if test:
-        settings["test_first"] = "true"
-    to_scene = output == scene_output.SCENE
-    folder = "" if output is None or to_scene else job_builder.absolute_output_folder(output, file)
-    if folder:
-        settings["render_output_root"] = folder
     request = job_builder.JobRequest(
-        file=file,
-        job_type=job_builder.image_job_type(job_type, test=test) if still else job_type,
-        name=name,
-        settings=settings,
-        priority=priority,
-        paused=paused,
-        comment=comment,
-        tag=tag,
-        same_blender_only=same_blender_only,
-        allow_cpu=allow_cpu,
-        scene_output=to_scene,
+        settings=_parse_assignments(assignments),
         overrides=parse_overrides(overrides),
+        typed_conditions=conditions,
+        scene_output=output == job_builder.SCENE_OUTPUT,
+        whole_folders=tuple(map(os.path.abspath, whole_folders)),  # symlinks stay
         idle_s=_parse_idle_limit(idle_limit),
-    )
-    scene = job_builder.check_request(request)
-    copied_folders = tuple(os.path.abspath(one) for one in whole_folders)  # noqa: PTH100 -- as above
+        **fields,
+    ).with_shortcuts(frames=frames, output=output, test=test, still=still)
     target = target_node()
-    job: dict[str, Any] = {}
-    more = _with_conditions(conditions)
     if only_check:
-        profile = asyncio.run(_find_profile(target, request, scene))
+        is_ok = asyncio.run(_terminal(target, quiet=as_json).check(request))
+        click.get_current_context().exit(0 if is_ok else 1)
+
+    async def run() -> tuple[Terminal, Submitted]:
+        async with job_builder.open_request(request, target) as scene:
+            terminal = await asyncio.to_thread(_terminal, target, quiet=as_json)
+            return terminal, await terminal.submit(request, scene)
+
+    terminal, submitted = asyncio.run(run())
+    if wait:
+        from flamenco_p2p.cli.submission.outcome import wait_until_finished  # slow to import
+
+        wait_until_finished(terminal, submitted)
     else:
-        job, profile = asyncio.run(_build_job(target, request, scene, way, quiet=as_json))
-        job |= more
-    profile = _with_consent(profile, target, with_addons, quiet=as_json or only_check)
-    _import_node_requests()
-    from flamenco_p2p.cli.submission import node_requests
-
-    if only_check:
-        after = tuple(link["job_id"] for link in more.get("conditions", {}).get("after", ()))
-        node_requests.print_preflight(
-            target, scene, way, settings, profile, copied_folders, after, as_json=as_json
-        )
-        return
-    if scene is None:
-        submitted = asyncio.run(node_requests.submit_without_scene(target, job))
-    else:
-        submission = SubmissionWanted(
-            blendfile=str(scene.path), job=Raw(msgspec.json.encode(job)), way=way,
-            output=folder, missing_ok=bool(missing_ok), profile=profile,
-            whole_folders=copied_folders,
-        )  # fmt: skip
-        with (
-            node_requests.replacing_files(target, submission, job["settings"], quiet=as_json)
-            if to_scene
-            else nullcontext()
-        ):
-            submitted = node_requests.submit_with_scene(
-                target, submission, may_lack_files=missing_ok is None, quiet=as_json
-            )
-    _report(target, submitted, job, wait=wait, as_json=as_json)
+        terminal.confirm(submitted, wait=False)
 
 
-def _report(
-    target: TargetNode, submitted: SubmittedJob, sent: Any, *, wait: bool, as_json: bool
-) -> None:
-    """Tell about the job. Imports take time from its first frame, so only needed ones are made."""
-    from flamenco_p2p.cli.submission.confirmation import confirm_submission
-
-    if not wait:
-        confirm_submission(target, submitted, sent, wait=False, quiet=as_json)
-        if as_json:
-            print_json(submitted.with_local_paths(submitted.job))
-        return
-    from flamenco_p2p.cli.submission import outcome  # first, so that Ctrl+C then gets an answer
-
-    confirm_submission(target, submitted, sent, wait=True, quiet=as_json)
-    status, target = outcome.wait_until_finished(target, submitted, quiet=as_json)
-    if as_json:
-        print_json(submitted.with_local_paths(outcome.current_job(target, submitted.job)))
-    if status != "completed":
-        click.get_current_context().exit(1)
-
-
-def _with_conditions(conditions: TypedConditions) -> dict[str, Any]:
-    if not conditions:
-        return {}
-    from flamenco_p2p.cli.farm_requests import call_farm  # slow to import
-
-    return {"conditions": call_farm(conditions.for_api)}
-
-
-def _with_consent(
-    profile: BlenderProfile,
-    target: TargetNode,
-    wanted: bool | None,  # noqa: FBT001 -- as given
-    *,
-    quiet: bool,
-) -> BlenderProfile:
-    if not profile.addons:
-        return profile
-    from flamenco_p2p.library.addon_consent import with_consent  # rarely needed
-
-    def ask(question: str) -> bool:
-        return click.confirm(escape_controls(question), default=True, err=True)
-
-    return with_consent(
-        profile,
-        target.data_dir,
-        wanted=wanted,
-        ask=ask if can_ask(quiet=quiet) else None,
-        say=print_note,
-    )
-
-
-def _import_node_requests() -> None:
-    """Import the parts of this command that need a node; this takes half as long as Blender."""
+def _terminal(target: TargetNode, *, quiet: bool) -> Terminal:
+    """Import the steps that need a node. That takes half as long as Blender's start."""
     with lean_imports():
-        import_module("flamenco_p2p.cli.submission.node_requests")
-
-
-async def _build_job(
-    target: TargetNode,
-    request: job_builder.JobRequest,
-    scene: job_builder.Scene | None,
-    way: WantedWay,
-    *,
-    quiet: bool,
-) -> tuple[dict[str, Any], BlenderProfile]:
-    """Return the job, and what its scene needs of this person's Blender.
-
-    Blender starts first, as the other steps can be done meanwhile.
-    """
-    async with AsyncExitStack() as stack:
-        open_scene, programs = None, Programs()
-        if scene is not None:
-            programs = await job_builder.own_blenders(target)
-            open_scene = await stack.enter_async_context(
-                job_builder.scene_in_blender(request, scene, programs, target, way)
-            )
-        await asyncio.to_thread(_import_node_requests)
-        from flamenco_p2p.cli.submission import node_requests
-
-        job, profile = await asyncio.gather(
-            node_requests.build_job(target, request, scene, open_scene, quiet=quiet),
-            job_builder.scene_profile(request, scene, programs),
-        )
-        return job, profile
-
-
-async def _find_profile(
-    target: TargetNode, request: job_builder.JobRequest, scene: job_builder.Scene | None
-) -> BlenderProfile:
-    programs = await job_builder.own_blenders(target)
-    if scene is not None:
-        try:
-            job_builder.require_blender(request, scene, programs)
-        except Refused as refusal:  # its files can be checked without Blender
-            print_note(str(refusal))
-    return await job_builder.scene_profile(request, scene, programs)
+        from flamenco_p2p.cli.submission.terminal import Terminal
+    return Terminal(target, quiet=quiet)
 
 
 def _parse_idle_limit(text: str) -> float:

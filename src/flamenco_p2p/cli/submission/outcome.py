@@ -7,97 +7,73 @@ import math
 from contextlib import suppress
 
 import click
-import msgspec
 
-from flamenco_p2p import clock, routes
-from flamenco_p2p.cli.farm_requests import call_node, connected_node
-from flamenco_p2p.cli.hints import typed_command
+from flamenco_p2p import clock
+from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow
 from flamenco_p2p.cli.output import duration, print_line, print_note, short_id
+from flamenco_p2p.cli.submission.terminal import Terminal, print_job
 from flamenco_p2p.cli.summary import failure_lines, speed_up_lines
 from flamenco_p2p.cli.target import TargetNode
-from flamenco_p2p.client.answers import Job
+from flamenco_p2p.client import answers
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.results import result_folder, wait_for_results
-from flamenco_p2p.library.submitted_job import SubmittedJob
+from flamenco_p2p.library.submission import Submitted
 
 
-def wait_until_finished(
-    target: TargetNode, submitted: SubmittedJob, *, quiet: bool
-) -> tuple[str, TargetNode]:
-    """Show the job's progress until its results are delivered.
+def wait_until_finished(terminal: Terminal, submitted: Submitted) -> None:
+    """Show the job's progress until its results are delivered; exit with 1 unless it completes."""
+    job = JobProgress(submitted.job.id, submitted.job.name)
+    members = Members([terminal.target], math.inf)
 
-    Return its final status, and the node that answered last: `target` may be gone by then.
-    """
-    job = submitted.job
+    async def wait(screen: Display) -> None:
+        await follow(members, job, screen)
+        members.current = terminal.target  # only that node knows why it cannot deliver
+        await wait_for_results(members, job.id, submitted.output, screen.notice, print_note)
+
     started_s = clock.steady_s()
-    typed_command()  # notices need it within the event loop
     try:
-        with display(quiet=quiet) as screen:
-            final, target = asyncio.run(_follow(target, submitted, screen))
+        terminal.confirm(submitted, wait=True)
+        with display(quiet=terminal.quiet) as screen:
+            asyncio.run(wait(screen))
     except KeyboardInterrupt:
         print_note(f"The job continues. Cancel it with `flamenco-p2p cancel {short_id(job.id)}`.")
         click.get_current_context().exit(EXIT_INTERRUPTED)
-    if not quiet:
-        took_s = clock.steady_s() - started_s
-        folder = asyncio.run(_folder(target, submitted))
-        print_line(_outcome_text(final, job, folder, took_s))
-        for sentence in asyncio.run(_remarks(target, final)):
-            print_note(sentence)
-    return final.status, target
+    node = members.current  # the first one may be gone by now
+    if terminal.quiet:  # a deleted job is printed as it was submitted
+        listed = (one for one in call_node(node, FarmClient.jobs) if one["id"] == job.id)
+        print_job(next(listed, as_record(submitted.data, answers.Job)), submitted.output)
+    else:
+        _print_outcome(node, submitted, job, duration(clock.steady_s() - started_s))
+    if job.status != "completed":
+        click.get_current_context().exit(1)
 
 
-async def _follow(
-    target: TargetNode, submitted: SubmittedJob, screen: Display
-) -> tuple[JobProgress, TargetNode]:
-    job = JobProgress(submitted.job.id, submitted.job.name)
-    members = Members([target], math.inf)
-    await follow(members, job, screen)
-    members.current = target  # only that node knows why it cannot deliver
-    await wait_for_results(members, job.id, submitted.output, screen.notice, print_note)
-    return job, members.current
+def _print_outcome(node: TargetNode, submitted: Submitted, job: JobProgress, took: str) -> None:
+    text = f"{job.title} is {job.status} after {took}."
+    if job.status == "failed":
+        text = f"{job.title} has failed after {took}: {job.progress_text()}."
+        text += f" Its log: flamenco-p2p log {short_id(job.id)}"
+    elif job.status == "completed" and (folder := submitted.folder):
+        if submitted.output:
+            with suppress(FarmError):
+                folder = call_node(node, result_folder, job.id, submitted.output, folder)
+        text += f" The result is in {folder}"
+    print_line(text)
+    if job.status in ("completed", "failed"):
+        with suppress(FarmError):  # these are only remarks
+            for sentence in call_node(node, _remarks, job):
+                print_note(sentence)
 
 
-async def _remarks(target: TargetNode, final: JobProgress) -> list[str]:
+async def _remarks(farm: FarmClient, final: JobProgress) -> list[str]:
     """Return remarks on a completed job, such as a missing preview video; or what has failed."""
-    if final.status not in ("completed", "failed"):
-        return []
-    try:
-        async with connected_node(target) as farm:
-            job = await farm.call(routes.FETCH_JOB_DETAILS, final.id)
-            if final.status == "completed":
-                return [*job.remarks, *speed_up_lines(job)]
-            failures = await farm.call(routes.FETCH_JOB_ERRORS, final.id)
-            return list(failure_lines(job, failures.errors))
-    except FarmError:  # these are only remarks
-        return []
-
-
-async def _folder(target: TargetNode, submitted: SubmittedJob) -> str | None:
-    if submitted.folder and submitted.output:
-        with suppress(FarmError):
-            async with connected_node(target) as farm:
-                return await result_folder(
-                    farm, submitted.job.id, submitted.output, submitted.folder
-                )
-    return submitted.folder
-
-
-def _outcome_text(final: JobProgress, job: Job, folder: str | None, took_s: float) -> str:
+    job = await farm.job_details(final.id)
     if final.status == "completed":
-        result = f" The result is in {folder}" if folder else ""
-        return f"{final.title} is completed after {duration(took_s)}.{result}"
-    if final.status == "failed":
-        outcome = f"{final.title} has failed after {duration(took_s)}: {final.progress_text()}."
-        return f"{outcome} Its log: flamenco-p2p log {short_id(job.id)}"
-    return f"{final.title} is {final.status} after {duration(took_s)}."
-
-
-def current_job(target: TargetNode, job: Job) -> object:
-    """Return the job as the API lists it now, or as it was submitted if it is deleted."""
-    jobs = [one for one in call_node(target, FarmClient.jobs) if one["id"] == job.id]
-    return jobs[0] if jobs else msgspec.to_builtins(job)
+        return [*job.get("remarks", ()), *speed_up_lines(job)]
+    return list(failure_lines(job, (await farm.job_errors(final.id))["errors"]))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 from typing import Any
 
@@ -9,9 +10,10 @@ import click
 import pytest
 from msgspec import Raw
 
-from flamenco_p2p.cli.submission import node_requests
+from flamenco_p2p.cli.submission import terminal
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.library import submission
 from flamenco_p2p.submit import problems
 from flamenco_p2p.wire.jobs.submissions import Submission, SubmissionError, SubmissionWanted
 
@@ -27,7 +29,7 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
     async def submit(_target: object, request: SubmissionWanted, _show: object) -> Submission:
         sent.append(request.missing_ok)
         problem = problems.missing("/a.png", "image “a”", blocks=True)
-        state: dict[str, Any] = {"state": "done", "job_id": "1"}
+        state: dict[str, Any] = {"state": "done", "job_id": "the job"}
         if not request.missing_ok:
             error = SubmissionError(message="It is missing.", remedy=problem.remedy)
             state = {"state": "failed", "error": error}
@@ -36,11 +38,7 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
             bytes_per_s=0, problems=(problem,), **state,
         )  # fmt: skip
 
-    async def load(*_: object) -> str:
-        return "the job"
-
-    monkeypatch.setattr(node_requests, "submit_scene", submit)
-    monkeypatch.setattr(node_requests, "load_submitted", load)
+    monkeypatch.setattr(submission, "submit_scene", submit)
     return sent
 
 
@@ -51,11 +49,10 @@ def submit(
     answer: bool,
     may_lack_files: bool = False,
 ) -> object:
-    monkeypatch.setattr(node_requests, "can_ask", lambda *, quiet: in_terminal and not quiet)
+    monkeypatch.setattr(terminal, "can_ask", lambda *, quiet: in_terminal and not quiet)
     monkeypatch.setattr(click, "confirm", lambda *_, **__: answer)
-    return node_requests.submit_with_scene(
-        TargetNode(Path("/")), WANTED, may_lack_files=may_lack_files, quiet=False
-    )
+    submitter = terminal.Terminal(TargetNode(Path("/")), quiet=False)
+    return asyncio.run(submitter.submit_files(WANTED, may_lack_files=may_lack_files)).job_id
 
 
 def test_the_job_is_submitted_without_missing_files_after_a_yes(

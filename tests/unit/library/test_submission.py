@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.library.addon_consent import with_consent
+from flamenco_p2p.library.submission import Submitter
+from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.wire.jobs.submissions import BlenderProfile, UsedAddon
 
 
@@ -17,18 +19,17 @@ def profile(*modules: str) -> BlenderProfile:
 def test_an_answer_is_remembered_until_a_person_chooses_otherwise(tmp_path: Path) -> None:
     asked: list[str] = []
 
-    def answer(text: str) -> bool:
+    def answer(text: str, **_: bool) -> bool:
         asked.append(text)
         return "shapes" in text
 
     def copied(wanted: bool | None = None, *, quiet: bool = False) -> list[bool]:
         uses = profile("shapes", "waves")
-        return [
-            one.copy
-            for one in with_consent(
-                uses, tmp_path, wanted=wanted, ask=None if quiet else answer, say=pytest.fail
-            ).addons
-        ]
+        submitter = Submitter(TargetNode(tmp_path))
+        submitter.warn = pytest.fail
+        if not quiet:
+            submitter.ask = answer
+        return [one.copy for one in asyncio.run(submitter.with_consent(uses, wanted=wanted)).addons]
 
     assert copied(quiet=True) == [False, False]
     assert (copied(), copied(), copied(quiet=True)) == ([True, False],) * 3
