@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from types import SimpleNamespace
 from typing import Final
 
 import click
-from msgspec import to_builtins
 from rich.text import Text
 
 from flamenco_p2p import routes
@@ -114,9 +114,10 @@ def accept(*, farm: str) -> None:
 
 def find_other_farm(text: str, strangers: Iterable[StrangeFarm]) -> StrangeFarm:
     """Return the other farm with this name or id. Raises `Refused` unless exactly one matches."""
-    farms = {one.farm: to_builtins(one) | {"id": one.farm} for one in strangers}
+    farms = {one.farm: one for one in strangers}
     try:
-        return as_record(match_one(text, "farm", [*farms.values()]), StrangeFarm)
+        named = [SimpleNamespace(id=one.farm, name=one.name) for one in farms.values()]
+        return farms[match_one(text, "farm", named).id]
     except NoMatch:
         raise Refused(
             f"No other farm “{text}” was found nearby.",

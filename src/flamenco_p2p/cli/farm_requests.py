@@ -12,7 +12,6 @@ from functools import wraps
 from typing import Any, Concatenate, Final, ParamSpec, TypeVar, Unpack
 
 import click
-from msgspec import to_builtins
 
 from flamenco_p2p import routes
 from flamenco_p2p.bundled_files import bundled_folder
@@ -29,17 +28,22 @@ from flamenco_p2p.client.base_client import AnyJson, CallOptions, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, parse_task_id
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.library import lookup
-from flamenco_p2p.library.lookup import NoMatch, connected_node, match_one
+from flamenco_p2p.library.lookup import (
+    NoMatch,
+    connected_node,
+    find_job,
+    find_tag_id,
+    match_one,
+)
 from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
 from flamenco_p2p.wire.farm_info import ClusterNode
 from flamenco_p2p.wire.jobs.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs.jobs import Job
 from flamenco_p2p.wire.jobs.tasks import TaskSummary
 from flamenco_p2p.wire.route import Query, Route
-from flamenco_p2p.wire.workers.workers import Worker, WorkerSummary, WorkerTag
+from flamenco_p2p.wire.workers.workers import Worker, WorkerSummary
 
-__all__ = ["AnyJson", "connected_node"]
+__all__ = ["AnyJson", "connected_node", "find_job", "find_tag_id"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -111,14 +115,6 @@ def job_argument(command: Callable[..., None]) -> Callable[..., None]:
     return click.argument("job", shell_complete=complete_job)(with_job)
 
 
-async def find_job(farm: FarmClient, text: str, among: list[AnyJson] | None = None) -> Job:
-    return as_record(await lookup.find_job(farm, text, among), Job)
-
-
-async def find_tag_id(farm: FarmClient, text: str) -> str:
-    return as_record(await lookup.find_tag(farm, text), WorkerTag).id or ""
-
-
 async def find_task(farm: FarmClient, text: str) -> tuple[TaskSummary, Job]:
     """Return the task that `text` names, and its job. Raises `Refused`.
 
@@ -134,7 +130,7 @@ async def find_task(farm: FarmClient, text: str) -> tuple[TaskSummary, Job]:
             raise NoMatch("task", task_text)
         return as_record(tasks[0], TaskSummary), job
     tasks = await _task_candidates(farm, job.id, task_text)
-    return as_record(match_one(task_text, "task", tasks), TaskSummary), job
+    return match_one(task_text, "task", as_record(tasks, list[TaskSummary])), job
 
 
 async def _task_candidates(farm: FarmClient, job: str, text: str) -> list[AnyJson]:
@@ -174,7 +170,7 @@ async def task_names(farm: FarmClient, job: str, ids: Iterable[str]) -> dict[str
 
 
 async def find_worker(farm: FarmClient, text: str) -> Worker:
-    summary = as_record(match_one(text, "machine", await farm.workers()), WorkerSummary)
+    summary = match_one(text, "machine", (await farm.call(routes.FETCH_WORKERS)).workers)
     return await farm.call(routes.FETCH_WORKER, summary.id)
 
 
@@ -184,8 +180,7 @@ async def worker_details(farm: FarmClient, query: Query | None = None) -> list[A
 
 
 async def find_node(farm: FarmClient, text: str) -> ClusterNode:
-    nodes = to_builtins((await farm.call(routes.GET_CLUSTER)).nodes)
-    return as_record(match_one(text, "node", nodes), ClusterNode)
+    return match_one(text, "node", (await farm.call(routes.GET_CLUSTER)).nodes)
 
 
 def complete_job(context: click.Context, _: click.Parameter, start: str) -> list[str]:

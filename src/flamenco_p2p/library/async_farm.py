@@ -63,10 +63,9 @@ class AsyncFarm:
     async def job(self, name: str) -> AsyncJob:
         """Return the job with this id, beginning of an id or name; "last": the newest one."""
         name = require("name", name, str, "a text")
-        if parse_id(name) is not None:
-            found = await self.call(lambda farm: farm.job_now(name))
-        else:
-            found = await self.call(lambda farm: find_job_or_deleted(farm, name))
+        if parse_id(name) is None:
+            name = (await self.call(lambda farm: find_job_or_deleted(farm, name))).id
+        found = await self.call(lambda farm: farm.job_now(name))
         return await AsyncJob(self._members, found).refresh()  # which finds its folder
 
     async def jobs(self, *, status: str | None = "", search: str | None = "") -> list[AsyncJob]:

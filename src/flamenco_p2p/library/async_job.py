@@ -16,29 +16,57 @@ from typing import Any, Final, Self
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p import clock
-from flamenco_p2p.client.base_client import AnyJson
+from flamenco_p2p import clock, routes
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Conflict, FarmError, Refused, Unknown
 from flamenco_p2p.library.arguments import AnyPath, path_text, require, seconds
 from flamenco_p2p.library.job_builder import output_folder
-from flamenco_p2p.library.lookup import find_tag
-from flamenco_p2p.library.members import FINAL_STATUSES, Members, all_events
-from flamenco_p2p.library.results import fetch_job, read_log, wait_for_results
+from flamenco_p2p.library.lookup import find_tag_id
+from flamenco_p2p.library.members import FINAL_STATUSES, Members, follow_job
+from flamenco_p2p.library.results import fetch_job, job_files, read_log, wait_for_results
 from flamenco_p2p.library.script_submission import Frames, frames_text
 from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.rules.files.placement import delivery_trouble
 from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.queue.waiting import follows_failure
+from flamenco_p2p.wire.jobs.job_reports import WaitingReason
+from flamenco_p2p.wire.jobs.jobs import Job
 
 log = logging.getLogger("flamenco_p2p")
 
-_POLL_INTERVAL_S: Final = 2.0  # events only make it faster
-_MIN_INTERVAL_S: Final = 0.1
 _FIRST_LOOK_S: Final = 5.0  # for a node to say that there is nothing to wait for
 _OTHERS_PER_POLL: Final = 5
 _REASON: Final = "asked for by a script"
+
+
+class Named(Struct, frozen=True):
+    """A worker, as a task names it; both are empty if no worker has had the task."""
+
+    id: str = ""
+    name: str = ""
+
+
+class Task(Struct, frozen=True):
+    """A task of a job. A step of a render task is a frame."""
+
+    id: str
+    name: str
+    status: str
+    task_type: str = ""
+    steps_completed: int = 0
+    steps_total: int = 0
+    worker: Named = Named()
+
+
+class Worker(Struct, frozen=True):
+    """A machine that renders."""
+
+    id: str
+    name: str
+    status: str
+    version: str = ""
 
 
 class JobFields:
@@ -58,20 +86,23 @@ class JobFields:
         return hash(self.id)
 
     @property
+    def _record(self) -> Job:
+        return as_record(self.data, Job)
+
+    @property
     def id(self) -> str:
-        """Its id, a UUID."""
-        return str(self.data["id"])
+        return self._record.id
 
     @property
     def name(self) -> str:
         """Its name; several jobs may have the same."""
-        return str(self.data["name"])
+        return self._record.name
 
     @property
     def status(self) -> str:
         """Flamenco's status, such as "active" or "completed"; or "deleted"."""
-        is_deleted = "binned_at" in self.data or "delete_requested_at" in self.data
-        return "deleted" if is_deleted else str(self.data["status"])
+        job = self._record
+        return "deleted" if job.binned_at or job.delete_requested_at else str(job.status)
 
     @property
     def is_finished(self) -> bool:
@@ -81,33 +112,32 @@ class JobFields:
     @property
     def priority(self) -> int:
         """0 to 100; jobs with a higher one go first."""
-        return int(self.data["priority"])
+        return self._record.priority
 
     @property
     def done(self) -> int:
         """How many frames are done; tasks, if it renders none."""
-        return int(self.data.get("summary", {}).get("done", 0))
+        return self._record.summary.done
 
     @property
     def total(self) -> int:
         """How many frames it has; tasks, if it renders none."""
-        return int(self.data.get("summary", {}).get("total", 0))
+        return self._record.summary.total
 
     @property
     def failure(self) -> str:
         """Why it has failed, in a sentence; or ""."""
-        summary = self.data.get("summary", {})
-        return str(summary.get("failure") or summary.get("reason", ""))
+        return self._record.summary.failure or self._record.summary.reason
 
     @property
     def settings(self) -> Mapping[str, Any]:
         """The settings of its job type."""
-        return dict(self.data.get("settings", {}))
+        return as_record(self._record.settings, AnyJson)
 
     @property
     def metadata(self) -> Mapping[str, str]:
         """The texts that it was submitted with."""
-        return dict(self.data.get("metadata", {}))
+        return self._record.metadata
 
     @property
     def folder(self) -> Path | None:
@@ -138,40 +168,24 @@ class AsyncJob(JobFields):
                 raise
             self.data = self.data | {"status": "deleted"}
 
+    async def _poll(self) -> bool:
+        await self._members.call(self._load, patience_s=math.inf)
+        return self.is_finished
+
+    async def _reasons(self) -> list[WaitingReason]:
+        why = await self._members.call(lambda farm: farm.call(routes.EXPLAIN_WAITING_JOB, self.id))
+        return why.reasons
+
     async def changes(self) -> AsyncGenerator[Self, None]:
         """Yield the job now and whenever its status or progress has changed, until it is finished.
 
         While no node answers, it waits.
         """
         last = None
-        async with aclosing(self._polls()) as polls:
+        async with aclosing(follow_job(self._members, self.id, self._poll)) as polls:
             async for _ in polls:
                 if last != (last := (self.status, self.done, self.total)):
                     yield self
-
-    async def _polls(self) -> AsyncGenerator[None, None]:
-        changed = asyncio.Event()
-        # A task group would cancel the caller's code between two items.
-        listener = asyncio.get_running_loop().create_task(self._listen(changed))
-        try:
-            while True:
-                changed.clear()
-                await self._members.call(self._load, patience_s=math.inf)
-                is_finished = self.is_finished
-                yield
-                if is_finished:
-                    return
-                await asyncio.sleep(_MIN_INTERVAL_S)
-                await clock.wait_for(changed, _POLL_INTERVAL_S)
-        finally:
-            listener.cancel()
-            await asyncio.wait([listener])
-
-    async def _listen(self, changed: asyncio.Event) -> None:
-        async with aclosing(all_events(self._members, ["/jobs"])) as events:
-            async for event in events:
-                if event.name == "connected" or event.data.get("id") == self.id:
-                    changed.set()
 
     async def wait(
         self,
@@ -204,7 +218,7 @@ class AsyncJob(JobFields):
             must_wait()
 
         try:
-            async with limit, aclosing(self._polls()) as polls:
+            async with limit, aclosing(follow_job(self._members, self.id, self._poll)) as polls:
                 try:
                     await self._members.answering()
                 except FarmError:
@@ -230,18 +244,18 @@ class AsyncJob(JobFields):
 
     async def _why_held_up(self) -> str:
         """Return which job before it has failed, was canceled or deleted; else ""."""
-        if not self.is_finished and self.data.get("summary", {}).get("waits_for"):
+        if not self.is_finished and self._record.summary.waits_for:
             with suppress(FarmError):  # the next poll tells
-                for one in (await self._members.call(lambda f: f.why_job(self.id)))["reasons"]:
-                    if follows_failure(one["code"], one.get("remedy", "")):
-                        return f"{one['sentence']} {one['remedy']}"
+                for one in await self._reasons():
+                    if follows_failure(one.code, one.remedy or ""):
+                        return f"{one.sentence} {one.remedy}"
         return ""
 
     async def _find_output(self, farm: FarmClient) -> None:
         """Learn the output folder of a job that another script on this machine has submitted."""
         if not self._output and (token := await self._token()):
             with suppress(FarmSaid):
-                self._output = (await farm.job_files(self.id, token)).get("folder", "")
+                self._output = (await job_files(farm, self.id, token)).folder or ""
 
     async def _token(self) -> str | None:
         return await asyncio.to_thread(local_node_token, await self._members.answering())
@@ -257,7 +271,7 @@ class AsyncJob(JobFields):
         target = Path(await asyncio.to_thread(os.path.abspath, path_text("folder", folder)))
 
         async def request(farm: FarmClient) -> list[Path]:
-            if (await farm.job_files(self.id))["way"] == "shared":
+            if (await job_files(farm, self.id)).way == "shared":
                 if not (place := output_folder(self.settings)):
                     return []
                 raise Refused(
@@ -265,7 +279,7 @@ class AsyncJob(JobFields):
                 )
             paths: list[Path] = []
             await fetch_job(
-                farm, self.data, target, await self._token(), lambda _, path: paths.append(path),
+                farm, self._record, target, await self._token(), lambda _, path: paths.append(path),
                 log.warning,
             )  # fmt: skip
             return sorted(paths)
@@ -286,9 +300,9 @@ class AsyncJob(JobFields):
 
     async def why(self) -> list[str]:
         """Return why it waits, or why its results are not delivered, in sentences."""
-        reasons = (await self._members.call(lambda farm: farm.why_job(self.id)))["reasons"]
+        reasons = await self._reasons()
         files = await self._members.call(lambda farm: farm.job_files(self.id))
-        said = [f"{one['sentence']} {one.get('remedy', '')}".rstrip() for one in reasons]
+        said = [f"{one.sentence} {one.remedy or ''}".rstrip() for one in reasons]
         return [*filter(None, (*said, delivery_trouble(files, is_done=self.is_finished)))]
 
     # Steering it
@@ -324,7 +338,7 @@ class AsyncJob(JobFields):
         tag = require("tag", tag, str | None, "a text or None")
 
         async def request(farm: FarmClient) -> None:
-            await farm.set_job_tag(self.id, (await find_tag(farm, tag))["id"] if tag else None)
+            await farm.set_job_tag(self.id, await find_tag_id(farm, tag) if tag else None)
 
         return await self._change(request)
 
@@ -351,7 +365,7 @@ async def wait_for_all(
     require("give_up", give_up, bool | int | None, "True or False")
     began_s, timeout_s = clock.steady_s(), seconds("timeout", limit, math.inf)
     chained = deque(
-        job for job in jobs[1:] if give_up and job.data.get("conditions", {}).get("after")
+        job for job in jobs[1:] if give_up and (c := job._record.conditions) and c.after
     )
     for job in jobs:
         await job._wait(began_s, timeout_s, chained, give_up=give_up)
@@ -361,39 +375,8 @@ async def _refuse_held_up(jobs: deque[AsyncJob]) -> None:
     """Look at the next few of these jobs, in turns. Raises `Conflict` if one is held up."""
     for _ in range(min(len(jobs), _OTHERS_PER_POLL)):
         job = jobs.popleft()
-        await job._members.call(job._load, patience_s=math.inf)
+        await job._poll()
         if why := await job._why_held_up():
             raise Conflict(f"“{job.name}” is held up. {why}")
         if not job.is_finished:
             jobs.append(job)
-
-
-# --- What scripts learn about tasks, results and machines. Newer farms may send more fields.
-
-
-class Named(Struct, frozen=True):
-    """A worker, as a task names it; both are empty if no worker has had the task."""
-
-    id: str = ""
-    name: str = ""
-
-
-class Task(Struct, frozen=True):
-    """A task of a job. A step of a render task is a frame."""
-
-    id: str
-    name: str
-    status: str
-    task_type: str = ""
-    steps_completed: int = 0
-    steps_total: int = 0
-    worker: Named = Named()
-
-
-class Worker(Struct, frozen=True):
-    """A machine that renders."""
-
-    id: str
-    name: str
-    status: str
-    version: str = ""

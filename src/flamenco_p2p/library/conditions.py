@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TypedConditions:
-    """The values of the options."""
+    """The conditions as a person has typed them."""
 
     after: tuple[str, ...]
     by_frame: bool
@@ -39,7 +39,7 @@ class TypedConditions:
         found: dict[str, Any] = {}
         if self.after:
             jobs = [await find_job(farm, text) for text in self.after]
-            found["after"] = [{"job_id": job["id"], "by_frame": self.by_frame} for job in jobs]
+            found["after"] = [{"job_id": job.id, "by_frame": self.by_frame} for job in jobs]
         if self.not_before is not None:
             now = clock.utc_datetime(clock.now_ms()).astimezone(clock.LOCAL_ZONE)
             start = parse_start_time(self.not_before, now)

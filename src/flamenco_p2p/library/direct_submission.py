@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, closing
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
@@ -37,7 +37,6 @@ from flamenco_p2p.wire.jobs.submissions import (
 
 
 async def preflight_directly(target: TargetNode, request: PreflightWanted) -> Preflight:
-    """Check a .blend and the files that it uses, without submitting it."""
     async with submission_context(target) as context:
         return await preflight(request, context)
 
@@ -45,7 +44,6 @@ async def preflight_directly(target: TargetNode, request: PreflightWanted) -> Pr
 async def existing_output_directly(
     target: TargetNode, wanted: ExistingOutputWanted
 ) -> ExistingOutput:
-    """Find the files that a new job would replace, and let it replace what was downloaded here."""
     async with connected_node(target) as farm:
         shared = await _shared_folders(farm)
     mode = choose_transfer_mode(wanted.blendfile, shared, wanted.way).mode
@@ -58,7 +56,6 @@ async def existing_output_directly(
 async def submit_directly(
     target: TargetNode, request: SubmissionWanted, key: str, show: Callable[[Submission], None]
 ) -> Submission:
-    """Submit a .blend with its files; return the final state of the submission."""
     async with submission_context(target) as context, asyncio.TaskGroup() as group:
         submission = SubmissionRun(request, key, context)
         task = group.create_task(submission.run())
@@ -102,9 +99,9 @@ async def submission_context(target: TargetNode) -> AsyncIterator[SubmissionCont
 async def _shared_folders(farm: FarmClient) -> list[str]:
     """Return the folders that all machines see, as paths of this machine."""
     platform = os_name()
-    variables = await farm.variables_for("workers", platform)
-    folders = [one["value"] for one in variables.values() if one["is_twoway"]]
-    settings = {one["key"]: one.get("value") for one in await farm.settings()}
-    if settings.get("shared_storage_path"):
+    variables = await farm.call(routes.GET_VARIABLES, "workers", platform)
+    folders = [one.value for one in variables.values() if one.is_twoway]
+    settings = (await farm.call(routes.FETCH_SETTINGS)).settings
+    if any(one.key == "shared_storage_path" and one.value for one in settings):
         folders.insert(0, await farm.shared_storage("workers", platform))
     return folders

@@ -4,17 +4,29 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
-from typing import Final
+from typing import Final, Protocol, TypeVar
 
-from flamenco_p2p.client.base_client import AnyJson
+from flamenco_p2p import routes
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused, WrongNode
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
+from flamenco_p2p.wire.jobs.jobs import Job
 
 _LISTED_BY: Final = {"task": "tasks JOB", "machine": "workers"}
 _CANDIDATES_SHOWN: Final = 8
+
+
+class _Named(Protocol):
+    @property
+    def id(self) -> object: ...
+    @property
+    def name(self) -> str: ...
+
+
+N = TypeVar("N", bound=_Named)
 
 
 @asynccontextmanager
@@ -39,20 +51,18 @@ async def connected_node(target: TargetNode) -> AsyncIterator[FarmClient]:
         yield farm
 
 
-async def find_job(
-    farm: FarmClient, text: str, candidates: Sequence[AnyJson] | None = None
-) -> AnyJson:
+async def find_job(farm: FarmClient, text: str, candidates: list[AnyJson] | None = None) -> Job:
     """Return the job that `text` names: `last`, a name, an id or its beginning.
 
     Search `candidates`, or else all jobs that are not deleted. Raises `Refused`.
     """
-    jobs = await farm.jobs() if candidates is None else candidates
+    jobs = as_record(await farm.jobs() if candidates is None else candidates, list[Job])
     if text == "last" and jobs:
         return jobs[-1]
     return match_one(text, "job", jobs)
 
 
-async def find_job_or_deleted(farm: FarmClient, text: str) -> AnyJson:
+async def find_job_or_deleted(farm: FarmClient, text: str) -> Job:
     """Return the job that `text` names, also a deleted one that still exists. Raises `Refused`."""
     try:
         return await find_job(farm, text)
@@ -60,29 +70,28 @@ async def find_job_or_deleted(farm: FarmClient, text: str) -> AnyJson:
         return await find_job(farm, text, await farm.jobs({"bin": "true"}))
 
 
-async def find_tag(farm: FarmClient, text: str) -> AnyJson:
-    """Return the tag with this name, id or beginning of an id. Raises `Refused`."""
-    return match_one(text, "tag", await farm.tags())
+async def find_tag_id(farm: FarmClient, text: str) -> str:
+    return match_one(text, "tag", (await farm.call(routes.FETCH_TAGS)).tags).id or ""
 
 
-def title(named: AnyJson) -> str:
+def title(named: _Named) -> str:
     """Return a name, and the version if it is one of several jobs: "shot010 v2"."""
-    version = named.get("summary", {}).get("version")
-    return f"{named['name']} v{version}" if version else str(named["name"])
+    version = isinstance(named, Job) and named.summary.version
+    return f"{named.name} v{version}" if version else named.name
 
 
-def match_one(text: str, noun: str, candidates: Sequence[AnyJson]) -> AnyJson:
+def match_one(text: str, noun: str, candidates: Sequence[N]) -> N:
     """Return the candidate with this name, id or beginning of an id. Raises `Refused`."""
     spellings = {text, normalize_name(text)}
-    matches = [one for one in candidates if spellings & {one["id"], one["name"]}]
+    matches = [one for one in candidates if spellings & {one.id, one.name}]
     matches = matches or [one for one in candidates if title(one) in spellings]
     if text and not matches:
-        matches = [one for one in candidates if one["id"].startswith(text.lower())]
+        matches = [one for one in candidates if str(one.id).startswith(text.lower())]
     if len(matches) == 1:
         return matches[0]
     if not matches:
         raise NoMatch(noun, text)
-    shown = ", ".join(f"{one['id']} ({title(one)})" for one in matches[:_CANDIDATES_SHOWN])
+    shown = ", ".join(f"{one.id} ({title(one)})" for one in matches[:_CANDIDATES_SHOWN])
     more = ", …" if len(matches) > _CANDIDATES_SHOWN else ""
     raise Refused(f"“{text}” matches {len(matches)} {noun}s: {shown}{more}.", remedy="Give the id.")
 

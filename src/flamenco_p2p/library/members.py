@@ -1,4 +1,4 @@
-"""Reach a farm and listen to its events, through restarts of its nodes."""
+"""Reach a farm, listen to its events and follow its jobs, through restarts of its nodes."""
 
 from __future__ import annotations
 
@@ -8,20 +8,30 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, 
 from contextlib import aclosing, asynccontextmanager, suppress
 from typing import Any, Final, NamedTuple, TypeVar
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown, WrongNode
 from flamenco_p2p.features.lock.records import link_in
 from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.target import Connectable, NodeNotResponding, NodeNotRunning, TargetNode
-from flamenco_p2p.system.background import background
+from flamenco_p2p.wire.events import EventJobUpdate
 
 _LIST_AGE_S: Final = 10.0
 _PROBE_LIMIT_S: Final = 5.0
 _RETRY_S: Final = 0.5
+_POLL_INTERVAL_S: Final = 2.0
+_TICK_S: Final = 0.25
+_MIN_PAUSE_S: Final = 0.1
 
 T = TypeVar("T")
+
+NO_NODE_NOTICE: Final = "No connection; waiting for the farm to come back. The job will continue."
+FINAL_STATUSES: Final = frozenset({"completed", "failed", "canceled", "deleted"})
+
+_MAX_POLLING_SHARE: Final = 0.05  # of the time, so that large answers are requested less often
+_MAX_PAUSE_S: Final = 10.0  # a request also takes long if its node or this process was frozen
 
 
 class Members:
@@ -79,16 +89,14 @@ class Members:
             ) from None
 
     async def _listed(self, farm: FarmClient) -> Iterator[TargetNode]:
-        nodes = sorted((await farm.cluster())["nodes"], key=lambda node: not node["online"])
+        nodes = (await farm.call(routes.GET_CLUSTER)).nodes
         folder = self.named[0].data_dir
         link = link_in(self.named[0].manager or "")  # valid on all nodes
         # With its id: a node of another farm may get the address later.
         return (
-            TargetNode(
-                folder, node["url"].rstrip("/") + link if link else node["url"], node=node["id"]
-            )
-            for node in nodes
-            if node["url"]
+            TargetNode(folder, node.url.rstrip("/") + link if link else node.url, node=node.id)
+            for node in sorted(nodes, key=lambda node: not node.online)
+            if node.url
         )
 
     @asynccontextmanager
@@ -130,15 +138,6 @@ def _is_temporary(error: FarmError) -> bool:
     return isinstance(error, TemporarilyUnavailable | NodeNotRunning | NodeNotResponding)
 
 
-# --- Listens to a farm's events, through restarts of its nodes.
-
-NO_NODE_NOTICE: Final = "No connection; waiting for the farm to come back. The job will continue."
-FINAL_STATUSES: Final = frozenset({"completed", "failed", "canceled", "deleted"})
-
-_MAX_POLLING_SHARE: Final = 0.05  # of the time, so that large answers are requested less often
-_MAX_PAUSE_S: Final = 10.0  # a request also takes long if its node or this process was frozen
-
-
 def polling_pause_s(usual_s: float, took_s: float) -> float:
     """Return the pause after a poll that took this long."""
     return max(usual_s, min(took_s / _MAX_POLLING_SHARE, _MAX_PAUSE_S))
@@ -164,17 +163,46 @@ async def all_events(target: Connectable, topics: Sequence[str]) -> AsyncGenerat
         await asyncio.sleep(_RETRY_S)
 
 
-@asynccontextmanager
-async def event_queue(
-    target: Connectable, topics: Sequence[str]
-) -> AsyncIterator[asyncio.Queue[Event]]:
-    """Yield a queue of events, also after restarts of the node; some events may be missing."""
-    queue: asyncio.Queue[Event] = asyncio.Queue()
+async def follow_job(
+    target: Connectable,
+    job: str,
+    poll: Callable[[], Awaitable[bool]],
+    on_events: Callable[[list[Event]], bool] | None = None,
+) -> AsyncGenerator[None, None]:
+    """Call `poll` every few seconds until it says that a job has ended; yield after each call.
+
+    Events only make this faster, so a broken stream loses nothing. `on_events` gets the new ones of
+    the job and its tasks, at least four times a second, and returns whether to poll at once.
+    """
+    events: list[Event] = []
+    arrived = asyncio.Event()
 
     async def listen() -> None:
-        async with aclosing(all_events(target, topics)) as events:
-            async for event in events:
-                queue.put_nowait(event)
+        topics = ["/jobs", f"/jobs/{job}"] if on_events else ["/jobs"]
+        async with aclosing(all_events(target, topics)) as stream:
+            async for event in stream:
+                if event.name != "jobs" or as_record(event.data, EventJobUpdate).id == job:
+                    events.append(event)
+                    arrived.set()
 
-    async with background(listen()):
-        yield queue
+    # A task group would cancel the caller's code between two items.
+    listener = asyncio.get_running_loop().create_task(listen())
+    try:
+        while True:
+            began_s = clock.steady_s()
+            has_ended = await poll()
+            due_s = clock.steady_s() + polling_pause_s(_POLL_INTERVAL_S, clock.steady_s() - began_s)
+            yield
+            if has_ended:
+                return
+            if on_events is None:  # any event leads to a poll, and there may be many
+                await asyncio.sleep(_MIN_PAUSE_S)
+            while clock.steady_s() < due_s:
+                await clock.wait_for(arrived, _TICK_S)
+                arrived.clear()
+                new, events = events, []
+                if on_events(new) if on_events else new:
+                    break
+    finally:
+        listener.cancel()
+        await asyncio.wait([listener])

@@ -66,7 +66,7 @@ async def submit_scene(
 
     Submissions with the same `key`, a UUID, create one job.
     """
-    key = key or format_id(clock.fresh_request_id())
+    key = key or format_id(clock.fresh_job_id())
     if await asyncio.to_thread(local_node_token, target) is None:
         from flamenco_p2p.library import direct_submission  # slow to import
 

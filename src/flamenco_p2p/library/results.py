@@ -15,7 +15,8 @@ from contextlib import aclosing, closing, suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from flamenco_p2p.client.base_client import AnyJson
+from flamenco_p2p import routes
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
@@ -35,12 +36,23 @@ from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.system.disk import delete_file, lock, unlock
 from flamenco_p2p.system.errors import file_error_text
-from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, HeldThing, Holdings
+from flamenco_p2p.wire.files.transferred_files import (
+    MAX_AT_ONCE,
+    HeldThing,
+    Holdings,
+    JobFiles,
+    MadeFile,
+)
+from flamenco_p2p.wire.jobs.jobs import Job
 
 _RESULTS_TO_LOCATE: Final = 500
 _POLL_INTERVAL_S: Final = 0.5
 
 Say = Callable[[str], None]
+
+
+async def job_files(farm: FarmClient, job: str, token: str = "") -> JobFiles:
+    return as_record(await farm.job_files(job, token), JobFiles)
 
 
 async def wait_for_results(
@@ -54,16 +66,16 @@ async def wait_for_results(
         files = None
         try:
             async with target.connect() as farm:
-                files = await farm.job_files(job)
-                if files["way"] == "shared" or not folder:
+                files = await job_files(farm, job)
+                if files.way == "shared" or not files.outputs or not folder:
                     return
-                if "home" not in files or not files["home"]["online"]:
+                if not files.home or not files.home.online:
                     await fetch_results(
                         farm,
                         job,
                         Path(folder),
                         lambda *_: None,
-                        release_copies="home" not in files,
+                        release_copies=not files.home,
                         say=say,
                     )
                     return
@@ -74,13 +86,13 @@ async def wait_for_results(
         except FarmError:
             notice(NO_NODE_NOTICE)
         else:
-            total, delivered = files["outputs"]["files"], files["outputs"]["delivered"]
+            total, delivered = files.outputs.files, files.outputs.delivered
             if delivered >= total:
-                if "trouble" in files:
-                    await asyncio.to_thread(say, files["trouble"])
+                if files.trouble:
+                    await asyncio.to_thread(say, files.trouble)
                 return
             progress = f"Copying the results: {delivered} of {total} files are delivered."
-            notice(files.get("trouble", progress))
+            notice(files.trouble or progress)
         await asyncio.sleep(_POLL_INTERVAL_S)
 
 
@@ -92,7 +104,7 @@ async def result_folder(farm: FarmClient, job: str, output: str, expected: str) 
     paths = []
     async with aclosing(farm.job_outputs(job)) as results:
         async for result in results:
-            paths.append(result["path"])
+            paths.append(as_record(result, MadeFile).path)
             if len(paths) == _RESULTS_TO_LOCATE:
                 break
     return folder_of_frames(paths, output, expected, os_name())
@@ -107,18 +119,18 @@ class FetchCount(NamedTuple):
 
 async def fetch_job(
     farm: FarmClient,
-    job: AnyJson,
+    job: Job,
     folder: Path,
     token: str | None,
     on_progress: Callable[[FetchCount, Path], None],
     say: Say,
 ) -> FetchCount:
     """Download the results of a job for a person. `token`: of this machine's own node."""
-    files, is_final = await farm.job_files(job["id"]), job["status"] in FINAL_STATUSES
-    release_copies = "home" not in files and is_final
+    files, is_final = await job_files(farm, job.id), job.status in FINAL_STATUSES
+    release_copies = not files.home and is_final
     try:
         fetched = await fetch_results(
-            farm, job["id"], folder, on_progress, release_copies=release_copies, say=say
+            farm, job.id, folder, on_progress, release_copies=release_copies, say=say
         )
     except OSError as error:
         raise Refused(
@@ -127,7 +139,7 @@ async def fetch_job(
         ) from error
     if token and is_final:
         with suppress(FarmError):  # an older node does not know this request
-            await farm.forget_lost_folder(job["id"], token)
+            await farm.forget_lost_folder(job.id, token)
     return fetched
 
 
@@ -144,13 +156,14 @@ async def fetch_results(
 
     `release_copies`: report the results as delivered, so that the farm need not keep them.
     """
-    newest: dict[str, AnyJson] = {}
+    newest: dict[str, MadeFile] = {}
     undelivered: dict[str, int] = {}
-    async for output in farm.job_outputs(job):
-        if output["path"] not in newest or newest[output["path"]]["at"] < output["at"]:
-            newest[output["path"]] = output
-        if not output["home"]:
-            undelivered[output["task_id"]] = output["epoch"]
+    async for plain in farm.job_outputs(job):
+        output = as_record(plain, MadeFile)
+        if output.path not in newest or newest[output.path].at < output.at:
+            newest[output.path] = output
+        if not output.home:
+            undelivered[output.task_id] = output.epoch
     count = FetchCount()
     with closing(await asyncio.to_thread(download_history)) as records:
         of_job = records.deliveries_of(JobId(parse_id(job) or b""))
@@ -186,15 +199,15 @@ async def _report_delivered(farm: FarmClient, job: str, tasks: Mapping[str, int]
         for task, epoch in tasks.items()
     ]
     for start in range(0, len(delivered), MAX_AT_ONCE):
-        batch = delivered[start : start + MAX_AT_ONCE]
-        await farm.tell_holdings(Holdings(node=node, held=batch))
+        part = delivered[start : start + MAX_AT_ONCE]
+        await farm.tell_holdings(Holdings(node=node, held=part))
 
 
 async def _fetch_file(
-    farm: FarmClient, output: AnyJson, folder: Path, records: DeliveryRecords, say: Say
+    farm: FarmClient, output: MadeFile, folder: Path, records: DeliveryRecords, say: Say
 ) -> tuple[Path, bool]:
     """Download a file to a folder unless it is there; return its path, and whether it is new."""
-    path, blob, platform = output["path"], Blob(output["sha"], output["size"]), os_name()
+    path, blob, platform = output.path, Blob(output.sha, output.size), os_name()
     if found := await asyncio.to_thread(find_delivered, folder, path, blob, platform):
         return found, False
     await asyncio.to_thread(folder.mkdir, parents=True, exist_ok=True)
@@ -204,7 +217,7 @@ async def _fetch_file(
         )
     )
     try:
-        async for piece in farm.download(output["url"]):
+        async for piece in farm.download(output.url):
             await asyncio.to_thread(file.write, piece)
         await asyncio.to_thread(file.close)  # Windows does not open a file twice
         saved = await asyncio.to_thread(
@@ -221,6 +234,6 @@ async def _fetch_file(
 
 async def read_log(farm: FarmClient, task: str) -> str:
     """Return the whole log of a task; empty if there is none."""
-    if (found := await farm.task_log(task)) is None:
+    if (found := await farm.call(routes.FETCH_TASK_LOG_INFO, task)) is None:
         return ""
     return b"".join([chunk async for chunk in farm.download(found.url)]).decode("utf-8", "replace")

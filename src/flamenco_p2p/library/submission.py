@@ -25,7 +25,7 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest
-from flamenco_p2p.library.lookup import connected_node, find_tag
+from flamenco_p2p.library.lookup import connected_node, find_tag_id
 from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.scene_output import OldFiles, backed_up, skip_existing
 from flamenco_p2p.library.target import TargetNode
@@ -249,7 +249,7 @@ async def _look_up_names(farm: FarmClient, request: JobRequest) -> tuple[JobRequ
         for key, value in (await request.typed_conditions.for_api(farm)).items():
             if conditions.setdefault(key, value) != value:
                 raise TypeError(f"{key} is given twice: by itself, and in conditions.")
-    tag = request.tag and (await find_tag(farm, request.tag))["id"]
+    tag = request.tag and await find_tag_id(farm, request.tag)
     job_type = await job_builder.find_job_type(farm, request.job_type)
     return replace(request, tag=tag, conditions=conditions), job_type
 

@@ -21,7 +21,7 @@ class NewJob:
     etag: str = ""  # of the job type
     name: str = ""
     settings: Mapping[str, Any] = field(default_factory=dict)
-    overrides: Mapping[str, Any] = field(default_factory=dict)
+    overrides: dict[str, Any] = field(default_factory=dict)
     metadata: Mapping[str, str] = field(default_factory=dict)
     conditions: Mapping[str, Any] = field(default_factory=dict)
     priority: int = 50

@@ -40,7 +40,6 @@ from flamenco_p2p.rules.files.file_names import safe_checkout_path
 from flamenco_p2p.rules.files.placement import delivery_trouble
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.wire.files.transferred_files import JobFiles, MadeFile, NodeFiles
-from flamenco_p2p.wire.jobs.jobs import Job
 
 
 @click.command()
@@ -58,7 +57,7 @@ def files(*, job: str | None) -> None:
         local_node_token(target_node()) or "",
         None if wants_json() else rows_for_reader(),
     )
-    found = as_record(call_farm(lookup.find_job_or_deleted, job), Job)
+    found = call_farm(lookup.find_job_or_deleted, job)
     answer = call_farm(FarmClient.job_files, found.id, token)
     results = call_farm(_first_outputs, found.id, limit)
     job_files = as_result(answer | {"results": results}, JobFiles)
@@ -142,8 +141,7 @@ def fetch(*, job: str, folder: Path | None) -> None:
     The default is a folder with the job's name. Results that are there already are skipped; other
     files are never replaced.
     """
-    plain = call_farm(lookup.find_job_or_deleted, job)
-    found = as_record(plain, Job)
+    found = call_farm(lookup.find_job_or_deleted, job)
     if call(routes.FETCH_JOB_FILES, found.id, fresh=True).way == "shared":
         path = as_record(found.settings, AnyJson).get("render_output_path", "see its settings")
         raise Refused(
@@ -156,7 +154,7 @@ def fetch(*, job: str, folder: Path | None) -> None:
     def show(count: FetchCount, _path: Path) -> None:
         notes.show(f"{count.files} results downloaded.")
 
-    fetched = call_farm(fetch_job, plain, target, token, show, print_note)
+    fetched = call_farm(fetch_job, found, target, token, show, print_note)
     exit_if_json({"folder": str(target), "files": fetched.files, "fetched": fetched.new})
     print_line(
         f"{fetched.files} results of {label(found)} are in {target}; {fetched.new} of them are new."

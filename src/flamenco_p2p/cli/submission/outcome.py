@@ -8,7 +8,7 @@ from contextlib import suppress
 
 import click
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
@@ -24,6 +24,7 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.results import result_folder, wait_for_results
 from flamenco_p2p.library.submission import Submitted
+from flamenco_p2p.wire.jobs.jobs import Job
 
 
 def wait_until_finished(terminal: Terminal, submitted: Submitted) -> None:
@@ -46,7 +47,9 @@ def wait_until_finished(terminal: Terminal, submitted: Submitted) -> None:
         click.get_current_context().exit(EXIT_INTERRUPTED)
     node = members.current  # the first one may be gone by now
     if terminal.quiet:  # a deleted job is printed as it was submitted
-        listed = (one for one in call_node(node, FarmClient.jobs) if one["id"] == job.id)
+        listed = (
+            one for one in call_node(node, FarmClient.jobs) if as_record(one, Job).id == job.id
+        )
         print_job(next(listed, as_record(submitted.data, answers.Job)), submitted.output)
     else:
         _print_outcome(node, submitted, job, duration(clock.steady_s() - started_s))
@@ -73,7 +76,7 @@ def _print_outcome(node: TargetNode, submitted: Submitted, job: JobProgress, too
 
 async def _remarks(farm: FarmClient, final: JobProgress) -> list[str]:
     """Return remarks on a completed job, such as a missing preview video; or what has failed."""
-    job = await farm.job_details(final.id)
+    job = await farm.call(routes.FETCH_JOB_DETAILS, final.id)
     if final.status == "completed":
-        return [*job.get("remarks", ()), *speed_up_lines(job)]
-    return list(failure_lines(job, (await farm.job_errors(final.id))["errors"]))
+        return [*job.remarks, *speed_up_lines(job)]
+    return list(failure_lines(job, (await farm.call(routes.FETCH_JOB_ERRORS, final.id)).errors))

@@ -204,7 +204,7 @@ def print_job(job: object, output: str) -> None:
 async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait: bool) -> None:
     job = submitted.job
     way = "" if submitted.transfer_reason == USUAL_REASON else submitted.transfer_reason
-    print_note(f"{title(submitted.data)} is submitted: job {job.id}. {way}".rstrip())
+    print_note(f"{title(job)} is submitted: job {job.id}. {way}".rstrip())
     if job.storage and job.storage.files and not job.storage.files.home and not wait:
         print_note(f"Download its frames with `flamenco-p2p fetch {short_id(job.id)} FOLDER`.")
     elif submitted.folder:
@@ -215,7 +215,7 @@ async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait:
                 took = duration(before.seconds)
                 print_note(f"The last job of this file took {took} of machine time.")
     if not wait:  # else the progress shows it
-        for line in speed_up_lines(submitted.data):
+        for line in speed_up_lines(job):
             print_note(line)
         async with target.connect() as farm:
             if job.status == "queued" and (why := await why_waiting(farm, job.id)):

@@ -9,6 +9,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.cli.jobs.progress import JobProgress
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.wire.events import EventTaskUpdate
+from flamenco_p2p.wire.jobs.job_reports import JobDetails
+from flamenco_p2p.wire.jobs.tasks import TaskSummary
 
 STATUSES = ["queued", "active", "completed", "failed", "soft-failed", "canceled", "paused"]
 
@@ -26,7 +30,7 @@ def task(no: int, status: str, done: int = 0, total: int = 1) -> dict[str, Any]:
 
 def watched(*tasks: dict[str, Any]) -> JobProgress:
     job = JobProgress("job", "orrery")
-    job.update_tasks(tasks)
+    job.update_tasks(as_record(tasks, list[TaskSummary]))
     return job
 
 
@@ -71,35 +75,37 @@ def test_tasks_are_sorted_by_their_number() -> None:
 
 def test_an_event_updates_its_task_at_once() -> None:
     job = watched(task(1, "queued"), task(2, "queued"))
-    job.update_task({**task(2, "active"), "activity": "rendering"})
-    assert [(one.name, one.activity, one.worker) for one in job.active_tasks()] == [
+    job.update_task(as_record({**task(2, "active"), "activity": "rendering"}, EventTaskUpdate))
+    assert [(one.name, job.activities[one.id], one.worker.name) for one in job.active_tasks()] == [
         ("render-2", "rendering", "anna")
     ]
 
 
 def test_an_event_about_an_unlisted_task_is_ignored() -> None:
     job = watched(task(1, "queued"))
-    job.update_task(task(9, "active"))
+    job.update_task(as_record(task(9, "active"), EventTaskUpdate))
     assert job.active_tasks() == []
 
 
 @pytest.mark.parametrize("status", ["completed", "failed", "canceled", "deleted"])
 def test_a_job_with_a_final_status_is_finished(status: str) -> None:
     job = watched(task(1, "completed"))
-    job.update_status(status)
+    job.status = status
     assert job.is_finished
 
 
 @pytest.mark.parametrize("status", ["queued", "active", "paused", "cancel-requested"])
 def test_a_job_that_may_continue_is_not_finished(status: str) -> None:
     job = watched(task(1, "queued"))
-    job.update_status(status)
+    job.status = status
     assert not job.is_finished
 
 
 def test_a_large_job_is_shown_from_its_sums_and_a_single_failure_stays_visible() -> None:
     job = watched(task(7, "failed"))
     counts = {"completed": 50_000, "failed": 1, "queued": 49_999}
-    job.update_totals({"tasks": counts, "steps_completed": 100_000, "steps_total": 200_000})
+    job.totals = as_record(
+        {"tasks": counts, "steps_completed": 100_000, "steps_total": 200_000}, JobDetails
+    )
     assert job.count_steps() == (100_000, 200_000)
     assert job.step_statuses(10) == ["completed"] * 4 + ["failed"] + ["queued"] * 5

@@ -22,8 +22,6 @@ def test_a_job_that_waits_with_all_its_frames_says_what_is_left(
     state: str, done: int, expected: str
 ) -> None:
     summary = {"state": state, "done": done, "total": 3, "noun": "frame", "machines": 0}
-    followed = JobProgress("1", "shot")
-    followed.update_status("active", summary)
-    assert (
-        followed.progress_text() == progress_text(as_record({"summary": summary}, Job)) == expected
-    )
+    job = as_record({"summary": summary}, Job)
+    followed = JobProgress("1", "shot", "active", job.summary)
+    assert followed.progress_text() == progress_text(job) == expected
