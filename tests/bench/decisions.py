@@ -19,7 +19,7 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.bench.figures import Figure, show
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME

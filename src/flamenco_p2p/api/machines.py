@@ -28,8 +28,8 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.workers import UseSetting
 from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.system import hardware
+from flamenco_p2p.wire import machines as wire
 from flamenco_p2p.wire.farm_info import Autostart
-from flamenco_p2p.wire.workers import machines as wire
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender import pictures
 

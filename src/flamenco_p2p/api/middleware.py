@@ -41,9 +41,9 @@ from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.rules.secrets import Secrets
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 from flamenco_p2p.wire.farm_info import Error
-from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING
 from flamenco_p2p.wire.json import BadBody, decode
 from flamenco_p2p.wire.route import Routing
+from flamenco_p2p.wire.tasks import KEEP_RUNNING
 
 log = logging.getLogger(__name__)
 

@@ -15,10 +15,10 @@ from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire import events
 from flamenco_p2p.wire.events import News
 from flamenco_p2p.wire.farm_info import Error
-from flamenco_p2p.wire.jobs.job_types import AvailableJobType
-from flamenco_p2p.wire.jobs.tasks import Command
+from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.json import encode
 from flamenco_p2p.wire.route import Media, Route, SchemaName, annotation_of
+from flamenco_p2p.wire.tasks import Command
 
 _DESCRIPTION: Final = (
     "The API of a flamenco-p2p farm. Paths below /api/v3 work as in Flamenco 3; "

@@ -25,7 +25,7 @@ from flamenco_p2p.farm.ids import format_id, parse_id
 from flamenco_p2p.system import hardware
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
-from flamenco_p2p.wire.workers.machines import Busy, Hardware, Load, MachinePast
+from flamenco_p2p.wire.machines import Busy, Hardware, Load, MachinePast
 
 CONNECT_TIMEOUT_S: Final = 2.0
 COMMAND_TIMEOUT_S: Final = 150.0

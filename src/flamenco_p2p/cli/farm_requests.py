@@ -37,11 +37,11 @@ from flamenco_p2p.library.lookup import (
 )
 from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
 from flamenco_p2p.wire.farm_info import ClusterNode
-from flamenco_p2p.wire.jobs.job_types import AvailableJobType
-from flamenco_p2p.wire.jobs.jobs import Job
-from flamenco_p2p.wire.jobs.tasks import TaskSummary
+from flamenco_p2p.wire.job_types import AvailableJobType
+from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.route import Query, Route
-from flamenco_p2p.wire.workers.workers import Worker, WorkerSummary
+from flamenco_p2p.wire.tasks import TaskSummary
+from flamenco_p2p.wire.workers import Worker, WorkerSummary
 
 __all__ = ["AnyJson", "connected_node", "find_job", "find_tag_id"]
 

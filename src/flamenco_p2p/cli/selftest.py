@@ -60,7 +60,7 @@ from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.system.hardware import hardware
 from flamenco_p2p.system.tools import user_name
 from flamenco_p2p.wire.files.transferred_files import MadeFile
-from flamenco_p2p.wire.jobs.submissions import SubmissionWanted
+from flamenco_p2p.wire.submissions import SubmissionWanted
 from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs, find_programs
 

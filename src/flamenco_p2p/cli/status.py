@@ -32,8 +32,8 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.wire.farm_info import Cluster
-from flamenco_p2p.wire.jobs.jobs import Job
-from flamenco_p2p.wire.workers.workers import WorkerSummary
+from flamenco_p2p.wire.jobs import Job
+from flamenco_p2p.wire.workers import WorkerSummary
 
 _ENDED: Final = {
     JobStatus.COMPLETED: JobState.DONE,

@@ -18,9 +18,9 @@ from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.rules.jobs.repairs import first_sentence
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.wire.farm_info import ClusterNode
-from flamenco_p2p.wire.jobs.job_reports import JobError, WaitingReason
-from flamenco_p2p.wire.jobs.jobs import Job
-from flamenco_p2p.wire.workers.workers import WorkerSummary
+from flamenco_p2p.wire.job_reports import JobError, WaitingReason
+from flamenco_p2p.wire.jobs import Job
+from flamenco_p2p.wire.workers import WorkerSummary
 
 _IN_BLENDER: Final = "Render Properties > Performance > Final Render"
 _STATUSES_OF: Final = {

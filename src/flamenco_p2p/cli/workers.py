@@ -44,8 +44,8 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import MachineState, UseSetting
 from flamenco_p2p.rules.workers.sleep import PRESETS
-from flamenco_p2p.wire.workers.machines import UseSettings
-from flamenco_p2p.wire.workers.workers import (
+from flamenco_p2p.wire.machines import UseSettings
+from flamenco_p2p.wire.workers import (
     Worker,
     WorkerSleepSchedule,
     WorkerSummary,

@@ -8,7 +8,7 @@ import msgspec
 
 from flamenco_p2p.farm.devices import CPU_ALLOWED, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.wire.blender_versions import BlenderNeed
-from flamenco_p2p.wire.jobs.tasks import BatchTask
+from flamenco_p2p.wire.tasks import BatchTask
 
 
 class FarmVersion(msgspec.Struct, frozen=True):

@@ -11,7 +11,7 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted, Holdings
 from flamenco_p2p.wire.files.uploads import MAX_UPLOAD_S, GivenFiles, NeededFiles, to_file_records
-from flamenco_p2p.wire.jobs.submissions import (
+from flamenco_p2p.wire.submissions import (
     Preflight,
     PreflightWanted,
     SceneQuestion,

@@ -29,7 +29,7 @@ from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.wire.blender_versions import InstalledBlender
 from flamenco_p2p.wire.files.artifacts import NewThumbnail, NewThumbnails
 from flamenco_p2p.wire.route import Query, Route
-from flamenco_p2p.wire.workers.workers import AvailabilityReport, WorkerRegistration, WorkerSignOn
+from flamenco_p2p.wire.workers import AvailabilityReport, WorkerRegistration, WorkerSignOn
 
 _HELD_ANSWER_S: Final = 1.0  # slower answers were delayed by the farm, whatever their headers say
 

@@ -15,6 +15,7 @@ from urllib.request import getproxies, proxy_bypass
 
 import aiohttp
 
+from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.trust import trust_for
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.rules.errors import explain_certificate_error
@@ -113,7 +114,7 @@ async def post(
     ssl = await trust_for(address, proxy or "")
     try:
         async with (
-            aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=timeout_s)) as session,
+            new_session(timeout=aiohttp.ClientTimeout(total=timeout_s)) as session,
             session.post(
                 address, data=data, headers=headers, allow_redirects=False, proxy=proxy, ssl=ssl
             ) as response,

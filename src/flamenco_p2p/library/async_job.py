@@ -31,8 +31,8 @@ from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.rules.files.placement import delivery_trouble
 from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.queue.waiting import follows_failure
-from flamenco_p2p.wire.jobs.job_reports import WaitingReason
-from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.job_reports import WaitingReason
+from flamenco_p2p.wire.jobs import Job
 
 log = logging.getLogger("flamenco_p2p")
 

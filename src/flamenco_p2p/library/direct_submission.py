@@ -28,12 +28,7 @@ from flamenco_p2p.submit.preflight import preflight
 from flamenco_p2p.submit.submission_run import SubmissionRun
 from flamenco_p2p.submit.upload_targets import RemoteUploadTarget
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
-from flamenco_p2p.wire.jobs.submissions import (
-    Preflight,
-    PreflightWanted,
-    Submission,
-    SubmissionWanted,
-)
+from flamenco_p2p.wire.submissions import Preflight, PreflightWanted, Submission, SubmissionWanted
 
 
 async def preflight_directly(target: TargetNode, request: PreflightWanted) -> Preflight:

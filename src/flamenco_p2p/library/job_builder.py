@@ -32,8 +32,8 @@ from flamenco_p2p.submit.job_settings import (
 )
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, NewJob, default_output_root
 from flamenco_p2p.system.tools import user_and_host
-from flamenco_p2p.wire.jobs.submissions import SceneQuestion, WantedWay
 from flamenco_p2p.wire.older_nodes import if_new
+from flamenco_p2p.wire.submissions import SceneQuestion, WantedWay
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
     BlenderRequirement,

@@ -13,7 +13,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused, WrongNode
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
-from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.jobs import Job
 
 _LISTED_BY: Final = {"task": "tasks JOB", "machine": "workers"}
 _CANDIDATES_SHOWN: Final = 8

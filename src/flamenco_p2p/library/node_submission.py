@@ -19,12 +19,7 @@ from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.files.file_names import InvalidPath
 from flamenco_p2p.system.node_search import read_token
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
-from flamenco_p2p.wire.jobs.submissions import (
-    Preflight,
-    PreflightWanted,
-    Submission,
-    SubmissionWanted,
-)
+from flamenco_p2p.wire.submissions import Preflight, PreflightWanted, Submission, SubmissionWanted
 
 OnProgress = Callable[[Submission], None]
 

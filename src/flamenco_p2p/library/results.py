@@ -43,7 +43,7 @@ from flamenco_p2p.wire.files.transferred_files import (
     JobFiles,
     MadeFile,
 )
-from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.jobs import Job
 
 _RESULTS_TO_LOCATE: Final = 500
 _POLL_INTERVAL_S: Final = 0.5

@@ -30,7 +30,7 @@ from flamenco_p2p.submit.profile_files import brings_addons
 from flamenco_p2p.submit.scene_output import frame_files
 from flamenco_p2p.system.disk import replace
 from flamenco_p2p.wire.files.transferred_files import ExistingOutputWanted
-from flamenco_p2p.wire.jobs.submissions import SubmissionWanted
+from flamenco_p2p.wire.submissions import SubmissionWanted
 
 
 def skip_existing(settings: dict[str, Any]) -> str:

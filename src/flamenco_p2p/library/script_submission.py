@@ -40,7 +40,7 @@ from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.frames.overrides import check_overrides
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.system.background import background
-from flamenco_p2p.wire.jobs.submissions import Submission, SubmissionWanted, WantedWay
+from flamenco_p2p.wire.submissions import Submission, SubmissionWanted, WantedWay
 
 _PROBE_INTERVAL_S: Final = 1.0
 _MAX_SILENT_PROBES: Final = 5  # a node that restarts is back sooner

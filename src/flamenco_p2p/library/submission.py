@@ -36,8 +36,8 @@ from flamenco_p2p.submit.job_settings import OpenScene
 from flamenco_p2p.submit.job_submission import submit_job
 from flamenco_p2p.submit.problems import MISSING_FILES
 from flamenco_p2p.system.disk import read_json
-from flamenco_p2p.wire.jobs.jobs import Job
-from flamenco_p2p.wire.jobs.submissions import BlenderProfile, Problem, Submission, SubmissionWanted
+from flamenco_p2p.wire.jobs import Job
+from flamenco_p2p.wire.submissions import BlenderProfile, Problem, Submission, SubmissionWanted
 
 log = logging.getLogger("flamenco_p2p")
 

@@ -32,13 +32,13 @@ from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.manager.work.holds import Hold
 from flamenco_p2p.store.reads.lists import JobOrder, JobQuery
+from flamenco_p2p.wire import jobs as wire_jobs
+from flamenco_p2p.wire import workers as wire_workers
 from flamenco_p2p.wire.events import FollowedJob, Message, News, Work, render_event
 from flamenco_p2p.wire.files.artifacts import NewestStill, Still
-from flamenco_p2p.wire.jobs import jobs as wire_jobs
-from flamenco_p2p.wire.jobs.tasks import TaskCell
 from flamenco_p2p.wire.json import rfc3339
-from flamenco_p2p.wire.workers import workers as wire_workers
-from flamenco_p2p.wire.workers.workers import render_tags
+from flamenco_p2p.wire.tasks import TaskCell
+from flamenco_p2p.wire.workers import render_tags
 
 MAX_JOBS: Final = 500
 MAX_TASK_SUMMARIES: Final = 2000

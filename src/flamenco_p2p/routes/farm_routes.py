@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from flamenco_p2p.features.lock.records import Role
-from flamenco_p2p.wire import configuration, farm_info
+from flamenco_p2p.wire import configuration, farm_info, machines, workers
 from flamenco_p2p.wire.route import (
     MAX_LIMIT,
     Csv,
@@ -16,7 +16,6 @@ from flamenco_p2p.wire.route import (
     Routing,
     SchemaName,
 )
-from flamenco_p2p.wire.workers import machines, workers
 
 JOURNAL_PARAMETERS: Final = {
     "topic": "Only entries about jobs, machines or settings.",

@@ -5,10 +5,9 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from flamenco_p2p.features.lock.records import Role
+from flamenco_p2p.wire import job_reports, job_types, jobs, machines, tasks
 from flamenco_p2p.wire.files import artifacts
-from flamenco_p2p.wire.jobs import job_reports, job_types, jobs, tasks
 from flamenco_p2p.wire.route import MAX_LIMIT, Only, Route, Routing, SchemaName, Text, Thumbnail
-from flamenco_p2p.wire.workers import machines
 
 JOB_PARAMETERS: Final = {
     "status": "Only jobs with one of these statuses, separated by commas.",

@@ -5,9 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from flamenco_p2p.features.lock.records import Role
-from flamenco_p2p.wire.jobs import tasks
+from flamenco_p2p.wire import tasks, workers
 from flamenco_p2p.wire.route import MAX_LIMIT, Only, Picture, Route, Routing
-from flamenco_p2p.wire.workers import workers
 
 WORKER_PARAMETERS: Final = {
     "status": "Only workers with one of these statuses, separated by commas.",

@@ -19,7 +19,7 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.submit.job_settings import ADDON_CORE, running_blender
 from flamenco_p2p.system.process_activity import idle_timeout
-from flamenco_p2p.wire.jobs.submissions import BlenderProfile, UsedAddon
+from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
 
 _SCRIPT: Final = Path(__file__).with_name("read_profile.py")
 _IDLE_S: Final = 60.0

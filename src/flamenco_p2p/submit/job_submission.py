@@ -15,7 +15,7 @@ from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.jobs import Job
 
 T = TypeVar("T")
 

@@ -30,7 +30,7 @@ from flamenco_p2p.submit.job_settings import is_path_of_other_system
 from flamenco_p2p.submit.profile_files import brings_addons, profile_files, profile_problems
 from flamenco_p2p.system.disk import flush_open
 from flamenco_p2p.system.errors import file_error_text, is_disk_full
-from flamenco_p2p.wire.jobs.submissions import (
+from flamenco_p2p.wire.submissions import (
     BlenderProfile,
     Preflight,
     PreflightWanted,

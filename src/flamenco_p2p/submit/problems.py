@@ -9,7 +9,7 @@ from msgspec import structs
 
 from flamenco_p2p.farm.job_reports import CAMERA_TO_CHOOSE
 from flamenco_p2p.rules.units import size_text
-from flamenco_p2p.wire.jobs.submissions import Problem
+from flamenco_p2p.wire.submissions import Problem
 
 _RESTORE = "Restore the file or choose another one in Blender, or submit the job without it."
 _BAKE = "Bake it in Blender, then save the .blend; or use the job type Bake, Then Render."

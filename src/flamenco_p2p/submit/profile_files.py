@@ -18,7 +18,7 @@ from flamenco_p2p.config import os_name
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.system.errors import file_error_text
-from flamenco_p2p.wire.jobs.submissions import (
+from flamenco_p2p.wire.submissions import (
     ADDONS,
     COLOURS,
     DESCRIPTION,

@@ -64,15 +64,15 @@ from flamenco_p2p.submit.preflight import (
     complete_scan,
 )
 from flamenco_p2p.submit.scene_output import add_scene_output
-from flamenco_p2p.wire.jobs.jobs import MAX_WARNINGS, parse_submitted_job
-from flamenco_p2p.wire.jobs.submissions import (
+from flamenco_p2p.wire.jobs import MAX_WARNINGS, parse_submitted_job
+from flamenco_p2p.wire.json import BadBody
+from flamenco_p2p.wire.submissions import (
     ExpectedSubmission,
     State,
     Submission,
     SubmissionError,
     SubmissionWanted,
 )
-from flamenco_p2p.wire.json import BadBody
 
 log = logging.getLogger(__name__)
 

@@ -21,7 +21,7 @@ from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.preflight import absolute_path
 from flamenco_p2p.submit.submission_run import EarlyScan, SubmissionRun, prepare
-from flamenco_p2p.wire.jobs.submissions import (
+from flamenco_p2p.wire.submissions import (
     ExpectedSubmission,
     SceneQuestion,
     SceneReply,

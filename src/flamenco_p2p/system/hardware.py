@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 import psutil
 
 from flamenco_p2p.system.tools import answer_of, runs_on, text_of
-from flamenco_p2p.wire.workers.machines import Graphics, Hardware, Load
+from flamenco_p2p.wire.machines import Graphics, Hardware, Load
 
 _NVIDIA: Final = ("nvidia-smi", "--query-gpu=name,memory.total", "--format=csv,noheader,nounits")
 _NVIDIA_LOAD: Final = (

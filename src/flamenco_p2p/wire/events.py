@@ -21,10 +21,10 @@ from flamenco_p2p.wire.files.artifacts import (
     Still,
     render_last_rendered,
 )
-from flamenco_p2p.wire.jobs.jobs import Job
-from flamenco_p2p.wire.jobs.tasks import TaskCell
+from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.json import Timestamp, optional_time, rfc3339
-from flamenco_p2p.wire.workers.workers import (
+from flamenco_p2p.wire.tasks import TaskCell
+from flamenco_p2p.wire.workers import (
     Worker,
     WorkerStatusChangeRequest,
     WorkerTag,

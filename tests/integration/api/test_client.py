@@ -11,7 +11,7 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.wire.jobs.jobs import JobPriorityChange
+from flamenco_p2p.wire.jobs import JobPriorityChange
 from tests.integration.api.requests import Farm
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from flamenco_p2p.api import other_nodes
 from flamenco_p2p.system import hardware
-from flamenco_p2p.wire.workers.machines import Load
+from flamenco_p2p.wire.machines import Load
 
 
 async def test_a_failing_disk_does_not_end_the_load_measurement(

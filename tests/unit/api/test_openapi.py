@@ -16,19 +16,19 @@ from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.files.artifacts import render_last_rendered, render_task_log_info
-from flamenco_p2p.wire.jobs.job_reports import (
+from flamenco_p2p.wire.job_reports import (
     render_attempts,
     render_counts,
     render_details,
     render_errors,
     render_waiting_reasons,
 )
-from flamenco_p2p.wire.jobs.job_types import AvailableJobTypes
-from flamenco_p2p.wire.jobs.jobs import JobDeletionInfo, JobsQueryResult, render_job
-from flamenco_p2p.wire.jobs.tasks import JobTasksSummary, render_assigned_task, render_task
+from flamenco_p2p.wire.job_types import AvailableJobTypes
+from flamenco_p2p.wire.jobs import JobDeletionInfo, JobsQueryResult, render_job
 from flamenco_p2p.wire.json import encode
 from flamenco_p2p.wire.route import Route, Routing
-from flamenco_p2p.wire.workers.workers import render_registered, render_worker, render_workers
+from flamenco_p2p.wire.tasks import JobTasksSummary, render_assigned_task, render_task
+from flamenco_p2p.wire.workers import render_registered, render_worker, render_workers
 from tests.unit.wire import examples as the
 
 DOCUMENT: dict[str, Any] = json.decode(openapi_document("0.1.0"))

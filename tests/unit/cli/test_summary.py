@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from flamenco_p2p.cli.summary import StateFilter, failure_lines, progress_text, state_text
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.wire.jobs.job_reports import JobError
-from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.job_reports import JobError
+from flamenco_p2p.wire.jobs import Job
 
 
 def job(status: str, state: str = "") -> Job:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from flamenco_p2p.cli.summary import reasons_text
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.wire.jobs.job_reports import WaitingReason
+from flamenco_p2p.wire.job_reports import WaitingReason
 
 SOON = {"code": "soon", "sentence": "anna is free.", "workers": []}
 ASLEEP = {

@@ -6,7 +6,7 @@ import pytest
 
 from flamenco_p2p.cli.workers import _request_text
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.wire.workers.workers import Worker
+from flamenco_p2p.wire.workers import Worker
 
 ANNA = {
     "id": "019c23db-8b14-7000-8000-000000000000", "name": "anna", "status": "awake",

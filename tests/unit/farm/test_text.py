@@ -7,9 +7,8 @@ import json
 import pytest
 
 from flamenco_p2p.farm.text import normalize_name
-from flamenco_p2p.wire.jobs import jobs
+from flamenco_p2p.wire import jobs, workers
 from flamenco_p2p.wire.json import BadBody
-from flamenco_p2p.wire.workers import workers
 
 WORKER = {"secret": "x", "platform": "linux", "supported_task_types": [], "software_version": ""}
 JOB = {"type": "echo-sleep-test", "submitter_platform": "linux"}

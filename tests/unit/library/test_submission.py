@@ -9,7 +9,7 @@ import pytest
 
 from flamenco_p2p.library.submission import Submitter
 from flamenco_p2p.library.target import TargetNode
-from flamenco_p2p.wire.jobs.submissions import BlenderProfile, UsedAddon
+from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
 
 
 def profile(*modules: str) -> BlenderProfile:

@@ -37,7 +37,7 @@ from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.cluster.replicas import alone
 
 

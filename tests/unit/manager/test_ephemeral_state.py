@@ -21,7 +21,7 @@ from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.manager.ephemeral_state import FULL_BATCH_EVERY, MAX_BATCH_BYTES
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 

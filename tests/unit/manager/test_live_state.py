@@ -18,8 +18,8 @@ from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.manager.live_state import BETWEEN_TASKS_MS, WORK_AVAILABLE
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
-from flamenco_p2p.wire.workers.workers import render_worker
+from flamenco_p2p.wire.tasks import TaskUpdate
+from flamenco_p2p.wire.workers import render_worker
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 

@@ -14,7 +14,7 @@ from flamenco_p2p.farm.errors import Conflict, NotManager
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import FailTask
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once, small_farm
 
 LONG_S = 30.0

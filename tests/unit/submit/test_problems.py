@@ -21,7 +21,7 @@ from flamenco_p2p.submit.blend.file_references import READERS
 from flamenco_p2p.submit.blend.scan_child import PathRewriting, folder_problems
 from flamenco_p2p.submit.blend.scan_messages import ByteEdit, NeededFile, ScanResult
 from flamenco_p2p.submit.preflight import complete_scan
-from flamenco_p2p.wire.jobs.submissions import BlenderProfile, Problem
+from flamenco_p2p.wire.submissions import BlenderProfile, Problem
 
 
 class Shot:

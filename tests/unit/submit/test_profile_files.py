@@ -10,7 +10,7 @@ import pytest
 
 from flamenco_p2p.config import os_name
 from flamenco_p2p.submit.profile_files import profile_files, profile_problems
-from flamenco_p2p.wire.jobs.submissions import BlenderProfile, UsedAddon
+from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
 
 
 @pytest.fixture

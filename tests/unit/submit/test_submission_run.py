@@ -30,7 +30,7 @@ from flamenco_p2p.submit.file_upload import OnStored
 from flamenco_p2p.submit.preflight import preflight
 from flamenco_p2p.submit.submission_run import SubmissionRun
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
-from flamenco_p2p.wire.jobs.submissions import ExpectedSubmission, PreflightWanted, SubmissionWanted
+from flamenco_p2p.wire.submissions import ExpectedSubmission, PreflightWanted, SubmissionWanted
 from tests.unit.loopback import served
 from tests.unit.submit.free_disk import Disk
 

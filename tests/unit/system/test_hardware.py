@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.system import hardware
-from flamenco_p2p.wire.workers.machines import Graphics
+from flamenco_p2p.wire.machines import Graphics
 
 
 def test_the_hardware_of_this_machine_is_found(tmp_path: Path) -> None:

@@ -34,7 +34,7 @@ from flamenco_p2p.store.local import OutputFolders
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm, Task
 

@@ -15,7 +15,7 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.store import local
 from flamenco_p2p.transfers import delivery
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.transfers.farm_with_transfers import Member
 from tests.unit.worker.test_process import until

@@ -8,7 +8,7 @@ from msgspec import to_builtins
 
 from flamenco_p2p.api.pages.farm_page import FOLDER
 from flamenco_p2p.rules.workers.sleep import PRESETS
-from flamenco_p2p.wire.workers.workers import render_sleep_schedule
+from flamenco_p2p.wire.workers import render_sleep_schedule
 
 
 def test_the_page_has_the_presets_of_the_terminal() -> None:

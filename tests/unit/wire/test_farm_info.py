@@ -8,7 +8,7 @@ from msgspec.json import decode
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.wire.farm_info import Cluster, Error, FarmStatusReport
-from flamenco_p2p.wire.jobs.job_types import AvailableJobTypes
+from flamenco_p2p.wire.job_types import AvailableJobTypes
 from flamenco_p2p.wire.json import encode
 
 

@@ -11,12 +11,10 @@ from hypothesis import strategies as st
 from msgspec import Struct
 from msgspec.structs import fields
 
-from flamenco_p2p.wire import json
+from flamenco_p2p.wire import jobs, json, tasks, workers
 from flamenco_p2p.wire.blender_versions import BlenderNeed, InstalledBlender
 from flamenco_p2p.wire.farm_info import FlamencoVersion
-from flamenco_p2p.wire.jobs import jobs, tasks
 from flamenco_p2p.wire.json import BadBody, encode, rfc3339
-from flamenco_p2p.wire.workers import workers
 
 JOB = """{
 "name": "büro",

@@ -9,9 +9,9 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire.farm_info import FarmStatusReport
 from flamenco_p2p.wire.files.transferred_files import JobFiles
-from flamenco_p2p.wire.jobs.jobs import Job, JobsQueryResult
-from flamenco_p2p.wire.jobs.tasks import JobCells
+from flamenco_p2p.wire.jobs import Job, JobsQueryResult
 from flamenco_p2p.wire.older_nodes import parse_answer
+from flamenco_p2p.wire.tasks import JobCells
 
 
 def test_missing_and_null_fields_are_empty_or_have_their_default() -> None:

@@ -40,9 +40,9 @@ from flamenco_p2p.manager.jobs.rerendering import decode_tasks
 from flamenco_p2p.manager.jobs.submission import Submission
 from flamenco_p2p.rules.frames.overrides import check_overrides
 from flamenco_p2p.rules.jobs.status import initial_state
+from flamenco_p2p.wire import job_types
+from flamenco_p2p.wire import jobs as wire
 from flamenco_p2p.wire.files.transferred_files import parse_checkout
-from flamenco_p2p.wire.jobs import job_types
-from flamenco_p2p.wire.jobs import jobs as wire
 from flamenco_p2p.wire.json import decode, encode
 
 PAGE_SIZE = 100

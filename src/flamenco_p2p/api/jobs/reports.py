@@ -16,9 +16,9 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, format_id
 from flamenco_p2p.features.software.service import with_causes
 from flamenco_p2p.manager.manager import Manager
 from flamenco_p2p.rules.workers.timeline import TIMELINE_SLOTS
-from flamenco_p2p.wire.jobs import job_reports as wire
+from flamenco_p2p.wire import job_reports as wire
+from flamenco_p2p.wire import machines
 from flamenco_p2p.wire.json import rfc3339
-from flamenco_p2p.wire.workers import machines
 
 MAX_HOURS: Final = 24 * 31
 FUTURE_FRACTION: Final = 1 / 6

@@ -16,8 +16,8 @@ from flamenco_p2p.files.output_folder import existing_output
 from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
 from flamenco_p2p.submit import submissions as scene_questions
 from flamenco_p2p.submit.preflight import preflight as run_preflight
+from flamenco_p2p.wire import submissions as wire
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
-from flamenco_p2p.wire.jobs import submissions as wire
 
 
 async def preflight(farm: Farm, body: wire.PreflightWanted) -> wire.Preflight:

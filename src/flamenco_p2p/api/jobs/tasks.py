@@ -28,7 +28,7 @@ from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import find_task
 from flamenco_p2p.manager.live_state import LiveState
 from flamenco_p2p.store.reads.lists import ListedTask, TaskQuery
-from flamenco_p2p.wire.jobs import tasks as wire
+from flamenco_p2p.wire import tasks as wire
 from flamenco_p2p.wire.json import encode, rfc3339
 
 PAGE_SIZE = 1000

@@ -24,7 +24,7 @@ from flamenco_p2p.distribution.installation import setup_files
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system.networks import url_for_others
-from flamenco_p2p.wire.workers.machines import Machines
+from flamenco_p2p.wire.machines import Machines
 
 TITLE: Final = "Render on this machine, too"
 _NEXT_STEP: Final = "<p>Once it runs, it finds this farm by itself and renders with it.</p>"

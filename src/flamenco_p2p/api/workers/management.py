@@ -17,8 +17,8 @@ from flamenco_p2p.api.request_context import (
 from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import TagId, WorkerId, format_id
 from flamenco_p2p.farm.workers import StatusRequest, Tag, Worker
-from flamenco_p2p.wire.workers import workers as wire
-from flamenco_p2p.wire.workers.workers import (
+from flamenco_p2p.wire import workers as wire
+from flamenco_p2p.wire.workers import (
     SleepPreview,
     WorkerSleepSchedule,
     WorkerTag,

@@ -36,8 +36,8 @@ from flamenco_p2p.files.artifacts.previews import make_thumbnail
 from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import frames_of_task
 from flamenco_p2p.rules.frames.image_slices import frame_of_slice
-from flamenco_p2p.wire.jobs import tasks as wire
-from flamenco_p2p.wire.workers import workers as wire_workers
+from flamenco_p2p.wire import tasks as wire
+from flamenco_p2p.wire import workers as wire_workers
 
 OWN_USER_AGENT = "flamenco-p2p/"  # these workers upload a thumbnail of each frame themselves
 IMAGE_TYPES = frozenset({"image/jpeg", "image/png"})

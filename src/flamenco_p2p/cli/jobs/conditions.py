@@ -19,7 +19,7 @@ from flamenco_p2p.farm.text import count_noun, is_or_has, list_some
 from flamenco_p2p.library.conditions import TypedConditions
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.waiting import time_text
-from flamenco_p2p.wire.jobs.jobs import Job, JobConditions
+from flamenco_p2p.wire.jobs import Job, JobConditions
 
 _NONE: Final = {"after": [], "not_before": "", "max_machines": 0, "limits": []}
 

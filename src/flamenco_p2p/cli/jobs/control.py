@@ -43,8 +43,8 @@ from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.text import is_or_has, join_names, list_some
 from flamenco_p2p.rules.frames.overrides import describe_overrides, parse_overrides
 from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
-from flamenco_p2p.wire.jobs.jobs import FramesWanted, Job, JobBlocklistEntry
-from flamenco_p2p.wire.jobs.tasks import Task
+from flamenco_p2p.wire.jobs import FramesWanted, Job, JobBlocklistEntry
+from flamenco_p2p.wire.tasks import Task
 
 _REASON: Final = "asked for in a terminal"
 _LOSE_RESULTS_FLAG: Final = "--lose-results"

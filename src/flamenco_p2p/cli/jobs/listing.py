@@ -64,10 +64,10 @@ from flamenco_p2p.rules.frames.overrides import describe_overrides
 from flamenco_p2p.rules.jobs.repairs import first_sentence
 from flamenco_p2p.wire.files.artifacts import DoubtfulFrame
 from flamenco_p2p.wire.files.transferred_files import JobFiles
-from flamenco_p2p.wire.jobs.job_reports import JobDetails, JobError, JobMachineTime
-from flamenco_p2p.wire.jobs.job_types import AvailableJobSetting, AvailableJobType
-from flamenco_p2p.wire.jobs.jobs import Job, JobsQueryResult
-from flamenco_p2p.wire.jobs.tasks import JobTasksSummary
+from flamenco_p2p.wire.job_reports import JobDetails, JobError, JobMachineTime
+from flamenco_p2p.wire.job_types import AvailableJobSetting, AvailableJobType
+from flamenco_p2p.wire.jobs import Job, JobsQueryResult
+from flamenco_p2p.wire.tasks import JobTasksSummary
 
 _ORDERS: Final = ("oldest", "newest", "priority")
 

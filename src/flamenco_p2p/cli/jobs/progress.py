@@ -20,8 +20,8 @@ from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.library.members import FINAL_STATUSES
 from flamenco_p2p.rules.jobs.job_summary import progress_text
 from flamenco_p2p.wire.events import EventTaskUpdate
-from flamenco_p2p.wire.jobs.job_reports import JobDetails
-from flamenco_p2p.wire.jobs.tasks import TaskSummary
+from flamenco_p2p.wire.job_reports import JobDetails
+from flamenco_p2p.wire.tasks import TaskSummary
 
 FAILED_STATUSES: Final = frozenset({"failed", "soft-failed"})
 _WORST_FIRST: Final = ("failed", "soft-failed", "active", "canceled", "paused", "queued")

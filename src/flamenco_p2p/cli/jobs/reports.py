@@ -26,8 +26,8 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.library.lookup import NoMatch
 from flamenco_p2p.rules.files.placement import delivery_trouble
-from flamenco_p2p.wire.jobs.job_reports import WaitingReason
-from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.job_reports import WaitingReason
+from flamenco_p2p.wire.jobs import Job
 
 _LACKS_PROGRAM: Final = ("no-type", "no-blender", "no-device")
 

@@ -32,7 +32,7 @@ from flamenco_p2p.library.lookup import NoMatch
 from flamenco_p2p.library.members import NO_NODE_NOTICE, polling_pause_s
 from flamenco_p2p.library.results import read_log
 from flamenco_p2p.wire.files.artifacts import TaskSaid
-from flamenco_p2p.wire.jobs.tasks import TaskSummary
+from flamenco_p2p.wire.tasks import TaskSummary
 
 _STATUS_PREFERENCE: Final = ("failed", "soft-failed", "active", "completed", "canceled")
 _UNFINISHED: Final = frozenset({"active", "queued", "soft-failed", "paused"})

@@ -20,8 +20,8 @@ from flamenco_p2p.library.members import NO_NODE_NOTICE, Event, follow_job
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.rules.errors import cause_in
 from flamenco_p2p.wire.events import EventJobUpdate, EventTaskUpdate
-from flamenco_p2p.wire.jobs.job_reports import JobDetails
-from flamenco_p2p.wire.jobs.tasks import TaskSummary
+from flamenco_p2p.wire.job_reports import JobDetails
+from flamenco_p2p.wire.tasks import TaskSummary
 
 MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are followed
 

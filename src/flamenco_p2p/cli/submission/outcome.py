@@ -24,7 +24,7 @@ from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.results import result_folder, wait_for_results
 from flamenco_p2p.library.submission import Submitted
-from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.jobs import Job
 
 
 def wait_until_finished(terminal: Terminal, submitted: Submitted) -> None:

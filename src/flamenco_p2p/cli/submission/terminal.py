@@ -41,11 +41,7 @@ from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_settings import OpenScene
 from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.system.background import background
-from flamenco_p2p.wire.jobs.submissions import (
-    PreflightWanted,
-    Problem,
-    Submission,
-)
+from flamenco_p2p.wire.submissions import PreflightWanted, Problem, Submission
 
 if TYPE_CHECKING:
     from rich.live import Live

@@ -14,7 +14,7 @@ from flamenco_p2p.features.migration import wire
 from flamenco_p2p.features.migration.manager import NO_SECRET
 from flamenco_p2p.store.reads.lists import known_ids, whole_tasks
 from flamenco_p2p.wire.json import encode
-from flamenco_p2p.wire.workers.workers import DEFAULT_NAME, parse_sleep_schedule
+from flamenco_p2p.wire.workers import DEFAULT_NAME, parse_sleep_schedule
 
 
 async def find_known_ids(farm: Farm, body: wire.IdList) -> wire.IdList:

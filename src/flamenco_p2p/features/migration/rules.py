@@ -31,7 +31,7 @@ from flamenco_p2p.rules.settings.flamenco_configuration import PLATFORMS
 from flamenco_p2p.rules.settings.validation import SettingKind
 from flamenco_p2p.rules.settings.variables import ALL, JOBS_VARIABLE, parse_variable
 from flamenco_p2p.wire.json import BadBody
-from flamenco_p2p.wire.workers.workers import WorkerSleepSchedule, parse_sleep_schedule
+from flamenco_p2p.wire.workers import WorkerSleepSchedule, parse_sleep_schedule
 
 MAX_STEP_BYTES: Final = 250 * 1024  # the API takes 256 KiB
 _MAX_ACTIVITY: Final = 1000

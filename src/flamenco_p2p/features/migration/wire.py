@@ -11,7 +11,7 @@ from msgspec import Meta, Struct
 
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.wire.workers.workers import WorkerSleepSchedule
+from flamenco_p2p.wire.workers import WorkerSleepSchedule
 
 MAX_TASKS_AT_ONCE: Final = 500
 MAX_IDS_AT_ONCE: Final = 2000

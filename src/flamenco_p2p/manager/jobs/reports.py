@@ -37,8 +37,8 @@ from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.workers.presence import use_text
 from flamenco_p2p.store.reads.history import Timeline
-from flamenco_p2p.wire.jobs.job_reports import JobDetails, render_details
-from flamenco_p2p.wire.jobs.jobs import render_blocklist
+from flamenco_p2p.wire.job_reports import JobDetails, render_details
+from flamenco_p2p.wire.jobs import render_blocklist
 
 
 @dataclass(eq=False)

@@ -28,7 +28,7 @@ from flamenco_p2p.manager.jobs.control import require_overrides_known
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING
 from flamenco_p2p.rules.queue.waiting import combine
-from flamenco_p2p.wire.jobs.jobs import parse_conditions_change
+from flamenco_p2p.wire.jobs import parse_conditions_change
 
 
 class Submission(Struct, frozen=True, kw_only=True):

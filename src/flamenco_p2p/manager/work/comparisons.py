@@ -29,7 +29,7 @@ from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.jobs import persistent_data as rules
 from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import can_render, is_schedulable, job_sort_key
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 
 log = logging.getLogger(__name__)
 

@@ -40,7 +40,7 @@ from flamenco_p2p.rules.jobs.worker_commands import (
     makes_video,
 )
 from flamenco_p2p.store.reads.farm import RejectionReason
-from flamenco_p2p.wire.jobs.tasks import KEEP_RUNNING, MayKeepRunning, TaskUpdate
+from flamenco_p2p.wire.tasks import KEEP_RUNNING, MayKeepRunning, TaskUpdate
 
 _NOT_HELD = MayKeepRunning(
     may_keep_running=False,

@@ -26,7 +26,7 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress, Job
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 
 RESERVED_S: Final = 12.0
 """A reservation expires after this time. Workers renew it much sooner."""

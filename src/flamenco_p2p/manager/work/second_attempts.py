@@ -49,7 +49,7 @@ from flamenco_p2p.rules.jobs.estimates import (
     usual_step_ms,
 )
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, can_render, is_schedulable
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 
 log = logging.getLogger(__name__)
 

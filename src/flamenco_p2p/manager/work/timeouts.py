@@ -26,7 +26,7 @@ from flamenco_p2p.rules.jobs.estimates import (
     suspicious_reason,
     usual_step_ms,
 )
-from flamenco_p2p.wire.workers.machines import RunningTask
+from flamenco_p2p.wire.machines import RunningTask
 
 log = logging.getLogger(__name__)
 

@@ -39,7 +39,7 @@ from flamenco_p2p.manager.work.holds import Hold
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, reserved_epoch
 from flamenco_p2p.rules.jobs.worker_commands import is_automatic_preview
-from flamenco_p2p.wire.jobs.tasks import (
+from flamenco_p2p.wire.tasks import (
     BatchLog,
     BatchResult,
     TaskUpdate,

@@ -31,7 +31,7 @@ from flamenco_p2p.rules.workers import timeline
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.rows import JobRow
-from flamenco_p2p.wire.jobs.tasks import stored_completion
+from flamenco_p2p.wire.tasks import stored_completion
 
 HISTORY = queries("history")
 

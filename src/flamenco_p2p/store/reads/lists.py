@@ -29,7 +29,7 @@ from flamenco_p2p.rules.jobs.status import (
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.rows import JobRow
-from flamenco_p2p.wire.jobs.tasks import TaskCell, short_worker_id, stored_completion
+from flamenco_p2p.wire.tasks import TaskCell, short_worker_id, stored_completion
 
 LISTS, TASKS = queries("lists"), queries("tasks")
 

@@ -28,7 +28,7 @@ from flamenco_p2p.submit.blend.data_blocks import (
 )
 from flamenco_p2p.submit.blend.file_finder import names_of_views
 from flamenco_p2p.submit.blend.scan_messages import ANY_JOB
-from flamenco_p2p.wire.jobs.submissions import Problem
+from flamenco_p2p.wire.submissions import Problem
 
 _IMAGE, _META, _SCENE, _SPEED = 0, 1, 2, 29  # types of strips
 _SEQUENCE: Final = 2  # the source of an image

@@ -59,7 +59,7 @@ from flamenco_p2p.submit.blend.scene_checks import (
     scene_problems,
 )
 from flamenco_p2p.system.errors import file_error_text
-from flamenco_p2p.wire.jobs.submissions import Problem
+from flamenco_p2p.wire.submissions import Problem
 
 _WITH_OWN_NAMES: Final = (ReferenceKind.FOLDER, ReferenceKind.BESIDE, ReferenceKind.BUILT)
 _WARNINGS: Final[Mapping[SceneWarning, Callable[[str], Problem]]] = {

@@ -22,7 +22,7 @@ from flamenco_p2p.rules.files.transfer_mode import is_inside
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.data_blocks import Blend, FileReference, ReferenceKind
 from flamenco_p2p.submit.blend.paths import VARIABLE, files_below, split_built_path
-from flamenco_p2p.wire.jobs.submissions import Problem
+from flamenco_p2p.wire.submissions import Problem
 
 LARGE_BYTES: Final = 1_000_000_000
 MAX_IN_FOLDER: Final = 20_000

@@ -40,7 +40,7 @@ from flamenco_p2p.submit.blend.scan_messages import (
     ScanResult,
     UnreadableBlend,
 )
-from flamenco_p2p.wire.jobs.submissions import Problem
+from flamenco_p2p.wire.submissions import Problem
 
 MAX_PROBLEMS = 200
 TRANSFER_PROBLEMS = frozenset({"large", "deep", "built", "folder", "fixed", "cache"})

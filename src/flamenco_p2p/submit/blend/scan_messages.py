@@ -13,7 +13,7 @@ from msgspec import Struct, field
 
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, AwaitedJob
-from flamenco_p2p.wire.jobs.submissions import Problem
+from flamenco_p2p.wire.submissions import Problem
 
 ANY_JOB = "*"
 

@@ -25,7 +25,7 @@ from flamenco_p2p.submit.blend.render_visibility import (
     USE_SEQUENCER,
     muted_strips,
 )
-from flamenco_p2p.wire.jobs.submissions import Problem
+from flamenco_p2p.wire.submissions import Problem
 
 ENGINES: Final = frozenset(
     {"BLENDER_EEVEE", "BLENDER_EEVEE_NEXT", "BLENDER_WORKBENCH", "CYCLES", ""}

@@ -17,8 +17,8 @@ from flamenco_p2p.farm.ids import (
     parse_task_id,
 )
 from flamenco_p2p.wire.files.checkout_manifest import check_manifest_size
-from flamenco_p2p.wire.jobs.submissions import WantedWay
 from flamenco_p2p.wire.json import BadBody
+from flamenco_p2p.wire.submissions import WantedWay
 
 MAX_AT_ONCE: Final = 500
 

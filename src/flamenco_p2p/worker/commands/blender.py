@@ -21,7 +21,7 @@ from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
 from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.system.disk import read_json
-from flamenco_p2p.wire.jobs.submissions import DESCRIPTION, FOLDER, BlenderProfile
+from flamenco_p2p.wire.submissions import DESCRIPTION, FOLDER, BlenderProfile
 from flamenco_p2p.worker.blender import devices, frame_files
 from flamenco_p2p.worker.blender.output_parser import NO_OSL_CARD, USED_CARD
 from flamenco_p2p.worker.commands.blender_run import BlenderRun, CannotStayOpen, OpenBlenderFailed

@@ -26,7 +26,7 @@ from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
-from flamenco_p2p.wire.jobs.tasks import BatchTask
+from flamenco_p2p.wire.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext, TaskSetup

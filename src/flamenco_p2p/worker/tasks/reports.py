@@ -35,7 +35,7 @@ from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.store.local import OutboxStore, StoredUpdate, Update
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
-from flamenco_p2p.wire.jobs.tasks import BatchTask, completion_message
+from flamenco_p2p.wire.tasks import BatchTask, completion_message
 
 log = logging.getLogger(__name__)
 

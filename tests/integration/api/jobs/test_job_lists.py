@@ -18,7 +18,7 @@ from flamenco_p2p.cli.output import short_id
 from flamenco_p2p.cli.summary import state_phrase
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.jobs import Job
 from tests.integration.api.requests import V3, Farm
 from tests.integration.api.shapes import JOB, TASK_SUMMARY, fits
 

@@ -12,7 +12,7 @@ from flamenco_p2p.cli.jobs.listing import (
 )
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.wire.files.artifacts import DoubtfulFrame
-from flamenco_p2p.wire.jobs.job_reports import JobMachineTime
+from flamenco_p2p.wire.job_reports import JobMachineTime
 
 JOB: dict[str, Any] = {
     "id": "019c23db-8b14-7000-8000-000000000000", "name": "shot7", "status": "active",

@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.wire.events import EventTaskUpdate
-from flamenco_p2p.wire.jobs.job_reports import JobDetails
-from flamenco_p2p.wire.jobs.tasks import TaskSummary
+from flamenco_p2p.wire.job_reports import JobDetails
+from flamenco_p2p.wire.tasks import TaskSummary
 
 STATUSES = ["queued", "active", "completed", "failed", "soft-failed", "canceled", "paused"]
 

@@ -7,7 +7,7 @@ import pytest
 from flamenco_p2p.cli.jobs.progress import JobProgress
 from flamenco_p2p.cli.summary import progress_text
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.wire.jobs.jobs import Job
+from flamenco_p2p.wire.jobs import Job
 
 
 @pytest.mark.parametrize(

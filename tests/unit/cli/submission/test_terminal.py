@@ -15,7 +15,7 @@ from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library import submission
 from flamenco_p2p.submit import problems
-from flamenco_p2p.wire.jobs.submissions import Submission, SubmissionError, SubmissionWanted
+from flamenco_p2p.wire.submissions import Submission, SubmissionError, SubmissionWanted
 
 CAMERA = problems.no_camera("Scene")
 WANTED = SubmissionWanted(blendfile="/shot.blend", job=Raw(b"{}"))

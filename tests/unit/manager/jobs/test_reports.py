@@ -13,7 +13,7 @@ from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.queue import forecast
 from flamenco_p2p.rules.jobs.estimates import Pace
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 

@@ -14,7 +14,7 @@ from flamenco_p2p.farm.jobs import Assignment, Link
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.queue import fair_queue
 from flamenco_p2p.manager.work import holds
-from flamenco_p2p.wire.jobs.tasks import BatchResult, TaskUpdate
+from flamenco_p2p.wire.tasks import BatchResult, TaskUpdate
 from tests.unit.manager.queue.test_conditions import change
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S

@@ -14,7 +14,7 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 GPU = DeviceNeed(gpu=True)

@@ -9,7 +9,7 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work import holds, images
-from flamenco_p2p.wire.jobs.tasks import BatchResult, TaskUpdate
+from flamenco_p2p.wire.tasks import BatchResult, TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
 from tests.unit.rules.frames.test_image_slices import SLICES, commands

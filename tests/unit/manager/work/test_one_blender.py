@@ -20,7 +20,7 @@ from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, InstalledBlender, Takes
 from flamenco_p2p.manager import live_state
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
 FILE = BlenderNeed(major=3, minor=4)

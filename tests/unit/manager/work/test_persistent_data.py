@@ -16,7 +16,7 @@ from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.rules.jobs.persistent_data import OVERRIDE
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_second_attempts import CHECKOUT, HOME
 

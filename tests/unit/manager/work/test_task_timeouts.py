@@ -7,7 +7,7 @@ from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work.holds import Hold
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 MINUTE_MS = 60_000

@@ -15,7 +15,7 @@ from flamenco_p2p.farm.ids import TaskKey, format_id
 from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 

@@ -10,7 +10,7 @@ from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import WorkerId, format_id
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.work import images
-from flamenco_p2p.wire.jobs.tasks import TaskUpdate
+from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_reservations import CHECKOUT, HOME, LONG_S
 from tests.unit.rules.frames.test_image_slices import commands

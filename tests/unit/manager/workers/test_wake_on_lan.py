@@ -14,7 +14,7 @@ from flamenco_p2p.farm.ids import NodeId, WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
-from flamenco_p2p.wire.workers.workers import render_worker
+from flamenco_p2p.wire.workers import render_worker
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
 ANNA, BERT = NodeId(b"a" * 16), NodeId(b"b" * 16)

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.statuses import DesiredState, TaskStatus
 from flamenco_p2p.store.reads.lists import TaskSummaries
-from flamenco_p2p.wire.jobs.tasks import short_worker_id
+from flamenco_p2p.wire.tasks import short_worker_id
 from tests.unit.store.in_memory_farm import FarmOnPaper
 from tests.unit.store.reads.test_task_history import run_query
 

@@ -13,7 +13,7 @@ import pytest
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.system import hardware
 from flamenco_p2p.system.hardware import GraphicsDrivers
-from flamenco_p2p.wire.workers.machines import Graphics
+from flamenco_p2p.wire.machines import Graphics
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.output_parser import CARD_TOO_SMALL
 from flamenco_p2p.worker.programs import BlenderProgram, Programs

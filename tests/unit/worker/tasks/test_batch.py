@@ -11,7 +11,7 @@ from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.rules.frames.batches import MOST_FRAMES
-from flamenco_p2p.wire.jobs.tasks import BatchTask
+from flamenco_p2p.wire.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed
 from flamenco_p2p.worker.commands.context import TaskSetup
 from flamenco_p2p.worker.programs import Programs

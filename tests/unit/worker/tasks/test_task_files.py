@@ -24,8 +24,8 @@ from flamenco_p2p.farm.files import (
 from flamenco_p2p.farm.ids import TaskKey, format_id, format_task_id
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.transfers.shared_storage import NotShared
-from flamenco_p2p.wire.jobs.tasks import parse_task_update
 from flamenco_p2p.wire.json import encode
+from flamenco_p2p.wire.tasks import parse_task_update
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.tasks.reports import Outbox

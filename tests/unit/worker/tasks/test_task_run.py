@@ -18,7 +18,7 @@ from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.farm.devices import DeviceNeed, GraphicsCard, RenderDevices
 from flamenco_p2p.wire.blender_versions import BlenderNeed
-from flamenco_p2p.wire.jobs.tasks import read_completion
+from flamenco_p2p.wire.tasks import read_completion
 from flamenco_p2p.worker import commands
 from flamenco_p2p.worker.blender.devices import device_choice
 from flamenco_p2p.worker.blender.output_parser import CARD_FAILED, CARD_TOO_SMALL, NO_CARD

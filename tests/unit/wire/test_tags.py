@@ -8,7 +8,7 @@ from msgspec import UNSET, json
 from flamenco_p2p.farm.ids import TagId
 from flamenco_p2p.farm.workers import Tag
 from flamenco_p2p.wire.json import BadBody, encode
-from flamenco_p2p.wire.workers.workers import parse_tag, parse_tag_change, render_tag, render_tags
+from flamenco_p2p.wire.workers import parse_tag, parse_tag_change, render_tag, render_tags
 
 GPU = Tag(id=TagId(bytes.fromhex("0d5c7f1a000040008000000000000001")), name="gpu")
 GPU_TEXT = "0d5c7f1a-0000-4000-8000-000000000001"

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from flamenco_p2p.farm.ids import TagId, WorkerId
 from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.wire.jobs.jobs import (
+from flamenco_p2p.wire.jobs import (
     JobBlocklistEntry,
     JobMassDeletionSelection,
     JobPriorityChange,

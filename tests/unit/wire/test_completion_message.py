@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.farm.completion import Completion, TaskTimes
-from flamenco_p2p.wire.jobs.tasks import (
+from flamenco_p2p.wire.tasks import (
     add_times,
     completion_message,
     read_completion,

@@ -10,7 +10,7 @@ from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
-from flamenco_p2p.wire.jobs.tasks import Commands
+from flamenco_p2p.wire.tasks import Commands
 
 JobType = Annotated[Raw, Meta(extra_json_schema={"$ref": "#/components/schemas/AvailableJobType"})]
 

@@ -8,7 +8,7 @@ from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import Failure, Repair, RepairKind
 from flamenco_p2p.farm.jobs import Attempt
 from flamenco_p2p.rules.errors import group_errors
-from flamenco_p2p.wire.jobs.job_reports import render_attempts, render_errors
+from flamenco_p2p.wire.job_reports import render_attempts, render_errors
 from tests.unit.wire import examples as the
 from tests.unit.wire.examples import as_json
 

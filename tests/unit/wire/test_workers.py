@@ -10,7 +10,7 @@ from flamenco_p2p.farm.ids import TagId
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule, Tag
 from flamenco_p2p.wire.json import BadBody, encode
-from flamenco_p2p.wire.workers.workers import (
+from flamenco_p2p.wire.workers import (
     WorkerStateChange,
     parse_registration,
     parse_sign_on,

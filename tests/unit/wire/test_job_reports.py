@@ -10,8 +10,8 @@ from flamenco_p2p.farm.job_reports import (
     WorkerEligibility,
 )
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.wire.jobs.job_reports import render_counts, render_details, render_waiting_reasons
-from flamenco_p2p.wire.jobs.jobs import render_job
+from flamenco_p2p.wire.job_reports import render_counts, render_details, render_waiting_reasons
+from flamenco_p2p.wire.jobs import render_job
 from tests.unit.wire import examples as the
 from tests.unit.wire.examples import as_json
 

@@ -17,8 +17,8 @@ from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId, format_id, parse_id, 
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.wire.blender_versions import InstalledBlender, parse_installed, render_installed
-from flamenco_p2p.wire.jobs.tasks import TaskSummary, render_task_summary
 from flamenco_p2p.wire.json import BadBody, Timestamp, decode, optional_time
+from flamenco_p2p.wire.tasks import TaskSummary, render_task_summary
 
 _AWAY = (WorkerStatus.OFFLINE, WorkerStatus.ERROR)
 DEFAULT_NAME = "worker"  # for a worker that sends no name: an error would end it for good

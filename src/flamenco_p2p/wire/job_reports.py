@@ -24,9 +24,9 @@ from flamenco_p2p.farm.job_reports import (
     WorkerCode,
 )
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.wire.jobs import jobs
-from flamenco_p2p.wire.jobs.tasks import TaskWorker, render_task_worker
+from flamenco_p2p.wire import jobs
 from flamenco_p2p.wire.json import Timestamp, optional_time, rfc3339
+from flamenco_p2p.wire.tasks import TaskWorker, render_task_worker
 
 RUNNING: Final = "running"
 

@@ -9,7 +9,8 @@ from msgspec import UNSET, json
 from msgspec.structs import replace
 
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.wire.jobs.tasks import (
+from flamenco_p2p.wire.json import BadBody, decode, encode
+from flamenco_p2p.wire.tasks import (
     JobTasksSummary,
     MayKeepRunning,
     TaskStatusChange,
@@ -20,7 +21,6 @@ from flamenco_p2p.wire.jobs.tasks import (
     render_task_summary,
     render_task_worker,
 )
-from flamenco_p2p.wire.json import BadBody, decode, encode
 from tests.unit.wire.examples import (
     ATTEMPT_ID,
     ATTEMPT_TEXT,

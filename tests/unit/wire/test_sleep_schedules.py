@@ -11,7 +11,7 @@ from msgspec import json
 
 from flamenco_p2p.farm.workers import SleepSchedule
 from flamenco_p2p.wire.json import BadBody, encode
-from flamenco_p2p.wire.workers.workers import parse_sleep_schedule, render_sleep_schedule
+from flamenco_p2p.wire.workers import parse_sleep_schedule, render_sleep_schedule
 
 STOCK = {"is_active": True, "days_of_week": "mo tu", "start_time": "22:00", "end_time": "06:00"}
 minutes = st.none() | st.integers(0, 24 * 60 - 1)
