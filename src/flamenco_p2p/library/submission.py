@@ -11,17 +11,18 @@ import json
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TypeVar
 
 import msgspec
 from msgspec import UNSET, Raw, structs
 
-from flamenco_p2p import routes
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest
@@ -33,8 +34,8 @@ from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.frames.overrides import check_against_settings
 from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_settings import OpenScene
-from flamenco_p2p.submit.job_submission import submit_job
 from flamenco_p2p.submit.problems import MISSING_FILES
+from flamenco_p2p.submit.submission_run import retry_while_unavailable
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import BlenderProfile, Problem, Submission, SubmissionWanted
@@ -210,7 +211,10 @@ class Submitter:
 
     async def send_job(self, job: AnyJson) -> AnyJson:
         """Submit a job without files; return it as the farm has it."""
-        return dict((await self.call(lambda farm: submit_job(farm, job, self.warn))).json)
+        key = format_id(clock.fresh_job_id())  # a repeated request makes no second job
+        async with connected_node(self.target) as farm:
+            send = partial(farm.send, routes.SUBMIT_JOB, body=job, key=key)
+            return dict((await retry_while_unavailable(send, self.warn)).json)
 
     async def send_files(self, wanted: SubmissionWanted) -> Submission:
         return await submit_scene(self.target, wanted, self.show_progress)

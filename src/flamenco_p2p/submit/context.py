@@ -1,4 +1,4 @@
-"""What submissions work with, in a node and in the terminal of a machine without one."""
+"""What submissions work with, in a node or without one, and the jobs that a new job waits for."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
+from flamenco_p2p import routes
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import DeviceNeed
@@ -31,19 +33,16 @@ from flamenco_p2p.rules.files.transfer_mode import (
 )
 from flamenco_p2p.store.local import DigestCache
 from flamenco_p2p.submit.blend.scan_messages import ANY_JOB, NeededFile
-from flamenco_p2p.submit.file_upload import FileUpload, OnStored, Progress, ignore_blobs
+from flamenco_p2p.submit.file_upload import FileUpload, OnStored, Progress
 from flamenco_p2p.submit.upload_targets import UploadTarget
 
 CallScript = Callable[[Path, str, Sequence[object]], Awaitable[None]]
 """Calls a function of a script in Blender with these arguments."""
+HeadStart = Callable[[ExpectedJob], AbstractAsyncContextManager[OnStored]]
 
 
-async def start_nothing(_version: tuple[int, int], _need: DeviceNeed) -> None:
+async def _start_nothing(_version: tuple[int, int], _need: DeviceNeed) -> None:
     """Start no Blender, as this program renders nothing."""
-
-
-def _offer_nothing(_: ExpectedJob) -> AbstractAsyncContextManager[OnStored]:
-    return nullcontext(ignore_blobs)
 
 
 class SubmissionContext(Struct, frozen=True, kw_only=True):
@@ -66,31 +65,42 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     digests: DigestCache
     folder: Path
     threads: Executor
-    start_blender: Callable[[tuple[int, int], DeviceNeed], Awaitable[None]] = start_nothing
+    start_blender: Callable[[tuple[int, int], DeviceNeed], Awaitable[None]] = _start_nothing
     waiting_blender: Callable[[Sequence[str]], CallScript | None] = lambda _: None
-    head_start: Callable[[ExpectedJob], AbstractAsyncContextManager[OnStored]] = _offer_nothing
+    head_start: HeadStart = lambda _: nullcontext(lambda _: None)
     find_output_folder: Callable[[str], Path | None] = lambda _: None
 
     async def awaited_jobs(self, ids: Sequence[str]) -> list[AwaitedJob]:
         """Return those of these jobs that deliver their results here. Raises `FarmError`."""
-        if not ids:
-            return []
-        async with FarmClient(self.url()) as farm:
-            return await find_awaited_jobs(farm, ids, self.find_output_folder)
+        found = []
+        for job_id in filter(parse_id, ids):
+            try:
+                async with FarmClient(self.url()) as farm:
+                    job = await farm.call(routes.FETCH_JOB, job_id, fresh=True)
+                    outputs = (await farm.call(routes.FETCH_JOB_FILES, job_id, fresh=True)).outputs
+            except FarmSaid as error:
+                if error.answered == 404:
+                    continue
+                raise
+            home_id = job.storage.files.home_id if job.storage and job.storage.files else ""
+            if outputs and (root := await asyncio.to_thread(self.find_output_folder, home_id)):
+                awaited = AwaitedJob(
+                    id=job_id, name=job.name, root=root.as_posix().encode(errors="surrogateescape"),
+                    folders=saved_folders(as_record(job.settings, dict[str, Any]), job.name),
+                    is_delivered=job.status == "completed" and outputs.delivered >= outputs.files,
+                )  # fmt: skip
+                found.append(awaited)
+        return found
 
     def file_upload(self, progress: Progress) -> FileUpload:
-        """Return what stores the files of one submission."""
         return FileUpload(self.target, self.digests, self.folder, self.threads, progress)
-
-
-# --- Finds out where the jobs that a new job waits for deliver their results on this machine.
 
 
 def awaited_ids(job: Mapping[str, Any]) -> list[str]:
     """Return the jobs that a new job waits for; the farm refuses conditions that are invalid."""
     match job:
-        case {"conditions": {"after": list(links)}}:
-            return [str(link.get("job_id")) for link in links if isinstance(link, dict)]
+        case {"conditions": {"after": list(dependencies)}}:
+            return [str(one.get("job_id")) for one in dependencies if isinstance(one, dict)]
         case _:
             return []
 
@@ -102,40 +112,15 @@ def wait_for_whole_jobs(
 
     In a shared folder, it is unknown which job makes which files.
     """
-    links = [
-        link
-        for link in (job["conditions"]["after"] if awaited_ids(job) else ())
-        if isinstance(link, dict) and link.get("by_frame") is True
-        if (ANY_JOB if is_shared else str(link.get("job_id"))) in other_frames
+    dependencies = [
+        one
+        for one in (job["conditions"]["after"] if awaited_ids(job) else ())
+        if isinstance(one, dict) and one.get("by_frame") is True
+        if (ANY_JOB if is_shared else str(one.get("job_id"))) in other_frames
     ]
-    for link in links:
-        link["by_frame"] = False
-    return bool(links)
-
-
-async def find_awaited_jobs(
-    farm: FarmClient, ids: Iterable[str], output_folder: Callable[[str], Path | None]
-) -> list[AwaitedJob]:
-    """Return those of these jobs that deliver their results here. Raises `FarmError`."""
-    found = []
-    for job_id in filter(parse_id, ids):
-        try:
-            job, files = await farm.job_now(job_id), await farm.job_files(job_id)
-        except FarmSaid as error:
-            if error.answered == 404:
-                continue
-            raise
-        home_id = job.get("storage", {}).get("files", {}).get("home_id", "")
-        if (root := await asyncio.to_thread(output_folder, home_id)) is None:
-            continue
-        outputs = files["outputs"]
-        awaited = AwaitedJob(
-            id=job_id, name=job["name"], root=root.as_posix().encode(errors="surrogateescape"),
-            folders=saved_folders(job.get("settings", {}), job["name"]),
-            is_delivered=job["status"] == "completed" and outputs["delivered"] >= outputs["files"],
-        )  # fmt: skip
-        found.append(awaited)
-    return found
+    for one in dependencies:
+        one["by_frame"] = False
+    return bool(dependencies)
 
 
 def awaited_settings(

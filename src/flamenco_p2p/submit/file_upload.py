@@ -14,6 +14,8 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Executor
 from contextlib import ExitStack
+from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from threading import Lock
 from typing import IO, Final, TypeVar
@@ -35,8 +37,8 @@ from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 T = TypeVar("T")
 
 AT_ONCE: Final = 4
-BATCH_FILES: Final = 64
-BATCH_BYTES: Final = 8 * 1024 * 1024  # other machines get a batch only once all of it is stored
+CHUNK_FILES: Final = 64
+CHUNK_BYTES: Final = 8 * 1024 * 1024  # other machines get a chunk only once all of it is stored
 TIMESTAMP_TOLERANCE_NS: Final = 2 * 10**9  # some disks store times only to two seconds
 TRIES: Final = 6
 RECHECK_AFTER_S: Final = 300.0  # stored blobs are safe from cleanup for this long
@@ -44,9 +46,7 @@ _PAUSE_S: Final = 0.5  # before the second try; then longer
 
 OnStored = Callable[[Sequence[Blob]], None]
 
-
-def ignore_blobs(_: Sequence[Blob]) -> None:
-    """Do nothing with stored blobs."""
+SPEED_WINDOW_S: Final = 5.0
 
 
 class BlendChanged(TemporarilyUnavailable):
@@ -57,26 +57,21 @@ class _Stopped(Exception):
     """The upload was cancelled. Ends the work of a thread."""
 
 
+@dataclass(eq=False)
 class FileUpload:
-    """Stores the files of one job. `folder`: for temporary copies of .blend files."""
+    """Stores the files of one job. Methods that are not `async` run in threads."""
 
-    def __init__(
-        self,
-        target: UploadTarget,
-        digests: DigestCache,
-        folder: Path,
-        threads: Executor,
-        progress: Progress,
-    ) -> None:
-        self._target = target
-        self._digests = digests
-        self._folder = folder
-        self._threads = threads
-        self._progress = progress
-        self._stored: dict[str, Blob] = {}
-        self._stopped = False
+    _target: UploadTarget
+    _digests: DigestCache
+    _folder: Path  # for temporary copies of .blend files
+    _threads: Executor
+    _progress: Progress
+    _stored: dict[str, Blob] = field(default_factory=dict)  # by place
+    _stopped: bool = False
 
-    async def upload(self, files: Sequence[NeededFile], on_stored: OnStored = ignore_blobs) -> Blob:
+    async def upload(
+        self, files: Sequence[NeededFile], on_stored: OnStored = lambda _: None
+    ) -> Blob:
         """Store files; return their manifest. Raises `FarmError`, `BlendChanged`.
 
         `on_stored` gets the blobs as soon as they are stored. When cancelled, it waits for its
@@ -86,20 +81,17 @@ class FileUpload:
         for _ in range(TRIES):
             start_s = clock.steady_s()
             await self._store_all(files, on_stored)
-            if clock.steady_s() - start_s < RECHECK_AFTER_S or await self._in_thread(
-                self._all_present
-            ):
-                return await self._in_thread(self._put_manifest)
+            is_recent = clock.steady_s() - start_s < RECHECK_AFTER_S
+            if is_recent or await self._in_thread(self._all_present):
+                listed = (ManifestFile(at, one.sha, one.size) for at, one in self._stored.items())
+                return await self._in_thread(partial(self._target.put_manifest, listed))
         raise TemporarilyUnavailable(
             f"Uploaded files of the job are being deleted on the node “{self._target.node}”.",
             remedy="Check which program deletes files there.",
         )
 
     async def make_room(self, files: Sequence[NeededFile]) -> None:
-        """Make room for those of the files that are new.
-
-        Raises `TemporarilyUnavailable` if that is impossible.
-        """
+        """Make room for the new files. Raises `TemporarilyUnavailable` if that is impossible."""
         if await self._target.spare_bytes() >= sum(file.size for file in files):
             return
         await self._target.make_room(await self._in_thread(lambda: self._new_bytes(files)))
@@ -107,21 +99,21 @@ class FileUpload:
     async def _store_all(self, files: Sequence[NeededFile], on_stored: OnStored) -> None:
         self._progress.restart(len(files), sum(file.size for file in files))
         self._stored.clear()
-        batches = _batches(files)
+        chunks = _chunks(files)
         with single_error():
             async with asyncio.TaskGroup() as group:
                 for _ in range(AT_ONCE):
-                    group.create_task(self._work(batches, on_stored))
+                    group.create_task(self._work(chunks, on_stored))
 
-    async def _work(self, batches: Iterator[Sequence[NeededFile]], on_stored: OnStored) -> None:
-        for batch in batches:
-            places = [file.place for file in batch]
+    async def _work(self, chunks: Iterator[Sequence[NeededFile]], on_stored: OnStored) -> None:
+        for chunk in chunks:
+            places = [file.place for file in chunk]
             for attempt in range(1, TRIES + 1):
-                batch = await self._in_thread(lambda: self._store(batch))  # noqa: B023 -- awaited
-                if not batch:
+                chunk = await self._in_thread(partial(self._store, chunk))
+                if not chunk:
                     break
                 if attempt == TRIES:
-                    raise _keeps_changing(batch[0])
+                    raise _keeps_changing(chunk[0])
                 await asyncio.sleep(_PAUSE_S * attempt)
             on_stored([self._stored[place] for place in places])
 
@@ -136,15 +128,13 @@ class FileUpload:
             future.exception()  # mark it as retrieved
             raise
 
-    # --- in threads
-
     def _new_bytes(self, files: Sequence[NeededFile]) -> int:
         size = 0
-        for batch in _batches(files):
-            known = self._digests.lookup([_content(file) for file in batch])
+        for chunk in _chunks(files):
+            known = self._digests.lookup([_content(file) for file in chunk])
             present = self._present({blob for blob in known if blob is not None})
             size += sum(
-                file.size for file, blob in zip(batch, known, strict=True) if blob not in present
+                file.size for file, blob in zip(chunk, known, strict=True) if blob not in present
             )
         return size
 
@@ -152,8 +142,8 @@ class FileUpload:
         """Return whether all stored blobs still exist."""
         stored = [*set(self._stored.values())]
         return all(
-            all(self._target.has_each(stored[start : start + BATCH_FILES]))
-            for start in range(0, len(stored), BATCH_FILES)
+            all(self._target.has_each(stored[start : start + CHUNK_FILES]))
+            for start in range(0, len(stored), CHUNK_FILES)
         )
 
     def _store(self, files: Sequence[NeededFile]) -> list[NeededFile]:
@@ -172,7 +162,9 @@ class FileUpload:
                 blob = version[1]
             self._stored[file.place] = blob
             self._progress.finish_file(file.path, file.size)
-        self._save_digests(new)
+        now_ms = clock.now_ms()
+        settled_ns = now_ms * 10**6 - TIMESTAMP_TOLERANCE_NS
+        self._digests.store([one for one in new if one[0].mtime_ns < settled_ns], now_ms)
         return changing
 
     def _present(self, blobs: Iterable[Blob]) -> set[Blob]:
@@ -220,28 +212,18 @@ class FileUpload:
         except FileChanged:
             return None
 
-    def _save_digests(self, versions: Sequence[tuple[FileVersion, Blob]]) -> None:
-        now_ms = clock.now_ms()
-        settled_ns = now_ms * 10**6 - TIMESTAMP_TOLERANCE_NS
-        self._digests.store([one for one in versions if one[0].mtime_ns < settled_ns], now_ms)
 
-    def _put_manifest(self) -> Blob:
-        return self._target.put_manifest(
-            ManifestFile(place, blob.sha, blob.size) for place, blob in self._stored.items()
-        )
-
-
-def _batches(files: Sequence[NeededFile]) -> Iterator[Sequence[NeededFile]]:
-    batch: list[NeededFile] = []
+def _chunks(files: Sequence[NeededFile]) -> Iterator[Sequence[NeededFile]]:
+    chunk: list[NeededFile] = []
     size = 0
     for file in files:
-        batch.append(file)
+        chunk.append(file)
         size += file.size
-        if len(batch) == BATCH_FILES or size > BATCH_BYTES:
-            yield batch
-            batch, size = [], 0
-    if batch:
-        yield batch
+        if len(chunk) == CHUNK_FILES or size > CHUNK_BYTES:
+            yield chunk
+            chunk, size = [], 0
+    if chunk:
+        yield chunk
 
 
 def _content(file: NeededFile) -> FileVersion:
@@ -305,23 +287,18 @@ def _copy(source: IO[bytes], target: IO[bytes] | None, size: int) -> None:
         size -= len(piece)
 
 
-# --- Count the stored files and bytes of a job, and their rate.
-
-SPEED_WINDOW_S: Final = 5.0
-
-
 class Progress:
-    """Counts from any thread. Files that are being read count in part."""
+    """Counts stored files and bytes, from any thread. Files that are being read count in part."""
 
     def __init__(self) -> None:
         self.files_total = self.files_done = self.bytes_total = 0
         self._bytes_done = 0
         self._reading: dict[bytes, int] = {}
+        self._samples: deque[tuple[float, int]] = deque()
         self._lock = Lock()
 
     @property
     def bytes_done(self) -> int:
-        """The number of stored bytes."""
         with self._lock:
             return min(self.bytes_total, self._bytes_done + sum(self._reading.values()))
 
@@ -333,32 +310,22 @@ class Progress:
             self._reading.clear()
 
     def begin_file(self, path: bytes) -> None:
-        """Start to read a file from its beginning."""
         with self._lock:
             self._reading[path] = 0
 
     def add_bytes(self, path: bytes, count: int) -> None:
-        """Count bytes read from a file."""
         with self._lock:
             self._reading[path] += count
 
     def finish_file(self, path: bytes, size: int) -> None:
-        """Count a stored file."""
         with self._lock:
             self._reading.pop(path, None)
             self.files_done += 1
             self._bytes_done += size
 
-
-class Speed:
-    """Bytes per second, over the last few seconds."""
-
-    def __init__(self) -> None:
-        self._samples: deque[tuple[float, int]] = deque()
-
-    def update(self, done: int, now_s: float) -> float:
-        """Add the number of bytes done by now; return the rate."""
-        self._samples.append((now_s, done))
+    def speed(self, now_s: float) -> float:
+        """Return the bytes per second, by the calls of the last few seconds."""
+        self._samples.append((now_s, done := self.bytes_done))
         while len(self._samples) > 2 and self._samples[1][0] < now_s - SPEED_WINDOW_S:
             self._samples.popleft()
         before_s, before = self._samples[0]

@@ -31,7 +31,7 @@ from flamenco_p2p.rules.frames.overrides import describe_overrides, override_scr
 from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.system.process_activity import idle_timeout
 
-_SCRIPT: Final = Path(__file__).with_name("read_scene.py")
+READ_SCENE: Final = Path(__file__).with_name("read_scene.py")
 ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
 
 AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
@@ -109,7 +109,7 @@ async def opened_scene(
     async with temporary_folder() as folder, AsyncExitStack() as stack:
         # The order matters: options apply to later arguments only.
         argv = [*blender_argv, "-b", "--factory-startup", "--disable-autoexec", str(blendfile)]
-        argv += ["--python", str(_SCRIPT), "--", str(folder / _ANSWER)]
+        argv += ["--python", str(READ_SCENE), "--", str(folder / _ANSWER)]
         blender = running_blender(argv, folder / _LOG)
         start = partial(stack.enter_async_context, blender)
         process = None if ask_node else await start()
@@ -158,7 +158,8 @@ class OpenScene:
         given = dict(given)
         if any((s["key"], s.get("type")) == ("blendfile", "string") for s in settings):
             given["blendfile"] = str(self.blendfile)
-        chosen = _chosen_scene(settings, given)
+        names = (given.get(one["key"]) for one in settings if one.get("eval") == "C.scene.name")
+        chosen = next((name for name in names if isinstance(name, str)), "")  # "": the active scene
         request = {
             "job_name": job_name,
             "scene": chosen,
@@ -184,7 +185,11 @@ class OpenScene:
                 remedy="Compare it with the scene in Blender.",
             )
         if answer.errors:
-            raise _missing_values(answer.errors)
+            listed = " ".join(f'"{key}": {why}' for key, why in answer.errors.items())
+            raise Refused(
+                f"The scene has no value for these settings of the job. {listed}",
+                remedy="Set them yourself, or fix the job type's expressions.",
+            )
         return answer
 
     async def _ask_node(self, request: dict[str, Any]) -> SceneAnswer | None:
@@ -214,12 +219,6 @@ class OpenScene:
             return msgspec.json.decode(answer, type=SceneAnswer)
         log = await asyncio.to_thread((self.folder / _LOG).read_text, "utf-8", "replace")
         raise _no_answer(self.blendfile, self.saved_by, status, log)
-
-
-def _chosen_scene(settings: Sequence[Mapping[str, Any]], given: Mapping[str, Any]) -> str:
-    """Return the scene that a person chose; "": the one that the file opens with."""
-    names = [given.get(one["key"]) for one in settings if one.get("eval") == "C.scene.name"]
-    return next((name for name in names if isinstance(name, str)), "")
 
 
 @asynccontextmanager
@@ -313,12 +312,4 @@ def _blender_hangs(blendfile: Path, idle_s: float) -> Refused:
         f"{describe_duration(round(idle_s * 1000))}.",
         remedy="Open the file in Blender to see what it waits for, such as a disconnected network "
         "drive. Or increase --idle-limit.",
-    )
-
-
-def _missing_values(errors: Mapping[str, str]) -> Refused:
-    listed = " ".join(f'"{key}": {why}' for key, why in errors.items())
-    return Refused(
-        f"The scene has no value for these settings of the job. {listed}",
-        remedy="Set them yourself, or fix the job type's expressions.",
     )

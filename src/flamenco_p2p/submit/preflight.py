@@ -43,7 +43,7 @@ _TEST_DATA: Final = bytes(64 * 1024)
 
 async def preflight(request: PreflightWanted, context: SubmissionContext) -> Preflight:
     """Return what submitting a .blend would involve. Raises `Refused` if it is not a .blend."""
-    path, saved_by = await asyncio.to_thread(check_blend_file, absolute_path(request.blendfile))
+    path, saved_by = await checked_blend(request.blendfile)
     shared = tuple(context.shared_folders())
     choice = choose_mode(path, shared, request)
     scan = await scan_blend(
@@ -75,8 +75,12 @@ async def preflight(request: PreflightWanted, context: SubmissionContext) -> Pre
     )
 
 
-def absolute_path(blendfile: str) -> Path:
-    """Return a path of a request. Raises `Refused` if it is relative."""
+async def checked_blend(blendfile: str) -> tuple[Path, tuple[int, int]]:
+    """Return a request's .blend, and the version of Blender that saved it. Raises `Refused`."""
+    return await asyncio.to_thread(check_blend_file, _absolute_path(blendfile))
+
+
+def _absolute_path(blendfile: str) -> Path:
     path = Path(blendfile)
     if not path.is_absolute():
         raise Refused(f"“{blendfile}” is not an absolute path.", remedy="Include its folder.")
@@ -85,7 +89,7 @@ def absolute_path(blendfile: str) -> Path:
 
 def absolute_whole_folders(request: PreflightWanted | SubmissionWanted) -> Sequence[str]:
     """Return the folders that are copied with all their files."""
-    return [absolute_path(folder).as_posix() for folder in request.whole_folders]
+    return [_absolute_path(folder).as_posix() for folder in request.whole_folders]
 
 
 def choose_mode(

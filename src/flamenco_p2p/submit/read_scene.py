@@ -7,13 +7,12 @@ the file.
     blender -b FILE.blend --python read_scene.py -- answer.json
 
 Blender starts while the request is still being prepared, which is a line on stdin. Or a Blender
-that waits for the job calls `answer_and_forget`; see `scene_questions`.
+that waits for the job calls `answer_and_forget`; see `submissions`.
 
 request  {"job_name": str, "blendfile": path, "settings": […], "given": {key: value},
           "overrides": {name: script}, "core": folder of these modules,
           "scene_output": whether to save where the scene says}
-answer   {"values": {key: value}, "errors": {key: sentence}, "wrong_overrides": {name: sentence},
-          "scene": {…}}
+answer   a `SceneAnswer`, as a file, since Blender prints other text to stdout
 """
 
 from __future__ import annotations
@@ -35,17 +34,6 @@ def scene_output(bpy: Any, keys: set[str]) -> dict[str, Any]:
     module = importlib.import_module("scene_output")
     output = module.output_of(bpy, bpy.context.scene, with_nodes=module.NODE_FOLDERS in keys)
     return {key: value for key, value in output.settings.items() if key in keys}
-
-
-def describe_scene(bpy: Any) -> dict[str, Any]:
-    """Return what a submission must know of the scene besides its settings."""
-    scene = bpy.context.scene
-    return {
-        "name": scene.name,
-        "overwrite": scene.render.use_overwrite or scene.render.is_movie_format,
-        "gpu": scene.render.engine == "CYCLES" and scene.cycles.device == "GPU",
-        "scenes": sorted(bpy.data.scenes.keys()),
-    }
 
 
 def apply_overrides(scripts: dict[str, str]) -> dict[str, str]:
@@ -105,11 +93,17 @@ def write_answer(bpy: Any, request: dict[str, Any], answer_path: str) -> None:
     names = setting_values.names_for(bpy, request["blendfile"], request["job_name"])
     given = request["given"] | (scene_output(bpy, keys) if request["scene_output"] else {})
     values, errors = setting_values.worked_out(request["settings"], given, names)
+    scene = bpy.context.scene
     answer = {
         "values": values,
         "errors": errors,
         "wrong_overrides": wrong_overrides,
-        "scene": describe_scene(bpy),
+        "scene": {
+            "name": scene.name,
+            "overwrite": scene.render.use_overwrite or scene.render.is_movie_format,
+            "gpu": scene.render.engine == "CYCLES" and scene.cycles.device == "GPU",
+            "scenes": sorted(bpy.data.scenes.keys()),
+        },
     }
     Path(answer_path).write_text(json.dumps(answer), encoding="utf-8")
 

@@ -54,9 +54,6 @@ def _skipped_files(settings: Mapping[str, Any]) -> Iterator[NeededFile]:
         yield NeededFile.of(path, f"{_FOLDER}/{name}")
 
 
-# --- The files of the frames of a job that saves where its scene says.
-
-
 def frame_files(settings: Mapping[str, Any]) -> Iterator[tuple[int, Path]]:
     """Yield the files of a job's frames, as far as their names are known before rendering."""
     frames, output = parse_frames(settings["frames"]), settings["render_output_path"]

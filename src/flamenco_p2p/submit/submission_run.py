@@ -10,15 +10,16 @@ import logging
 import math
 import os
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from functools import partial
+from dataclasses import dataclass
 from itertools import chain, repeat
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
 import msgspec
-from msgspec import UNSET, Struct
+from msgspec import UNSET, Struct, structs
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
+from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.devices import IMAGE_FORMATS, NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.errors import (
@@ -27,12 +28,10 @@ from flamenco_p2p.farm.errors import (
     unexpected,
 )
 from flamenco_p2p.farm.ids import TagId, parse_id
-from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
 from flamenco_p2p.rules.files.placement import ExpectedJob
 from flamenco_p2p.rules.files.transfer_mode import (
-    TransferChoice,
     choose_transfer_mode,
     is_inside,
     output_folder,
@@ -52,14 +51,12 @@ from flamenco_p2p.submit.context import (
     awaited_ids,
     awaited_settings,
     list_file,
-    start_nothing,
     wait_for_whole_jobs,
 )
-from flamenco_p2p.submit.file_upload import BlendChanged, Progress, Speed
-from flamenco_p2p.submit.job_submission import retry_while_unavailable, submit_job
+from flamenco_p2p.submit.file_upload import BlendChanged, Progress
 from flamenco_p2p.submit.preflight import (
-    absolute_path,
     absolute_whole_folders,
+    checked_blend,
     choose_mode,
     complete_scan,
 )
@@ -82,112 +79,121 @@ T = TypeVar("T")
 AnyJson = dict[str, Any]
 
 
+@dataclass(eq=False)
 class SubmissionRun:
-    """One submission. `key`: a UUID that stays the same when it is tried again.
+    """One submission. `changed` is set when its state or its notice changes."""
 
-    `preparation`: of this submission; see `preparation.prepare`.
-    """
+    _request: SubmissionWanted
+    key: str  # a UUID that stays the same when the submission is tried again
+    _context: SubmissionContext
+    _preparation: asyncio.Task[EarlyScan | None] | None = None  # runs `prepare`
 
-    def __init__(
-        self,
-        request: SubmissionWanted,
-        key: str,
-        context: SubmissionContext,
-        preparation: asyncio.Task[EarlyScan | None] | None = None,
-    ) -> None:
-        self.key = key
-        self.state: State = "looking"
+    def __post_init__(self) -> None:
         self.changed = asyncio.Event()
-        self._request = request
-        self._context = context
-        self._preparation = preparation
-        self._start_blender: Callable[[DeviceNeed], Awaitable[None]]
-        self._start_blender = partial(start_nothing, (0, 0))
-        self._choice = TransferChoice("peer", "")
+        self._view = Submission(
+            id=self.key, state="looking", way="peer", why="", files_total=0, files_done=0,
+            bytes_total=0, bytes_done=0, bytes_per_s=0, problems=(),
+        )  # fmt: skip
+        self._blender: tuple[int, int] | None = None  # the version to start early
         self._scan_result = ScanResult()
-        self._folder = context.folder
+        self._folder = self._context.folder
         self._progress = Progress()
-        self._speed = Speed()
         self._job: AnyJson = {}
-        self._job_id = ""
         self._output = ""
-        self._notice = ""
-        self._is_cancelled = False
-        self._error: FarmError | None = None
+
+    @property
+    def state(self) -> State:
+        return self._view.state
 
     @property
     def is_over(self) -> bool:
-        """Whether the submission has ended."""
         return self.state in ("done", "failed", "aborted")
+
+    def view(self) -> Submission:
+        progress = self._progress
+        speed = progress.speed(clock.steady_s()) if self.state == "storing" else 0
+        left = progress.bytes_total - progress.bytes_done
+        return structs.replace(
+            self._view,
+            files_total=progress.files_total,
+            files_done=progress.files_done,
+            bytes_total=progress.bytes_total,
+            bytes_done=progress.bytes_done,
+            bytes_per_s=round(speed),
+            eta_s=math.ceil(left / speed) if speed else UNSET,
+            problems=tuple(self._scan_result.problems),
+            output=self._output or UNSET,
+        )
 
     async def run(self) -> None:
         """Run the submission; `view` returns the outcome."""
         try:
-            await self._run()
-            self._set_state("aborted" if self._is_cancelled else "done")
-        except FarmError as error:
-            if not self._is_cancelled:
-                self._error = error
-                self._set_state("failed")
+            self._set_state("done", job_id=await self._run())
         except asyncio.CancelledError:
             self._set_state("aborted")
             raise
         except Exception as error:  # an unexpected file must not stop the node
-            log.exception("submitting “%s” failed", self._request.blendfile)
-            self._error = unexpected("The submission failed", error)
-            self._set_state("failed")
+            if not isinstance(error, FarmError):
+                log.exception("submitting “%s” failed", self._request.blendfile)
+                error = unexpected("The submission failed", error)
+            failure = SubmissionError(message=error.problem, remedy=error.remedy)
+            self._set_state("failed", error=failure)
 
-    async def _run(self) -> None:
+    def _set_state(self, state: State, notice: str = "", **more: object) -> None:
+        if self.state != "aborted":  # that is final, although the job may have yet to be deleted
+            self._view = structs.replace(self._view, state=state, notice=notice or UNSET, **more)
+            self.changed.set()
+
+    async def _start_blender(self, need: DeviceNeed) -> None:
+        if self._blender:
+            await self._context.start_blender(self._blender, need)
+
+    async def _run(self) -> str:
         job = _read_job(self._request)
-        path, saved_by = await asyncio.to_thread(
-            check_blend_file, absolute_path(self._request.blendfile)
-        )
+        path, saved_by = await checked_blend(self._request.blendfile)
         job.setdefault("blender", {"version": f"{saved_by[0]}.{saved_by[1]}"})
         if job.get("initial_status") != "paused":
-            self._start_blender = partial(self._context.start_blender, saved_by)
+            self._blender = saved_by
         if self._preparation is None:
             await self._start_blender(NO_DEVICE_NEED)
         self._output = output_folder(job["settings"], self._request.output)
         shared = tuple(self._context.shared_folders())
-        self._choice = choose_mode(path, shared, self._request)
+        choice = choose_mode(path, shared, self._request)
+        self._set_state("looking", way=choice.mode, why=choice.reason)
         async with temporary_folder(self._context.folder) as self._folder:
             with self._context.target.keep_incoming():  # until the job exists, nothing else does
-                if self._choice.mode == "shared":
+                if choice.mode == "shared":
                     await self._scan(path, job, shared)
                 else:
                     await self._upload_files(path, job)
-                await self._submit_job(job)
+                return await self._submit_job(job)
 
-    async def _submit_job(self, job: AnyJson) -> None:
-        need = join_device_needs(self._scan_result.device, _need_of_format(job["settings"]))
+    async def _submit_job(self, job: AnyJson) -> str:
+        scan, need = self._scan_result, self._scan_result.device
+        if isinstance(name := job["settings"].get("format"), str) and name in IMAGE_FORMATS:
+            need = join_device_needs(need, DeviceNeed(features=(name,)))  # to save the frames
         need = without_replaced_engine(need, job.get("overrides") or ())
-        found = msgspec.to_builtins(need)
-        job["device"] = found | job.get("device", {})
+        job["device"] = msgspec.to_builtins(need) | job.get("device", {})
         if job.get("type") == BAKES_FIRST:
-            scan = self._scan_result
             scan.problems = [one for one in scan.problems if one.kind != "unbaked"]
-        lasting = filter(problems.is_lasting, self._scan_result.problems)
+        lasting = filter(problems.is_lasting, scan.problems)
         job["warnings"] = [problem.sentence for problem in lasting][:MAX_WARNINGS]
         self._job = job
         self._set_state("submitting")
         async with FarmClient(self._context.url()) as farm:
-            submitted = await submit_job(
-                farm, job, self._show_retry, key=self.key, pauses_s=_endless_pauses()
-            )
-            self._job_id = submitted.record.id
-            files = job.get("storage", {}).get("files")
+            reply = await self._retry(lambda: farm.send(routes.SUBMIT_JOB, body=job, key=self.key))
+            job_id, files = reply.record.id, job.get("storage", {}).get("files")
             if files and "home" not in files:
-                node = self._context.target.node
-                await self._retry(lambda: farm.report_job_files(node, self._job_id))
-            if self._is_cancelled:
-                await self._retry(lambda: farm.delete_job(self._job_id))
+                await self._retry(lambda: farm.report_job_files(self._context.target.node, job_id))
+            if self.state == "aborted":
+                await self._retry(lambda: farm.delete_job(job_id))
+        return job_id
 
     async def _retry(self, request: Callable[[], Awaitable[T]]) -> T:
-        return await retry_while_unavailable(request, self._show_retry, pauses_s=_endless_pauses())
+        def show(why: str) -> None:
+            self._set_state(self.state, why if self.state == "submitting" else "")
 
-    def _show_retry(self, why: str) -> None:
-        self._notice = why
-        self.changed.set()
+        return await retry_while_unavailable(request, show, _endless_pauses())
 
     def cancel(self) -> bool:
         """Cancel the submission; return whether it can be stopped at once.
@@ -197,7 +203,6 @@ class SubmissionRun:
         """
         if self.state != "submitting":
             return True
-        self._is_cancelled = True
         self._job["initial_status"] = "paused"
         self._set_state("aborted")
         return False
@@ -222,58 +227,51 @@ class SubmissionRun:
             and not (awaited or overridden)
             and await asyncio.to_thread(early.fits, [*more, *whole_folders], shared, scene)
         ):
-            self._scan_result = early.result
+            scan = early.result
         else:
-            self._scan_result = await scan_blend(
+            scan = await scan_blend(
                 path, self._context.folder, more=more, shared=shared, scene=scene,
                 whole_folders=whole_folders, awaited=awaited, overridden=overridden,
             )  # fmt: skip
-        for one in () if awaited_ids(job) else self._scan_result.problems:
+        self._scan_result = scan
+        for one in () if awaited_ids(job) else scan.problems:
             if (one.kind, one.used_by) == ("missing", "override"):  # every frame would fail
                 raise Refused(
                     f"An override names “{one.path}”, which does not exist.",
                     remedy="Correct its path; // is the folder of the .blend.",
                 )
-        if wait_for_whole_jobs(job, self._scan_result.other_frames, is_shared=shared is not None):
-            self._scan_result.problems.append(problems.waits_for_all_frames())
-        if listed := self._scan_result.awaited:
-            self._scan_result.files.append(await asyncio.to_thread(list_file, listed, self._folder))
-        await self._start_blender(self._scan_result.device)
+        if wait_for_whole_jobs(job, scan.other_frames, is_shared=shared is not None):
+            scan.problems.append(problems.waits_for_all_frames())
+        if scan.awaited:
+            scan.files.append(await asyncio.to_thread(list_file, scan.awaited, self._folder))
+        await self._start_blender(scan.device)
         await complete_scan(
-            self._scan_result, self._output, self._request.profile, self._folder,
+            scan, self._output, self._request.profile, self._folder,
             copies_files=shared is None, paths_differ=self._context.shared_paths_differ(),
         )  # fmt: skip
-        if self._scan_result.blocking_problems and not self._request.missing_ok:
-            first, *others = self._scan_result.blocking_problems
-            count = len(others)
-            rest = "is 1 more problem" if count == 1 else f"are {count} more problems"
-            more_problems = f" There {rest}." if others else ""
+        if scan.blocking_problems and not self._request.missing_ok:
+            first, *others = scan.blocking_problems
+            rest = "is 1 more problem" if len(others) == 1 else f"are {len(others)} more problems"
             raise Refused(
-                first.sentence + more_problems,
+                first.sentence + (f" There {rest}." if others else ""),
                 remedy=first.remedy or "Fix this, or submit the job anyway.",
             )
 
-    async def _upload_files(self, path: Path, job: AnyJson) -> None:
+    async def _upload_files(self, path: Path, job: AnyJson, tries: int = SCAN_TRIES) -> None:
         """Store the job's files, and adapt the paths in its settings."""
-        context = self._context
-        upload = context.file_upload(self._progress)
-        for attempt in range(SCAN_TRIES):
-            self._set_state("looking")
-            await self._scan(path, job, None)
-            changed = await asyncio.to_thread(add_scene_output, self._scan_result, job["settings"])
-            self._set_state("storing")
-            try:
-                scan = self._scan_result
-                async with context.head_start(
-                    expected_job(job, scan.device, scan.size_bytes)
-                ) as offer:
-                    manifest = await upload.upload(scan.files, offer)
-                break
-            except BlendChanged:
-                if attempt == SCAN_TRIES - 1:
-                    raise
-        else:
-            raise AssertionError("the last try breaks or raises")
+        self._set_state("looking")
+        await self._scan(path, job, None)
+        context, scan = self._context, self._scan_result
+        changed = await asyncio.to_thread(add_scene_output, scan, job["settings"])
+        self._set_state("storing")
+        try:
+            async with context.head_start(expected_job(job, scan.device, scan.size_bytes)) as offer:
+                manifest = await context.file_upload(self._progress).upload(scan.files, offer)
+        except BlendChanged:
+            if tries == 1:
+                raise
+            await self._upload_files(path, job, tries - 1)
+            return
         job["settings"] = portable_settings(job["settings"] | changed, self._output, scan.places)
         for name, (target, _) in _overridden_paths(job, path).items():
             if place := scan.places.get(target):
@@ -281,44 +279,38 @@ class SubmissionRun:
         files = {
             "sha": manifest.sha,
             "size": manifest.size,
-            "files": len(self._scan_result.files),
-            "total_bytes": self._scan_result.size_bytes,
+            "files": len(scan.files),
+            "total_bytes": scan.size_bytes,
         }
         if self._output:
             files |= await asyncio.to_thread(context.register_output_folder, Path(self._output))
         job["storage"] = {"files": files}
 
-    def _set_state(self, state: State) -> None:
-        self.state = state
-        self.changed.set()
 
-    def view(self) -> Submission:
-        """Return the progress of the submission."""
-        progress = self._progress
-        speed = self._speed.update(progress.bytes_done, clock.steady_s())
-        left = progress.bytes_total - progress.bytes_done
-        is_storing = self.state == "storing"
-        return Submission(
-            id=self.key,
-            state=self.state,
-            way=self._choice.mode,
-            why=self._choice.reason,
-            files_total=progress.files_total,
-            files_done=progress.files_done,
-            bytes_total=progress.bytes_total,
-            bytes_done=progress.bytes_done,
-            bytes_per_s=round(speed) if is_storing else 0,
-            eta_s=math.ceil(left / speed) if is_storing and speed else UNSET,
-            problems=tuple(self._scan_result.problems),
-            notice=self._notice if self.state == "submitting" and self._notice else UNSET,
-            job_id=(self.state == "done" and self._job_id) or UNSET,
-            output=self._output or UNSET,
-            error=(
-                UNSET
-                if self._error is None
-                else SubmissionError(message=self._error.problem, remedy=self._error.remedy)
-            ),
-        )
+async def retry_while_unavailable(
+    request: Callable[[], Awaitable[T]],
+    on_retry: Callable[[str], None],
+    pauses_s: Iterable[float] = (0.5, 1.0, 2.0, 4.0, 8.0),
+) -> T:
+    """Repeat a request while the node is busy or cannot be reached.
+
+    `on_retry` gets the reason, as a sentence; `pauses_s`: the pauses between the tries.
+    """
+    last_problem = ""
+    for pause_s in pauses_s:
+        try:
+            return await request()
+        except FarmError as error:
+            is_temporary = isinstance(error, FarmUnreachable) or (
+                isinstance(error, FarmSaid) and error.answered == 503
+            )
+            if not is_temporary:
+                raise
+            if error.problem != last_problem:
+                on_retry(f"{error.problem} Trying again.")
+            last_problem = error.problem
+            await asyncio.sleep(pause_s)
+    return await request()
 
 
 def _endless_pauses() -> Iterable[float]:
@@ -355,15 +347,6 @@ def _rendered_scene(settings: Mapping[str, Any]) -> str | None:
     return scene if isinstance(scene, str) else ""
 
 
-def _need_of_format(settings: Mapping[str, Any]) -> DeviceNeed:
-    """Return what Blender needs to save a job's frames."""
-    match settings.get("format"):
-        case str(name) if name in IMAGE_FORMATS:
-            return DeviceNeed(features=(name,))
-        case _:
-            return NO_DEVICE_NEED
-
-
 def _may_be_input(value: str, blendfile: Path, output: str) -> bool:
     """Return whether a setting may name an input file other than the .blend."""
     path = with_forward_slashes(value)
@@ -371,11 +354,8 @@ def _may_be_input(value: str, blendfile: Path, output: str) -> bool:
     return is_path and path != blendfile.as_posix() and not is_inside(path, output)
 
 
-# --- Describe a job that is being submitted, for choosing the machines that get its files early.
-
-
 def expected_job(job: Mapping[str, Any], device: DeviceNeed, size_bytes: int) -> ExpectedJob:
-    """Return what a job asks of machines. `device`: what its scene needs.
+    """Return what a job asks of machines, to choose those that get its files early.
 
     A job that begins paused, or that the farm will refuse, is expected to have no tasks.
     """
@@ -405,9 +385,6 @@ def _count_tasks(settings: Mapping[str, Any]) -> int | None:
             return None
 
 
-# --- Prepare a submission while the artist's program still reads the scene's settings.
-
-
 class EarlyScan(Struct, frozen=True):
     """The result of a scan for the scene with which the file opens; `shared`: see `scan_blend`."""
 
@@ -434,12 +411,12 @@ def _is_unchanged(file: NeededFile) -> bool:
 
 
 async def prepare(request: ExpectedSubmission, context: SubmissionContext) -> EarlyScan | None:
-    """Start Blender for a .blend that will be submitted, and scan it.
+    """Start Blender for a .blend and scan it, while the submitter still reads its settings.
 
     Returns None if this fails; the submission then reports the problem.
     """
     try:
-        path, saved_by = await asyncio.to_thread(check_blend_file, absolute_path(request.blendfile))
+        path, saved_by = await checked_blend(request.blendfile)
         await context.start_blender(saved_by, NO_DEVICE_NEED)
         if request.only_blender:
             return None

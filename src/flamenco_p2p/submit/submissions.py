@@ -7,19 +7,19 @@ the submission continues: stored files stay stored, and the farm makes no second
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
+from dataclasses import dataclass
 from typing import Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED
 from flamenco_p2p.farm.errors import Conflict, FarmError, TemporarilyUnavailable, Unknown
-from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.submit.context import SubmissionContext
-from flamenco_p2p.submit.preflight import absolute_path
+from flamenco_p2p.submit.job_settings import ADDON_CORE, READ_SCENE
+from flamenco_p2p.submit.preflight import checked_blend
 from flamenco_p2p.submit.submission_run import EarlyScan, SubmissionRun, prepare
 from flamenco_p2p.wire.submissions import (
     ExpectedSubmission,
@@ -34,14 +34,12 @@ MAX_KEPT: Final = 200
 UPDATE_EVERY_S: Final = 0.25
 
 
-class _Submission:
-    """A submission, and its state as last sent to the client."""
-
-    def __init__(self, submission_run: SubmissionRun, task: asyncio.Task[None]) -> None:
-        self.submission_run = submission_run
-        self.task = task
-        self.last_sent: Submission | None = None
-        self.last_sent_s = float("-inf")
+@dataclass(eq=False)
+class _Entry:
+    run: SubmissionRun
+    task: asyncio.Task[None]
+    last_sent: Submission | None = None  # to the client
+    last_sent_s: float = -math.inf
 
 
 class Submissions:
@@ -49,7 +47,7 @@ class Submissions:
 
     def __init__(self, context: SubmissionContext) -> None:
         self.context = context
-        self._entries: dict[str, _Submission] = {}
+        self._entries: dict[str, _Entry] = {}
         self._group: asyncio.TaskGroup | None = None
         self._prepared: tuple[str, asyncio.Task[EarlyScan | None]] | None = None  # the newest
 
@@ -65,42 +63,57 @@ class Submissions:
 
     @property
     def is_busy(self) -> bool:
-        """Whether a submission is under way."""
-        return not all(entry.submission_run.is_over for entry in self._entries.values())
+        return not all(entry.run.is_over for entry in self._entries.values())
 
     async def expect(self, request: ExpectedSubmission) -> bool:
         """Prepare a submission that will begin soon; return whether Blender can read its scene."""
         if self._group is not None:
             preparation = self._group.create_task(prepare(request, self.context))
             self._prepared = request.blendfile, preparation
-        return await takes_questions(request, self.context)
+        if not request.blender:
+            return False
+        try:
+            _, saved_by = await checked_blend(request.blendfile)
+            await self.context.start_blender(saved_by, NO_DEVICE_NEED)
+        except FarmError:
+            return False
+        return self.context.waiting_blender(request.blender) is not None
+
+    async def read_scene(self, question: SceneQuestion) -> SceneReply:
+        """Run `read_scene` in the waiting Blender; the reply is empty if anything goes wrong."""
+        if (call := self.context.waiting_blender(question.blender)) is not None:
+            async with temporary_folder(self.context.folder) as folder:
+                file, request = folder / "answer.json", question.request | {"core": str(ADDON_CORE)}
+                await call(READ_SCENE, "answer_and_forget", [request, question.folder, str(file)])
+                with suppress(OSError):
+                    return SceneReply(answer=await asyncio.to_thread(file.read_text, "utf-8"))
+        return SceneReply()
 
     def begin(self, request: SubmissionWanted, key: str) -> Submission:
         """Start to submit a .blend, or continue the submission with this key; return its progress.
 
         A failed or cancelled submission is tried again.
         """
-        submission = self._entries.get(key)
-        if submission is None or submission.submission_run.state in ("failed", "aborted"):
+        entry = self._entries.get(key)
+        if entry is None or entry.run.state in ("failed", "aborted"):
             if self._group is None:
                 raise TemporarilyUnavailable(
                     "This node is shutting down.", remedy="Try again when it is running."
                 )
-            under_way = sum(not entry.submission_run.is_over for entry in self._entries.values())
+            under_way = sum(not entry.run.is_over for entry in self._entries.values())
             if under_way >= MAX_AT_ONCE:
                 raise TemporarilyUnavailable(
                     f"{under_way} files are being submitted already.",
                     remedy="Wait until some are finished.",
                 )
-            self._forget_old()
+            for old in [key for key, one in self._entries.items() if one.run.is_over][:-MAX_KEPT]:
+                del self._entries[old]
             preparation = None
             if self._prepared is not None and self._prepared[0] == request.blendfile:
                 preparation, self._prepared = self._prepared[1], None
-            submission_run = SubmissionRun(request, key, self.context, preparation)
-            submission = self._entries[key] = _Submission(
-                submission_run, self._group.create_task(submission_run.run())
-            )
-        return submission.submission_run.view()
+            run = SubmissionRun(request, key, self.context, preparation)
+            entry = self._entries[key] = _Entry(run, self._group.create_task(run.run()))
+        return entry.run.view()
 
     async def wait_for_change(
         self, key: str, wait_s: float, gone: Callable[[], bool]
@@ -112,61 +125,27 @@ class Submissions:
         entry = self._entry(key)
         until_s = clock.steady_s() + wait_s
         while True:
-            submission_run, now_s = entry.submission_run, clock.steady_s()
-            state = submission_run.view()
+            run, now_s = entry.run, clock.steady_s()
+            state = run.view()
             is_new = state != entry.last_sent and now_s - entry.last_sent_s >= UPDATE_EVERY_S
-            if submission_run.is_over or is_new or now_s >= until_s or gone():
+            if run.is_over or is_new or now_s >= until_s or gone():
                 entry.last_sent, entry.last_sent_s = state, now_s
                 return state
-            submission_run.changed.clear()
-            await clock.wait_for(submission_run.changed, min(UPDATE_EVERY_S, until_s - now_s))
+            run.changed.clear()
+            await clock.wait_for(run.changed, min(UPDATE_EVERY_S, until_s - now_s))
 
     def abort(self, key: str) -> None:
         """Cancel a submission. Raises `Unknown`, and `Conflict` once the job exists."""
         entry = self._entry(key)
-        if entry.submission_run.state == "done":
+        if entry.run.state == "done":
             raise Conflict("The job is submitted already.", remedy="Cancel the job instead.")
-        if entry.submission_run.cancel():
+        if entry.run.cancel():
             entry.task.cancel()
 
-    def _entry(self, key: str) -> _Submission:
+    def _entry(self, key: str) -> _Entry:
         if (entry := self._entries.get(key)) is None:
             raise Unknown(
                 "This node does not know this submission.",
                 remedy="It may have been restarted. Submit again with the same Idempotency-Key.",
             )
         return entry
-
-    def _forget_old(self) -> None:
-        over = [key for key, entry in self._entries.items() if entry.submission_run.is_over]
-        for key in over[: max(0, len(over) - MAX_KEPT)]:
-            del self._entries[key]
-
-
-# --- Let the Blender that waits for a job on this node read the settings of its scene.
-
-READ_SCENE: Final = Path(__file__).with_name("read_scene.py")
-ADDON_CORE: Final = bundled_folder("blender_addon") / "core"
-
-
-async def takes_questions(expected: ExpectedSubmission, context: SubmissionContext) -> bool:
-    """Start Blender for a submission; return whether it is the one that should read the scene."""
-    if not expected.blender:
-        return False
-    try:
-        _, saved_by = await asyncio.to_thread(check_blend_file, absolute_path(expected.blendfile))
-        await context.start_blender(saved_by, NO_DEVICE_NEED)
-    except FarmError:
-        return False
-    return context.waiting_blender(expected.blender) is not None
-
-
-async def answer(question: SceneQuestion, context: SubmissionContext) -> SceneReply:
-    """Return what `read_scene` answers; nothing if anything goes wrong."""
-    if (call := context.waiting_blender(question.blender)) is not None:
-        async with temporary_folder(context.folder) as folder:
-            file, request = folder / "answer.json", question.request | {"core": str(ADDON_CORE)}
-            await call(READ_SCENE, "answer_and_forget", [request, question.folder, str(file)])
-            with suppress(OSError):
-                return SceneReply(answer=await asyncio.to_thread(file.read_text, "utf-8"))
-    return SceneReply()

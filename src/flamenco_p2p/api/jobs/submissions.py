@@ -14,7 +14,6 @@ from flamenco_p2p.api.request_context import Farm, client_disconnected, requeste
 from flamenco_p2p.farm.ids import RequestId, format_id
 from flamenco_p2p.files.output_folder import existing_output
 from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
-from flamenco_p2p.submit import submissions as scene_questions
 from flamenco_p2p.submit.preflight import preflight as run_preflight
 from flamenco_p2p.wire import submissions as wire
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
@@ -29,7 +28,7 @@ async def expect_submission(farm: Farm, body: wire.ExpectedSubmission) -> web.Re
 
 
 async def ask_about_scene(farm: Farm, body: wire.SceneQuestion) -> wire.SceneReply:
-    return await scene_questions.answer(body, farm.submissions.context)
+    return await farm.submissions.read_scene(body)
 
 
 async def submit(farm: Farm, body: wire.SubmissionWanted, key: RequestId) -> wire.Submission:

@@ -23,7 +23,7 @@ from msgspec import structs
 from PIL import Image, ImageChops, ImageStat
 
 from flamenco_p2p.farm.files import TaskFolders
-from flamenco_p2p.submit.submissions import ADDON_CORE, READ_SCENE
+from flamenco_p2p.submit.job_settings import ADDON_CORE, READ_SCENE
 from flamenco_p2p.worker.blender import resident_blender
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import nullcontext
+from types import SimpleNamespace
+
 import pytest
 
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.submit.job_submission import submit_job
+from flamenco_p2p.library.submission import Submitter
 
 
 class Flaky(FarmClient):
@@ -16,16 +20,25 @@ class Flaky(FarmClient):
         super().__init__("http://127.0.0.1:1")
         self.lost, self.error, self.keys = lost, error, list[str | None]()
 
-    async def send(self, _route: object, *, body: object, key: str) -> str:
+    async def version(self) -> None:
+        """Answer the check that a node runs."""
+
+    async def send(self, _route: object, *, body: object, key: str) -> object:
         self.keys.append(key)
         if len(self.keys) <= self.lost:
             raise self.error
-        return "the reply"
+        return SimpleNamespace(json={"id": "1"})
+
+
+async def submit_job(farm: Flaky, warn: Callable[[str], None]) -> object:
+    submitter = Submitter(SimpleNamespace(connect=lambda: nullcontext(farm)))
+    submitter.warn = warn
+    return await submitter.send_job({})
 
 
 async def test_a_submission_is_repeated_with_the_same_key_after_a_lost_answer() -> None:
     farm, messages = Flaky(1, FarmUnreachable("http://x", "cut off")), list[str]()
-    assert await submit_job(farm, {}, messages.append) == "the reply"
+    assert await submit_job(farm, messages.append) == {"id": "1"}
     assert len(farm.keys) == 2
     assert farm.keys[0] is not None
     assert farm.keys[0] == farm.keys[1]
@@ -34,12 +47,12 @@ async def test_a_submission_is_repeated_with_the_same_key_after_a_lost_answer() 
 
 async def test_a_lasting_problem_is_reported_once() -> None:
     farm, messages = Flaky(2, FarmSaid(503, "The disk is full.")), list[str]()
-    await submit_job(farm, {}, messages.append)
+    await submit_job(farm, messages.append)
     assert messages == ["The disk is full. Trying again."]
 
 
 async def test_a_refused_submission_is_not_repeated() -> None:
     farm = Flaky(9, FarmSaid(400, "no"))
     with pytest.raises(FarmSaid):
-        await submit_job(farm, {}, lambda _: None)
+        await submit_job(farm, lambda _: None)
     assert len(farm.keys) == 1
