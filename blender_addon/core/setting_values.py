@@ -127,7 +127,7 @@ def _compiled(expression: str) -> CodeType:
     return compile(expression.strip(), "<job type>", "eval")
 
 
-def worked_out(
+def evaluate_all(
     described: Sequence[Mapping[str, Any]], given: Mapping[str, Any], names: Mapping[str, Any]
 ) -> tuple[dict[str, Any], dict[str, str]]:
     """Return the values of all settings, and an error message for each one without a value."""
@@ -145,17 +145,6 @@ def worked_out(
     return values, errors
 
 
-def last_n_dir_parts_of(blendfile: str) -> Any:
-    """Return the function that expressions know as `last_n_dir_parts`."""
-
-    def last_n_dir_parts(n: int, file_path: str | Path | None = None) -> Path:
-        folder = Path(file_path or blendfile).parent
-        below = folder.relative_to(folder.anchor).parts
-        return Path(*below[-n:]) if n > 0 else Path()
-
-    return last_n_dir_parts
-
-
 def names_for(bpy: Any, blendfile: str, job_name: str) -> dict[str, Any]:
     """Return the names that expressions can use, except for `settings`."""
 
@@ -164,11 +153,16 @@ def names_for(bpy: Any, blendfile: str, job_name: str) -> dict[str, Any]:
             return Path(path)  # of Windows: it is no path below this folder
         return Path(os.path.abspath(bpy.path.abspath(str(path))))  # noqa: PTH100 - keeps symlinks
 
+    def last_n_dir_parts(n: int, file_path: str | Path | None = None) -> Path:
+        folder = Path(file_path or blendfile).parent
+        below = folder.relative_to(folder.anchor).parts
+        return Path(*below[-n:]) if n > 0 else Path()
+
     return {
         "bpy": bpy,
         "C": bpy.context,
         "jobname": job_name,
         "Path": Path,
         "abspath": abspath,
-        "last_n_dir_parts": last_n_dir_parts_of(blendfile),
+        "last_n_dir_parts": last_n_dir_parts,
     }

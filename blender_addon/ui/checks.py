@@ -187,9 +187,8 @@ class SceneCheck:
     """A check of a scene that can be interrupted at any time."""
 
     def __init__(self, scene):
-        self._scene = scene.name
         self._found = []
-        self._remaining = self._run_all()
+        self._remaining = self._run_all(scene.name)
 
     def run_slice(self):
         """Continue for a moment; return the findings at the end, and None before."""
@@ -201,9 +200,9 @@ class SceneCheck:
                 return None
         return tuple(sorted(self._found, key=lambda one: one.order))
 
-    def _run_all(self):
+    def _run_all(self, name):
         for check in CHECKS:
-            if (scene := bpy.data.scenes.get(self._scene)) is None:
+            if (scene := bpy.data.scenes.get(name)) is None:
                 return
             yield from check(scene)
             yield None

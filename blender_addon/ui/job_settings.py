@@ -25,7 +25,7 @@ from flamenco_p2p.submit.new_job import default_output_root
 
 from ..core.growing_image import IMAGE_JOB_TYPE
 from ..core.scene_output import NODE_FOLDERS, output_of
-from ..core.setting_values import names_for, worked_out
+from ..core.setting_values import evaluate_all, names_for
 from .session import session
 
 NAME = "flamenco_p2p_settings"
@@ -258,7 +258,7 @@ def evaluate_settings(scene, job_type, given, job_name=""):
             given[setting.key] = bpy.path.abspath(given[setting.key])
     names = names_for(bpy, blendfile, job_name or scene.flamenco_p2p.job_name)
     names["C"] = Context(scene)
-    return worked_out([one.raw for one in job_type.settings], given, names)
+    return evaluate_all([one.raw for one in job_type.settings], given, names)
 
 
 def update_shown(scene, job_type, given):

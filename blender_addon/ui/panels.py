@@ -36,7 +36,7 @@ MAX_WITHOUT_TEST = 4  # jobs with so few frames need no test frames
 PATIENCE_S = 10.0  # a node that has just started compiles its job types first
 CHECKS_S = 3.0  # a large scene is not checked to its end
 FILES_S = 1.0  # submitting finds missing files, too
-LOOK_S = 0.05
+POLL_S = 0.05
 
 
 class OutputProperties:
@@ -287,7 +287,7 @@ class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
             context.scene.flamenco_p2p.output = self.output
         job_settings.mark_stale()  # nothing is evaluated while no panel is visible
         self._began_s = time.monotonic()
-        self._timer = context.window_manager.event_timer_add(LOOK_S, window=context.window)
+        self._timer = context.window_manager.event_timer_add(POLL_S, window=context.window)
         context.window_manager.modal_handler_add(self)
         panel_drawn()
         return {"RUNNING_MODAL"}

@@ -65,22 +65,22 @@ class SavedFile:
         return self._request is not None
 
     @property
+    def problems(self):
+        return () if self.preflight is None else self.preflight.problems
+
+    @property
     def blocked(self):
         """Whether files are missing that the scene needs."""
-        problems = () if self.preflight is None else self.preflight.problems
-        return any(one.blocks and one.kind not in CHECKED_LIVE for one in problems)
+        return any(one.blocks and one.kind not in CHECKED_LIVE for one in self.problems)
 
     @property
     def moved(self):
         """The missing files that the node has found elsewhere."""
-        problems = () if self.preflight is None else self.preflight.problems
-        return tuple(one for one in problems if one.found_at)
+        return tuple(one for one in self.problems if one.found_at)
 
     def findings(self):
         """Return the worst problems."""
-        if self.preflight is None:
-            return ()
-        problems = [one for one in self.preflight.problems if one.kind not in UNSHOWN]
+        problems = [one for one in self.problems if one.kind not in UNSHOWN]
         problems.sort(key=lambda one: not one.blocks)
         found = [_finding(one) for one in problems[:MAX_SHOWN]]
         if len(problems) > MAX_SHOWN:
@@ -123,8 +123,7 @@ def current_profile():
 
 
 def _allowed():
-    stored = preferences()
-    return set() if stored is None else set(stored.copied_addons.split())
+    return set(getattr(preferences(), "copied_addons", "").split())
 
 
 def whole_folders():

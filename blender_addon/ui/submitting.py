@@ -149,7 +149,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
     def invoke(self, context, _event):
         """Start the submission; the panel shows its progress."""
         current = session()
-        if current.waiting_text:  # the last click is still at work
+        if current.waiting_text:  # the last click is still being handled
             self.report({"INFO"}, current.waiting_text)
             return {"CANCELLED"}
         given = [name for name in ARGUMENTS if self.properties.is_property_set(name)]
@@ -157,7 +157,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         if not bpy.data.filepath:
             return bpy.ops.flamenco_p2p.save_and_submit("INVOKE_DEFAULT")
         blocking = next((one for one in checks.findings if one.blocks and not one.is_solved), None)
-        go_on = partial(_go_on, replace=self.replace)
+        submit_again = partial(_submit_again, replace=self.replace)
         try:
             if blocking is not None:
                 raise FarmError(blocking.sentence)
@@ -165,10 +165,12 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
                 self._start(context, self._request(context.scene))
             elif current.watch.view.node is None:  # it is not watched while no panel shows it
                 current.first_step = "Connecting to the farm"
-                current.run_in_background("connects to the farm", current.watch.refresh, go_on)
+                current.run_in_background(
+                    "connects to the farm", current.watch.refresh, submit_again
+                )
             else:
                 current.first_step = "Saving the file"  # Blender draws nothing meanwhile
-                bpy.app.timers.register(go_on, first_interval=DRAWN_S, persistent=True)
+                bpy.app.timers.register(submit_again, first_interval=DRAWN_S, persistent=True)
         except FarmError as error:
             show_message(str(error), "ERROR")  # a report would be an exception for the timer
             return {"CANCELLED"}
@@ -252,7 +254,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         )
 
 
-def _go_on(_view=None, *, replace):
+def _submit_again(_view=None, *, replace):
     session().first_step = ""
     arguments = session().submitted_with | {"replace": replace, "is_second_try": True}
     click(bpy.ops.flamenco_p2p.submit_job, **arguments)

@@ -82,4 +82,4 @@ def evaluate_settings(
     bpy.context.window.scene = scene
     names = setting_values.names_for(bpy, blendfile, "job")
     given = {"blendfile": blendfile, "render_output_root": "//farm", "chunk_size": 1}
-    return setting_values.worked_out(json.loads(settings), given, names)
+    return setting_values.evaluate_all(json.loads(settings), given, names)

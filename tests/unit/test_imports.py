@@ -38,7 +38,6 @@ NODE_ONLY = {"nacl", "sqlite3", "aiohttp.web_app", "flamenco_p2p.config", "flame
         ("flamenco_p2p.presence.sensor", {"dbus_fast", "flamenco_p2p.presence.linux"}),
         ("flamenco_p2p.submit.blend.scan_child", {"asyncio", "ssl", "tomllib"}),
         ("flamenco_p2p.compiler.script_runner", {"logging", "importlib.resources", "zoneinfo"}),
-        ("flamenco_p2p.cli.submission.terminal", {"rich", "sqlite3"}),
         ("flamenco_p2p.cli.status", SELDOM_NEEDED | NODE_ONLY | {"rich"}),
         (
             "flamenco_p2p.node",

@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 import click
 
 SECTIONS: Final = {
-    "Everyday commands": ("cli.submission.command", "cli.status", "cli.doctor"),
+    "Everyday commands": ("cli.submission", "cli.status", "cli.doctor"),
     "Setting up": (
         "cli.addon", "cli.node.autostart", "cli.selftest", "cli.demo", "features.software.commands",
         "cli.node.decommissioning",

@@ -27,7 +27,7 @@ from flamenco_p2p.bundled_files import example_scene, is_standalone
 from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
-from flamenco_p2p.cli.submission.terminal import Terminal
+from flamenco_p2p.cli.submission import Terminal
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.distribution.installation import program_command

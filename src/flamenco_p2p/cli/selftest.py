@@ -40,7 +40,7 @@ from flamenco_p2p.cli.farm_requests import connected_node
 from flamenco_p2p.cli.jobs.progress import JobProgress, LineDisplay, TaskFailure
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.output import escape_controls, print_line, print_note
-from flamenco_p2p.cli.submission.terminal import Terminal
+from flamenco_p2p.cli.submission import Terminal
 from flamenco_p2p.cli.target import data_dir_option, target_node
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.config import DEFAULT_PORT, PREFIX, load_config, os_name

@@ -9,15 +9,14 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Self
 
-from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.config import load_config
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.features.software.copy_folder import CopyFolder
 from flamenco_p2p.files.blend_file import as_on_disk, check_blend_file, require_utf8_path
-from flamenco_p2p.library.conditions import TypedConditions
+from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.library.own_node import expect_submission
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
@@ -32,7 +31,6 @@ from flamenco_p2p.submit.job_settings import (
 )
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, NewJob, default_output_root
 from flamenco_p2p.system.tools import user_and_host
-from flamenco_p2p.wire.older_nodes import if_new
 from flamenco_p2p.wire.submissions import SceneQuestion, WantedWay
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
@@ -41,9 +39,6 @@ from flamenco_p2p.worker.programs import (
     Programs,
     find_blenders,
 )
-
-if TYPE_CHECKING:
-    from flamenco_p2p.client.farm_client import FarmClient
 
 LAST_FRAME: Final = 1_048_574  # for a later one, Blender renders this one
 SCENE_OUTPUT: Final = "scene"  # as the output; a folder of this name is `./scene`
@@ -110,30 +105,6 @@ def check_request(request: JobRequest) -> Scene | None:
         return None
     path, saved_by = check_blend_file(request.file)
     return Scene(as_on_disk(path), saved_by)
-
-
-@asynccontextmanager
-async def open_request(request: JobRequest, target: TargetNode) -> AsyncIterator[OpenScene | None]:
-    """Check a request, and let Blender begin to open its file, if it has one. Raises `Refused`."""
-    if (scene := await asyncio.to_thread(check_request, request)) is None:
-        yield None
-    else:
-        async with scene_in_blender(request, scene, await own_blenders(target), target) as opened:
-            yield opened
-
-
-async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
-    """Return the job type with this name. Raises `Refused`, naming all job types."""
-    try:
-        return await farm.job_type(name)
-    except FarmSaid as error:
-        if error.answered != 404:
-            raise
-        known = ", ".join(job_type["name"] for job_type in await farm.job_types())
-        raise Refused(
-            f"The farm has no job type “{name}”.",
-            remedy=f"It has: {known or 'none'}.{if_new(await farm.update_advice())}",
-        ) from None
 
 
 @asynccontextmanager

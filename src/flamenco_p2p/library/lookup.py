@@ -1,19 +1,22 @@
-"""Finds the job or tag that a person names, at a node that answers."""
+"""Finds the jobs, job types and tags that a person names, at a node that answers."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
-from typing import Final, Protocol, TypeVar
+from dataclasses import dataclass
+from typing import Any, Final, Protocol, TypeVar
 
-from flamenco_p2p import routes
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused, WrongNode
 from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
+from flamenco_p2p.rules.queue.waiting import parse_start_time
 from flamenco_p2p.wire.jobs import Job
+from flamenco_p2p.wire.older_nodes import if_new
 
 _LISTED_BY: Final = {"task": "tasks JOB", "machine": "workers"}
 _CANDIDATES_SHOWN: Final = 8
@@ -72,6 +75,56 @@ async def find_job_or_deleted(farm: FarmClient, text: str) -> Job:
 
 async def find_tag_id(farm: FarmClient, text: str) -> str:
     return match_one(text, "tag", (await farm.call(routes.FETCH_TAGS)).tags).id or ""
+
+
+async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
+    """Return the job type with this name. Raises `Refused`, naming all job types."""
+    try:
+        return await farm.job_type(name)
+    except FarmSaid as error:
+        if error.answered != 404:
+            raise
+        known = ", ".join(job_type["name"] for job_type in await farm.job_types())
+        raise Refused(
+            f"The farm has no job type “{name}”.",
+            remedy=f"It has: {known or 'none'}.{if_new(await farm.update_advice())}",
+        ) from None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TypedConditions:
+    """The conditions as a person has typed them."""
+
+    after: tuple[str, ...]
+    by_frame: bool
+    not_before: str | None
+    max_machines: int | None
+    limits: tuple[str, ...]
+
+    def __bool__(self) -> bool:
+        given = self.not_before is not None or self.max_machines is not None
+        return given or bool(self.after or self.by_frame or self.limits)
+
+    async def for_api(self, farm: FarmClient) -> dict[str, Any]:
+        """Return the conditions that were given, as the API takes them. Raises `Refused`."""
+        if self.by_frame and not self.after:
+            raise Refused(
+                "After which job, frame by frame?",
+                remedy="Add --after JOB, or after=job in a script.",
+            )
+        found: dict[str, Any] = {}
+        if self.after:
+            jobs = [await find_job(farm, text) for text in self.after]
+            found["after"] = [{"job_id": job.id, "by_frame": self.by_frame} for job in jobs]
+        if self.not_before is not None:
+            now = clock.utc_datetime(clock.now_ms()).astimezone(clock.LOCAL_ZONE)
+            start = parse_start_time(self.not_before, now)
+            found["not_before"] = "" if start is None else start.isoformat()
+        if self.max_machines is not None:
+            found["max_machines"] = self.max_machines
+        if self.limits:
+            found["limits"] = list(self.limits)
+        return found
 
 
 def title(named: _Named) -> str:

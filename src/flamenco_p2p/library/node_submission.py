@@ -1,22 +1,38 @@
-"""Submits a scene through this machine's node, also across restarts of the node.
+"""Hands a scene and its files to the farm.
 
-Where no node runs on this machine, `direct_submission` does the work.
+This machine's node does the work, also across its restarts. Where none runs, the same code
+(`flamenco_p2p.submit`) runs here: it uploads to the node that takes the job, and caches file hashes
+for this user.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager, suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager, closing, suppress
 from typing import Final
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.config import os_name
+from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.files.output_folder import existing_output
+from flamenco_p2p.library.lookup import connected_node
+from flamenco_p2p.library.results import download_history
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.files.file_names import InvalidPath
+from flamenco_p2p.rules.files.transfer_mode import choose_transfer_mode
+from flamenco_p2p.store.local import DigestCache
+from flamenco_p2p.submit.context import SubmissionContext
+from flamenco_p2p.submit.file_upload import AT_ONCE
+from flamenco_p2p.submit.preflight import preflight
+from flamenco_p2p.submit.submission_run import SubmissionRun
+from flamenco_p2p.submit.upload_targets import RemoteUploadTarget
 from flamenco_p2p.system.node_search import read_token
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
 from flamenco_p2p.wire.submissions import Preflight, PreflightWanted, Submission, SubmissionWanted
@@ -25,7 +41,7 @@ OnProgress = Callable[[Submission], None]
 
 _LONG_POLL_S: Final = 10
 _RETRY_S: Final = 0.5
-_RESTART_TIMEOUT_S: Final = 60.0  # for a restart of the node
+_RESTART_TIMEOUT_S: Final = 60.0
 
 
 async def run_preflight(target: TargetNode, request: PreflightWanted) -> Preflight:
@@ -33,9 +49,8 @@ async def run_preflight(target: TargetNode, request: PreflightWanted) -> Preflig
     if (token := await asyncio.to_thread(local_node_token, target)) is not None:
         async with target.connect() as farm:
             return await farm.preflight(token, request)
-    from flamenco_p2p.library import direct_submission  # slow to import
-
-    return await direct_submission.preflight_directly(target, request)
+    async with _local_context(target) as context:
+        return await preflight(request, context)
 
 
 async def find_existing_output(target: TargetNode, wanted: ExistingOutputWanted) -> ExistingOutput:
@@ -44,9 +59,11 @@ async def find_existing_output(target: TargetNode, wanted: ExistingOutputWanted)
         if (token := await asyncio.to_thread(local_node_token, target)) is not None:
             async with target.connect() as farm:
                 return await farm.existing_output(token, wanted)
-        from flamenco_p2p.library import direct_submission  # slow to import
-
-        return await direct_submission.existing_output_directly(target, wanted)
+        async with connected_node(target) as farm:
+            choice = choose_transfer_mode(wanted.blendfile, await _shared_folders(farm), wanted.way)
+        is_shared = choice.mode == "shared"
+        with closing(await asyncio.to_thread(download_history)) as records:
+            return await asyncio.to_thread(existing_output, wanted, records, writes_there=is_shared)
     except (FarmSaid, InvalidPath) as error:
         if isinstance(error, FarmSaid) and error.answered not in (400, 404):
             raise
@@ -63,9 +80,7 @@ async def submit_scene(
     """
     key = key or format_id(clock.fresh_job_id())
     if await asyncio.to_thread(local_node_token, target) is None:
-        from flamenco_p2p.library import direct_submission  # slow to import
-
-        return await direct_submission.submit_directly(target, request, key, show)
+        return await _submit_directly(target, request, key, show)
     return await _submit_through_node(target, request, key, show)
 
 
@@ -108,3 +123,57 @@ async def _connect(target: TargetNode) -> AsyncIterator[tuple[FarmClient, str]]:
         raise Refused("The token of this machine's node is missing from its data folder.")
     async with target.connect() as farm:
         yield farm, token
+
+
+async def _submit_directly(
+    target: TargetNode, request: SubmissionWanted, key: str, show: OnProgress
+) -> Submission:
+    async with _local_context(target) as context, asyncio.TaskGroup() as group:
+        submission = SubmissionRun(request, key, context)
+        task = group.create_task(submission.run())
+        try:
+            while not submission.is_over:
+                show(submission.view())
+                await clock.wait_for(submission.changed, 0.25)
+                submission.changed.clear()
+        except asyncio.CancelledError:
+            if submission.cancel():
+                task.cancel()
+            raise
+    return submission.view()
+
+
+@asynccontextmanager
+async def _local_context(target: TargetNode) -> AsyncIterator[SubmissionContext]:
+    """Yield what a `SubmissionRun` needs to submit to another machine's node."""
+    async with connected_node(target) as farm:
+        shared = await _shared_folders(farm)
+        url = await asyncio.to_thread(target.url)
+        cache = cache_folder() / "digests.db"
+        digests = await asyncio.to_thread(DigestCache, cache, clock.now_ms())
+        threads = ThreadPoolExecutor(AT_ONCE, "submitting")
+        async with temporary_folder() as folder:
+            try:
+                yield SubmissionContext(
+                    url=lambda: url,
+                    shared_folders=lambda: shared,
+                    target=RemoteUploadTarget(farm),
+                    register_output_folder=lambda _: {},
+                    digests=digests,
+                    folder=folder,
+                    threads=threads,
+                )
+            finally:
+                await asyncio.to_thread(threads.shutdown)
+                await asyncio.to_thread(digests.close)
+
+
+async def _shared_folders(farm: FarmClient) -> list[str]:
+    """Return the folders that all machines see, as paths of this machine."""
+    platform = os_name()
+    variables = await farm.call(routes.GET_VARIABLES, "workers", platform)
+    folders = [one.value for one in variables.values() if one.is_twoway]
+    settings = (await farm.call(routes.FETCH_SETTINGS)).settings
+    if any(one.key == "shared_storage_path" and one.value for one in settings):
+        folders.insert(0, await farm.shared_storage("workers", platform))
+    return folders

@@ -30,7 +30,7 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import OverrideValue
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.arguments import AnyPath, path_text, plain, require
-from flamenco_p2p.library.conditions import TypedConditions
+from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.submission import Submitted, Submitter
@@ -110,8 +110,7 @@ class SubmitOptions(TypedDict, total=False):
 async def submit(members: Members, file: AnyPath | None, options: SubmitOptions) -> Submitted:
     """Raises `FarmError`; `TypeError` for an unknown option, or a value of the wrong type."""
     request = await asyncio.to_thread(_request, file, _checked(options))
-    async with job_builder.open_request(request, members.named[0]) as scene:
-        return await _AnyMember(members).submit(request, scene)
+    return await _AnyMember(members).submit(request)
 
 
 class _AnyMember(Submitter):

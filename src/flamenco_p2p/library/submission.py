@@ -25,8 +25,8 @@ from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.library import job_builder
-from flamenco_p2p.library.job_builder import JobRequest
-from flamenco_p2p.library.lookup import connected_node, find_tag_id
+from flamenco_p2p.library.job_builder import JobRequest, scene_in_blender
+from flamenco_p2p.library.lookup import connected_node, find_job_type, find_tag_id
 from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.scene_output import OldFiles, backed_up, skip_existing
 from flamenco_p2p.library.target import TargetNode
@@ -75,17 +75,19 @@ class Submitter:
     def __init__(self, target: TargetNode) -> None:
         self.target = target
 
-    async def submit(self, request: JobRequest, scene: OpenScene | None) -> Submitted:
-        """Submit a job. `scene`: from `open_request`. Raises `FarmError`."""
-        if scene is None:
+    async def submit(self, request: JobRequest) -> Submitted:
+        """Raises `FarmError`."""
+        if (scene := await asyncio.to_thread(job_builder.check_request, request)) is None:
             job = await self.build_job(request, None)
             submitted = Submitted(await self.send_job(job))
         else:
-            job, profile = await asyncio.gather(
-                self.build_job(request, scene), find_profile(scene.blender, scene.blendfile)
-            )
+            programs = await job_builder.own_blenders(self.target)
+            async with scene_in_blender(request, scene, programs, self.target) as opened:
+                job, profile = await asyncio.gather(
+                    self.build_job(request, opened), find_profile(opened.blender, scene.path)
+                )
             wanted = SubmissionWanted(
-                blendfile=str(scene.blendfile),
+                blendfile=str(scene.path),
                 job=Raw(msgspec.json.encode(job)),
                 way=request.way,
                 output=request.output,
@@ -254,7 +256,7 @@ async def _look_up_names(farm: FarmClient, request: JobRequest) -> tuple[JobRequ
             if conditions.setdefault(key, value) != value:
                 raise TypeError(f"{key} is given twice: by itself, and in conditions.")
     tag = request.tag and await find_tag_id(farm, request.tag)
-    job_type = await job_builder.find_job_type(farm, request.job_type)
+    job_type = await find_job_type(farm, request.job_type)
     return replace(request, tag=tag, conditions=conditions), job_type
 
 

@@ -92,7 +92,7 @@ def write_answer(bpy: Any, request: dict[str, Any], answer_path: str) -> None:
     setting_values = importlib.import_module("setting_values")
     names = setting_values.names_for(bpy, request["blendfile"], request["job_name"])
     given = request["given"] | (scene_output(bpy, keys) if request["scene_output"] else {})
-    values, errors = setting_values.worked_out(request["settings"], given, names)
+    values, errors = setting_values.evaluate_all(request["settings"], given, names)
     scene = bpy.context.scene
     answer = {
         "values": values,

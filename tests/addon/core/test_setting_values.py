@@ -8,13 +8,7 @@ from typing import Any
 
 import pytest
 
-from blender_addon.core.setting_values import (
-    NoValue,
-    converted,
-    last_n_dir_parts_of,
-    names_for,
-    worked_out,
-)
+from blender_addon.core.setting_values import NoValue, converted, evaluate_all, names_for
 
 NOT_EDITABLE: list[dict[str, Any]] = [
     {"visible": "web"},
@@ -25,13 +19,13 @@ NOT_EDITABLE: list[dict[str, Any]] = [
 
 
 def value_of(setting: dict[str, Any], **given: Any) -> Any:
-    values, errors = worked_out([{"key": "it", **setting}], given, {"answer": 42})
+    values, errors = evaluate_all([{"key": "it", **setting}], given, {"answer": 42})
     assert not errors
     return values["it"]
 
 
 def error_of(setting: dict[str, Any], **given: Any) -> str:
-    values, errors = worked_out([{"key": "it", **setting}], given, {"answer": 42})
+    values, errors = evaluate_all([{"key": "it", **setting}], given, {"answer": 42})
     assert "it" not in values
     return errors["it"]
 
@@ -74,7 +68,7 @@ class TestFrames:
     ) -> None:
         scene = SimpleNamespace(frame_start=1, frame_end=10, frame_step=step)
         setting = {"key": "frames", "type": "string", "eval": expression}
-        values, errors = worked_out([setting], {}, {"C": SimpleNamespace(scene=scene)})
+        values, errors = evaluate_all([setting], {}, {"C": SimpleNamespace(scene=scene)})
         assert (values, errors) == ({"frames": frames}, {})
 
 
@@ -93,13 +87,13 @@ class TestDependencies:
             "eval": "settings.folder + '/######'",
         }
         for order in ([folder, path], [path, folder]):
-            values, errors = worked_out(order, {}, {})
+            values, errors = evaluate_all(order, {}, {})
             assert (values["path"], errors) == ("/out/######", {})
 
     def test_circular_expressions_read_the_default(self) -> None:
         a = {"key": "a", "type": "int32", "visible": "web", "default": 5, "eval": "settings.b + 1"}
         b = {"key": "b", "type": "int32", "visible": "web", "default": 0, "eval": "settings.a + 1"}
-        values, errors = worked_out([a, b], {}, {})
+        values, errors = evaluate_all([a, b], {}, {})
         assert (values, errors) == ({"a": 7, "b": 6}, {})
 
     def test_the_error_names_an_unknown_setting(self) -> None:
@@ -114,7 +108,7 @@ class TestErrors:
     def test_an_invalid_expression_does_not_affect_other_settings(self) -> None:
         good = {"key": "good", "type": "int32", "eval": "1 + 1"}
         bad = {"key": "bad", "type": "int32", "eval": "1 / 0"}
-        values, errors = worked_out([bad, good], {}, {})
+        values, errors = evaluate_all([bad, good], {}, {})
         assert values == {"good": 2}
         assert errors == {"bad": "ZeroDivisionError: division by zero."}
 
@@ -156,7 +150,9 @@ def test_values_are_converted_and_limited() -> None:
     [(2, "path/to"), (1, "to"), (0, "."), (-1, "."), (9, "complex/path/to")],
 )
 def test_last_n_dir_parts_returns_a_relative_path(n: int, parts: str) -> None:
-    last_n_dir_parts = last_n_dir_parts_of("/complex/path/to/shot.blend")
+    last_n_dir_parts = names_for(SimpleNamespace(context=None), "/complex/path/to/shot.blend", "")[
+        "last_n_dir_parts"
+    ]
     assert last_n_dir_parts(n) == Path(parts)
     assert last_n_dir_parts(n, "/complex/path/to/another.blend") == Path(parts)
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from blender_addon.core.setting_values import worked_out
+from blender_addon.core.setting_values import evaluate_all
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.files.blobs.checkouts import Checkouts
 from flamenco_p2p.files.blobs.staging import PartialBlob
@@ -100,7 +100,7 @@ def test_any_job_name_gives_a_folder_below_the_output_folder(name: str, folder: 
         {"key": "path", "type": "string", "subtype": "dir_path", "eval": "Path('C:/x', jobname)"},
         {"key": "title", "type": "string", "eval": "jobname"},
     ]
-    values, _ = worked_out(settings, {}, {"Path": Path, "jobname": name})
+    values, _ = evaluate_all(settings, {}, {"Path": Path, "jobname": name})
     assert values == {"path": rf"C:\x\{folder}", "title": name}
 
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import click
 
-from flamenco_p2p.library.conditions import TypedConditions
+from flamenco_p2p.library.lookup import TypedConditions
 
 _OPTIONS: Final = (
     click.option(

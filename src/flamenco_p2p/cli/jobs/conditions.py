@@ -16,7 +16,7 @@ from flamenco_p2p.cli.summary import label, state_phrase
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.text import count_noun, is_or_has, list_some
-from flamenco_p2p.library.conditions import TypedConditions
+from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.wire.jobs import Job, JobConditions

@@ -52,7 +52,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER
 from flamenco_p2p.farm.job_reports import JobEstimate
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.library.job_builder import find_job_type
+from flamenco_p2p.library.lookup import find_job_type
 from flamenco_p2p.rules.files.placement import delivery_trouble
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,

@@ -10,7 +10,7 @@ import click
 import pytest
 from msgspec import Raw
 
-from flamenco_p2p.cli.submission import terminal
+from flamenco_p2p.cli import submission as command
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.library import submission
@@ -49,9 +49,9 @@ def submit(
     answer: bool,
     may_lack_files: bool = False,
 ) -> object:
-    monkeypatch.setattr(terminal, "can_ask", lambda *, quiet: in_terminal and not quiet)
+    monkeypatch.setattr(command, "can_ask", lambda *, quiet: in_terminal and not quiet)
     monkeypatch.setattr(click, "confirm", lambda *_, **__: answer)
-    submitter = terminal.Terminal(TargetNode(Path("/")), quiet=False)
+    submitter = command.Terminal(TargetNode(Path("/")), quiet=False)
     return asyncio.run(submitter.submit_files(WANTED, may_lack_files=may_lack_files)).job_id
 
 

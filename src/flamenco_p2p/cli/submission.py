@@ -1,0 +1,484 @@
+"""`flamenco-p2p submit`: submits a job, and shows its progress with `--wait`."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import math
+import os
+import signal
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any, Final
+
+import click
+import msgspec
+from msgspec import UNSET
+from rich.live import Live
+from rich.text import Text
+
+from flamenco_p2p import clock, routes
+from flamenco_p2p.cli.command_list import OptionGroupsCommand
+from flamenco_p2p.cli.farm_requests import call_node, complete_job_type
+from flamenco_p2p.cli.hints import typed_command
+from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
+from flamenco_p2p.cli.jobs.condition_options import condition_options
+from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
+from flamenco_p2p.cli.jobs.watch import follow
+from flamenco_p2p.cli.output import (
+    can_ask,
+    count_text,
+    duration,
+    escape_controls,
+    print_json,
+    print_line,
+    print_note,
+    short_id,
+)
+from flamenco_p2p.cli.summary import failure_lines, speed_up_lines, why_waiting
+from flamenco_p2p.cli.tables import console
+from flamenco_p2p.cli.target import TargetNode, node_options, target_node
+from flamenco_p2p.client import answers
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.farm.errors import FarmError, Refused, single_error
+from flamenco_p2p.library import job_builder
+from flamenco_p2p.library.lookup import TypedConditions, title
+from flamenco_p2p.library.members import Members
+from flamenco_p2p.library.node_submission import run_preflight
+from flamenco_p2p.library.results import result_folder, wait_for_results
+from flamenco_p2p.library.submission import Submitted, Submitter
+from flamenco_p2p.rules.files.transfer_mode import USUAL_REASON, local_path
+from flamenco_p2p.rules.frames.overrides import parse_overrides
+from flamenco_p2p.rules.units import format_duration, parse_duration, size_text
+from flamenco_p2p.submit.artist_blender import find_profile
+from flamenco_p2p.submit.job_settings import IDLE_S
+from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, default_output_root
+from flamenco_p2p.system.background import background
+from flamenco_p2p.wire.jobs import Job
+from flamenco_p2p.wire.submissions import PreflightWanted, Problem, Submission
+
+_SHOW_READING_AFTER_S: Final = 3.0
+
+MAX_PROBLEMS_SHOWN: Final = 10
+_SHOW_PROGRESS_AFTER_S: Final = 0.2
+_FIRST_PAUSE_S: Final = 5.0
+_MAX_PAUSE_S: Final = 60.0
+
+
+class _OutputFolder(click.Path):
+    """A folder as it was typed. For `//render`, Windows would look for a server of that name."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return value if str(value).startswith("//") else super().convert(value, param, ctx)
+
+
+@click.command(
+    cls=OptionGroupsCommand,
+    headings={
+        "--frames": "Everyday", "--still": "What to render", "--priority": "When",
+        "--max-machines": "On which machines", "--check": "Files", "--json": "Other",
+    },
+)  # fmt: skip
+@click.argument("file", required=False, type=click.Path(path_type=Path))
+@click.option(
+    "--frames",
+    help='Frames, such as "1-10, 20, 30-60x3" (x3: every third). Default: as in the scene.',
+)
+@click.option(
+    "--output",
+    type=_OutputFolder(file_okay=False),
+    help='Output folder for the frames. Default: "render" beside FILE. "scene": the names in the '
+    "folder that Blender's Render Animation would write.",
+)
+@click.option(
+    "--wait",
+    is_flag=True,
+    help="Show progress until the results are delivered; exit status 1 if the job fails.",
+)
+@click.option("--name", default="", help="Name of the job. Default: the file's name.")
+@click.option("--comment", default="", help="Comment shown with the job.")
+@click.option(
+    "--still",
+    is_flag=True,
+    help="Render one image on all machines together: the scene's current frame, or --frames.",
+)
+@click.option(
+    "--test",
+    is_flag=True,
+    help="Render three test frames, then wait for approval with `resume`. "
+    "Free machines work ahead meanwhile, so a short job may finish without it.",
+)
+@click.option(
+    "--override",
+    "overrides",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Render with this value instead of the one in FILE: samples, size, device, camera, "
+    "view_layers, engine, or any property by its path, such as cycles.max_bounces.",
+)
+@click.option(
+    "--type",
+    "job_type",
+    default=DEFAULT_JOB_TYPE,
+    show_default=True,
+    shell_complete=complete_job_type,
+    help="Job type; `flamenco-p2p job-types` lists them.",
+)
+@click.option(
+    "--set",
+    "assignments",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Set a setting of the job type.",
+)
+@click.option(
+    "--priority",
+    type=click.IntRange(0, 100),
+    default=50,
+    show_default=True,
+    help="Priority of the job; a higher one goes first.",
+)
+@click.option("--paused", is_flag=True, help="Submit the job paused; `resume` starts it.")
+@condition_options
+@click.option(
+    "--tag", default="", metavar="TAG", help="Run the job only on machines with this tag."
+)
+@click.option(
+    "--same-blender-only", is_flag=True, help="Render only with the Blender series that saved FILE."
+)
+@click.option(
+    "--allow-cpu",
+    is_flag=True,
+    help="Let machines without a suitable graphics card render a scene that is set to GPU. "
+    "Default: only if no machine of the farm has a card.",
+)
+@click.option(
+    "--check",
+    "only_check",
+    is_flag=True,
+    help="Only check FILE and the files that it uses; exit status 1 if the job could not render.",
+)
+@click.option(
+    "--missing-ok/--no-missing-ok",
+    default=None,
+    help="Submit the job even if files or a camera are missing; --no-missing-ok: only if nothing "
+    "is. Default: ask in a terminal; in scripts, go on without files, as Blender does.",
+)
+@click.option(
+    "--with-folder",
+    "whole_folders",
+    multiple=True,
+    type=click.Path(exists=True, file_okay=False, resolve_path=False, path_type=Path),
+    help="Copy this folder with everything in it, for scripts and nodes that build paths.",
+)
+@click.option(
+    "--with-addons/--without-addons",
+    default=None,
+    help="Copy the add-ons that FILE uses to the machines, now and later. Default: ask once for "
+    "each.",
+)
+@click.option(
+    "--way",
+    type=click.Choice(["auto", "shared", "peer"]),
+    default="auto",
+    show_default=True,
+    help="How machines get the files. shared: all see them in one folder. peer: they are copied.",
+)
+@click.option(
+    "--idle-limit",
+    default=format_duration(int(IDLE_S * 1000)),
+    show_default=True,
+    metavar="TIME",
+    help="Give up when Blender is idle for this long while it reads FILE; 0s: never.",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the job as JSON.")
+@node_options
+def submit(
+    *,
+    frames: str | None,
+    output: str | None,
+    test: bool,
+    still: bool,
+    assignments: tuple[str, ...],
+    overrides: tuple[str, ...],
+    conditions: TypedConditions,
+    whole_folders: tuple[Path, ...],
+    idle_limit: str,
+    only_check: bool,
+    wait: bool,
+    as_json: bool,
+    **fields: Any,
+) -> None:
+    """Submit FILE, a .blend, to the farm.
+
+    Settings that are not given are read from the scene. The files that FILE uses are copied to the
+    machines, unless all machines see them in a shared folder. FILE is not needed for job types that
+    render nothing.
+    """
+    request = job_builder.JobRequest(
+        settings=_parse_assignments(assignments),
+        overrides=parse_overrides(overrides),
+        typed_conditions=conditions,
+        scene_output=output == job_builder.SCENE_OUTPUT,
+        whole_folders=tuple(map(os.path.abspath, whole_folders)),  # symlinks stay
+        idle_s=_parse_idle_limit(idle_limit),
+        **fields,
+    ).with_shortcuts(frames=frames, output=output, test=test, still=still)
+    terminal = Terminal(target_node(), quiet=as_json)
+    if only_check:
+        click.get_current_context().exit(0 if asyncio.run(terminal.check(request)) else 1)
+    with closing(terminal.status):
+        submitted = asyncio.run(terminal.submit(request))
+    if wait:
+        _wait_until_finished(terminal, submitted)
+    elif as_json:
+        _print_job(as_record(submitted.data, answers.Job), submitted.output)
+    else:
+        asyncio.run(_print_confirmation(terminal.target, submitted, wait=False))
+
+
+def _parse_idle_limit(text: str) -> float:
+    """Return the idle limit in seconds; “0s” means no limit. Raises `Refused`."""
+    try:
+        return parse_duration(text) / 1000 or math.inf
+    except ValueError as error:
+        raise Refused(f"--idle-limit: {error}.", remedy="Write 10m, for example.") from None
+
+
+def _parse_assignments(assignments: tuple[str, ...]) -> dict[str, str]:
+    settings = {}
+    for text in assignments:
+        key, equals, value = text.partition("=")
+        if not equals or not key:
+            raise Refused(
+                f"“{text}” is not a setting with a value.", remedy="Write --set KEY=VALUE."
+            )
+        settings[key.strip()] = value
+    return settings
+
+
+class Terminal(Submitter):
+    """Submits a job for a person. `quiet`: for `--json`; it asks nothing, and only warns."""
+
+    missing_ok_hint = "add --missing-ok"
+
+    def __init__(self, target: TargetNode, *, quiet: bool) -> None:
+        super().__init__(target)
+        self.quiet = quiet
+        self._can_ask = can_ask(quiet=quiet)
+        self.status = _StatusLine(quiet=quiet)
+        typed_command()  # notes need it in the event loop, where its first call would block
+
+    async def check(self, request: job_builder.JobRequest) -> bool:
+        """Print what a .blend needs, and its problems; return whether it could be rendered."""
+        if (scene := await asyncio.to_thread(job_builder.check_request, request)) is None:
+            raise Refused("There is nothing to check.", remedy="Give a .blend file.")
+        typed, self._can_ask = request.typed_conditions, False
+        conditions = await self.call(typed.for_api) if typed else {}
+        programs = await job_builder.own_blenders(self.target)
+        try:
+            blender = job_builder.require_blender(request, scene, programs).argv
+        except Refused as refusal:  # its files can be checked without Blender
+            self.warn(str(refusal))
+            blender = ()
+        profile = await find_profile(blender, scene.path)
+        output = request.settings.get("render_output_root") or default_output_root(scene.path)
+        wanted = PreflightWanted(
+            blendfile=str(scene.path),
+            way=request.way,
+            scene=request.settings.get("scene", ""),
+            output=await asyncio.to_thread(os.path.abspath, output),
+            profile=await self.with_consent(profile, wanted=request.with_addons),
+            whole_folders=request.whole_folders,
+            after=tuple(one["job_id"] for one in conditions.get("after", ())),
+        )
+        with closing(self.status), single_error():
+            async with background(self._show_search()):
+                result = await run_preflight(self.target, wanted)
+        if self.quiet:
+            print_json(result)
+        else:
+            self.show_problems(result.problems, len(result.problems))
+            files = f"{count_text(result.files, 'file')}, {size_text(result.size_bytes)}"
+            print_line(f"{files}, saved by Blender {result.saved_by}. {result.why}")
+        return not any(problem.blocks for problem in result.problems)
+
+    async def _show_search(self) -> None:
+        for seconds in itertools.count(1):
+            await asyncio.sleep(1)
+            self.status.show(f"Searching for the scene's files: {duration(seconds)}")
+
+    def ask(self, question: str, *, default: bool = False, abort: bool = False) -> bool | None:
+        if not self._can_ask:
+            return None
+        self.status.close()
+        # The event loop's handler of Ctrl+C would not interrupt the question.
+        before = signal.signal(signal.SIGINT, signal.default_int_handler)
+        try:
+            return click.confirm(escape_controls(question), default, abort, err=True)
+        finally:
+            signal.signal(signal.SIGINT, before)
+
+    def warn(self, text: str) -> None:
+        self.status.close()
+        print_note(text)
+
+    def inform(self, text: str) -> None:
+        if not self.quiet:
+            self.warn(text)
+
+    def show_problems(self, problems: Sequence[Problem], most: int = MAX_PROBLEMS_SHOWN) -> None:
+        for one in sorted(problems, key=lambda problem: not problem.blocks)[:most]:
+            self.inform(f"{'!' if one.blocks else '·'} {one.sentence} {one.remedy}".rstrip())
+        if len(problems) > most:
+            self.inform(f"· {len(problems) - most} more; `--check` shows all.")
+
+    def show_missing_accepted(self) -> None:
+        self.warn("Files are missing. Blender renders without them, so the job is submitted.")
+
+    def show_reading(self, seconds: float) -> None:
+        if seconds >= _SHOW_READING_AFTER_S:
+            self.status.show(f"Blender is reading the file: {duration(seconds)}")
+
+    def show_progress(self, submission: Submission) -> None:
+        self.status.show(_progress_line(submission))
+
+
+class _StatusLine:
+    """Shows the present activity: in place on a terminal, elsewhere in ever rarer lines."""
+
+    def __init__(self, *, quiet: bool) -> None:
+        self._quiet = quiet
+        self._live: Live | None = None
+        self._printed_s: float | None = None
+        self._pause_s = _FIRST_PAUSE_S
+
+    def show(self, text: str) -> None:
+        now_s = clock.steady_s()
+        self._printed_s = self._printed_s or now_s  # short steps print nothing
+        if self._quiet or now_s - self._printed_s < _SHOW_PROGRESS_AFTER_S:
+            return
+        target = console()
+        if target.is_terminal and not target.is_dumb_terminal:
+            self._live = self._live or Live(console=target, auto_refresh=False, transient=True)
+            self._live.start()
+            self._live.update(Text(text), refresh=True)
+        elif now_s - self._printed_s > self._pause_s:
+            self._printed_s, self._pause_s = now_s, min(2 * self._pause_s, _MAX_PAUSE_S)
+            print_note(text)
+
+    def close(self) -> None:
+        """Remove the line, until the next step shows one."""
+        if self._live is not None:
+            self._live.stop()
+        self._live = self._printed_s = None
+
+
+def _progress_line(submission: Submission) -> str:
+    match submission.state:
+        case "looking":
+            return "Searching for the scene's files …"
+        case "storing":
+            left_s = submission.eta_s
+            remaining = f", about {duration(left_s)} left" if left_s is not UNSET else ""
+            speed = f" · {size_text(submission.bytes_per_s)}/s" if submission.bytes_per_s else ""
+            return (
+                f"Copying {submission.files_done} of {submission.files_total} files · "
+                f"{size_text(submission.bytes_done)} of {size_text(submission.bytes_total)}"
+                f"{speed}{remaining}"
+            )
+        case "submitting":
+            return "Submitting the job …" if submission.notice is UNSET else submission.notice
+        case "done":
+            return "Submitted."
+        case "failed" | "aborted":
+            return "Not submitted."
+
+
+def _print_job(job: object, output: str) -> None:
+    """Print a job as JSON, with this machine's paths of its results."""
+    shown = msgspec.to_builtins(job)
+    settings = shown.get("settings", {})
+    for key, value in settings.items():
+        if isinstance(value, str):
+            settings[key] = local_path(value, output)
+    print_json(shown)
+
+
+async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait: bool) -> None:
+    job = submitted.job
+    way = "" if submitted.transfer_reason == USUAL_REASON else submitted.transfer_reason
+    print_note(f"{title(job)} is submitted: job {job.id}. {way}".rstrip())
+    if job.storage and job.storage.files and not job.storage.files.home and not wait:
+        print_note(f"Download its frames with `flamenco-p2p fetch {short_id(job.id)} FOLDER`.")
+    elif submitted.folder:
+        print_note(f"Frames go to {submitted.folder}")
+    with suppress(FarmError):  # this is only a note
+        async with target.connect() as farm:
+            if before := (await farm.call(routes.FETCH_MACHINE_TIME, job.id)).before:
+                took = duration(before.seconds)
+                print_note(f"The last job of this file took {took} of machine time.")
+    if not wait:  # else the progress shows it
+        for line in speed_up_lines(job):
+            print_note(line)
+        async with target.connect() as farm:
+            if job.status == "queued" and (why := await why_waiting(farm, job.id)):
+                print_note(why)
+
+
+def _wait_until_finished(terminal: Terminal, submitted: Submitted) -> None:
+    """Show the job's progress until its results are delivered; exit with 1 unless it completes."""
+    job = JobProgress(submitted.job.id, submitted.job.name)
+    members = Members([terminal.target], math.inf)
+
+    async def wait(screen: Display) -> None:
+        await follow(members, job, screen)
+        members.current = terminal.target  # only that node knows why it cannot deliver
+        await wait_for_results(members, job.id, submitted.output, screen.notice, print_note)
+
+    started_s = clock.steady_s()
+    try:
+        if not terminal.quiet:
+            asyncio.run(_print_confirmation(terminal.target, submitted, wait=True))
+        with display(quiet=terminal.quiet) as screen:
+            asyncio.run(wait(screen))
+    except KeyboardInterrupt:
+        print_note(f"The job continues. Cancel it with `flamenco-p2p cancel {short_id(job.id)}`.")
+        click.get_current_context().exit(EXIT_INTERRUPTED)
+    node = members.current  # the first one may be gone by now
+    if terminal.quiet:  # a deleted job is printed as it was submitted
+        listed = (
+            one for one in call_node(node, FarmClient.jobs) if as_record(one, Job).id == job.id
+        )
+        _print_job(next(listed, as_record(submitted.data, answers.Job)), submitted.output)
+    else:
+        _print_outcome(node, submitted, job, duration(clock.steady_s() - started_s))
+    if job.status != "completed":
+        click.get_current_context().exit(1)
+
+
+def _print_outcome(node: TargetNode, submitted: Submitted, job: JobProgress, took: str) -> None:
+    text = f"{job.title} is {job.status} after {took}."
+    if job.status == "failed":
+        text = f"{job.title} has failed after {took}: {job.progress_text()}."
+        text += f" Its log: flamenco-p2p log {short_id(job.id)}"
+    elif job.status == "completed" and (folder := submitted.folder):
+        if submitted.output:
+            with suppress(FarmError):
+                folder = call_node(node, result_folder, job.id, submitted.output, folder)
+        text += f" The result is in {folder}"
+    print_line(text)
+    if job.status in ("completed", "failed"):
+        with suppress(FarmError):  # these are only remarks
+            for sentence in call_node(node, _remarks, job):
+                print_note(sentence)
+
+
+async def _remarks(farm: FarmClient, final: JobProgress) -> list[str]:
+    """Return remarks on a completed job, such as a missing preview video; or what has failed."""
+    job = await farm.call(routes.FETCH_JOB_DETAILS, final.id)
+    if final.status == "completed":
+        return [*job.remarks, *speed_up_lines(job)]
+    return list(failure_lines(job, (await farm.call(routes.FETCH_JOB_ERRORS, final.id)).errors))
