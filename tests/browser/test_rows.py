@@ -227,3 +227,14 @@ def test_the_menu_follows_a_priority_that_it_does_not_offer(page: Page, farm: Fa
         menu.select_option("50")
         expect(menu.locator("option")).to_have_count(5)
         expect(menu).to_have_value("50")
+
+
+def test_a_schedule_that_would_stop_work_says_so(page: Page, farm: Farm) -> None:
+    job = farm.submit_sleep_job("long nap", seconds=600)
+    page.goto(f"{farm.url}/machines/{farm.workers()['anna']['id']}")
+    expect(page.locator("machine-view .lead")).to_contain_text("long nap")
+    for label in ("Sleep schedule on", "Finish the current frame first"):
+        page.get_by_label(label).press("Space")
+    expect(page.locator(".description")).to_contain_text("Saving this stops")
+    page.locator("week-grid").get_by_role("button", name="Cancel").press("Enter")
+    farm.cancel(job)

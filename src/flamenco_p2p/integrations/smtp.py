@@ -127,7 +127,8 @@ def _explain(error: OSError) -> str:
             return f"cannot be trusted: {explain_certificate_error(error.verify_message)}"
         case ssl.SSLError():
             return f"does not support a secure connection ({error.reason or 'no TLS'})."
-    return f"cannot be reached ({error.strerror})."
+        case _:
+            return f"cannot be reached ({error.strerror})."
 
 
 def _reply_text(reply: bytes | str) -> str:

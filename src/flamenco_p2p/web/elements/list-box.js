@@ -199,14 +199,13 @@ class ListBox extends Component {
 }
 customElements.define('list-box', ListBox);
 
-/*
+/**
  * Which rows of a list are selected: clicks and keys work as in a file manager.
  *
  * One row is `active`, any number is selected, and a range begins at the anchor. Rows that are not in
  * the list, for instance because of a filter, are never selected, so that actions only affect visible
  * rows.
  */
-
 class Selection {
   /** @type {Set<string>} */
   selected = new Set();

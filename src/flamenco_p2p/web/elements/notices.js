@@ -120,8 +120,7 @@ class JoinRequests extends Component {
 
 customElements.define('join-requests', JoinRequests);
 
-/* The farm's status in the bar: stuck tasks, online machines, and the node that serves this page. */
-
+/** The farm's status in the bar: stuck tasks, online machines, and the node that serves this page. */
 class FarmStatus extends Component {
   get topics() {
     return ['farm', 'work', 'connection', 'clock'];
@@ -147,8 +146,7 @@ export function farmNotes() {
   return (farm.cluster?.notes ?? []).map((note) => html`<li>${chip('soft-failed', '')}<p class="small">${withCode(note)}</p></li>`);
 }
 
-/* Messages about finished actions, also read by screen readers. */
-
+/** Messages about finished actions, also read by screen readers. */
 class ToastStack extends Component {
   get topics() {
     return ['toasts'];

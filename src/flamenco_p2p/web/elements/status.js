@@ -69,8 +69,7 @@ export function chip(status, word = statusText(status)) {
   return html`<span class="chip ${tone}">${mark}${word}</span>`;
 }
 
-/* A time relative to now, kept up to date, with the exact time as tooltip: <time-ago at="2026-…">. */
-
+/** A time relative to now, kept up to date, with the exact time as tooltip: <time-ago at="2026-…">. */
 class TimeAgo extends Component {
   static observedAttributes = ['at'];
 

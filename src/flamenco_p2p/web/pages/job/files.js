@@ -112,8 +112,7 @@ function sharedFolders({ settings }) {
 customElements.define('file-transfers', FileTransfers);
 customElements.define('job-files', JobFiles);
 
-/* Where the frames of the open job are: the folder, with buttons to copy its path and to open it. */
-
+/** Where the frames of the open job are: the folder, with buttons to copy its path and to open it. */
 class JobFolder extends Component {
   get topics() {
     return ['route', `jobs/${route.id}`];

@@ -94,8 +94,7 @@ const doneOf = (tasks, at) => frameProgress(workOn(taskId(tasks.job, tasks.rows[
 
 customElements.define('job-frames', JobFrames);
 
-/* A field that selects frames by their numbers, and shows which ones are selected. */
-
+/** A field that selects frames by their numbers, and shows which ones are selected. */
 class FrameChoice extends Component {
   /** What is being typed; null: nothing. @type {string | null} */
   #typed = null;
@@ -151,13 +150,12 @@ class SuspiciousFrames extends Component {
 
 customElements.define('suspicious-frames', SuspiciousFrames);
 
-/*
+/**
  * The context menu of a frame, or of all selected frames: opened by right click, long touch or the
  * menu key.
  *
  * Everything in it can also be done elsewhere on the page.
  */
-
 class FrameMenu extends Component {
   /** @type {number | null} */
   #frame = null;

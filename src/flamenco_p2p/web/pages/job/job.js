@@ -225,8 +225,7 @@ function speedUp(job) {
   }</span>`;
 }
 
-/* The buttons that approve or cancel a test, below its frames until people select one. */
-
+/** The buttons that approve or cancel a test, below its frames until people select one. */
 class JobTest extends Component {
   get topics() {
     return ['route', 'shown-frame', 'tasks', 'thumbnails', 'settings'];

@@ -45,8 +45,7 @@ export function afterMenu(jobs) {
   }}><option value="">Start after…</option>${repeat(others, ({ id }) => id, (job) => html`<option value=${job.id}>${titleOf(job)}</option>`)}</select>` : '';
 }
 
-/* The context menu of the selected jobs: opened by right click, long touch or the menu key. */
-
+/** The context menu of the selected jobs: opened by right click, long touch or the menu key. */
 class JobMenu extends Component {
   /** @type {Job[]} */
   #jobs = [];

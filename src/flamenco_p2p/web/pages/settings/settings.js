@@ -237,8 +237,7 @@ customElements.define('message-test', MessageTest);
 customElements.define('storage-check', StorageCheck);
 customElements.define('settings-view', SettingsView);
 
-/* The settings of this browser: name, notifications and shortcuts. */
-
+/** The settings of this browser: name, notifications and shortcuts. */
 class ThisBrowser extends Component {
   #draft = new Draft(this, async () => (saveMe({ name: this.#draft.get('name', me.name).trim() }), true));
 
