@@ -35,7 +35,6 @@ def aligned_end_s(interval_s: float) -> float:
 
 
 async def aligned_sleep(interval_s: float) -> None:
-    """Sleep until `aligned_end_s`."""
     await asyncio.sleep(aligned_end_s(interval_s) - steady_s())
 
 
@@ -55,10 +54,7 @@ async def wait_for(event: asyncio.Event, within_s: float | None) -> bool:
 
 
 def suspended_s() -> float:
-    """Return the seconds that this machine has slept, plus a constant.
-
-    Always 0 if the system has no such clock.
-    """
+    """Return the seconds that this machine has slept, plus a constant; 0 without such a clock."""
     if sys.platform == "win32":
         import ctypes
 
@@ -129,33 +125,26 @@ class HybridClock:
         self._last = max(self._last, stamp)
 
 
-class _RandomBytes:
-    """Random bytes, read from the system in pages, because each call takes 30 µs."""
-
-    def __init__(self) -> None:
-        self._drawn = b""
-
-    def take(self, count: int) -> bytes:
-        """Return random bytes; each is returned only once."""
-        if len(self._drawn) < count:
-            self._drawn = secrets.token_bytes(4096)
-        taken, self._drawn = self._drawn[:count], self._drawn[count:]
-        return taken
+_drawn: list[bytes] = []
 
 
-_random_bytes = _RandomBytes()
+def _random_part() -> bytes:
+    """Return ten random bytes. They are drawn in advance, because each system call takes 30 µs."""
+    if not _drawn:
+        page = secrets.token_bytes(4000)
+        _drawn.extend([page[start : start + 10] for start in range(0, len(page), 10)])
+    return _drawn.pop()
 
 
 def fresh_job_id() -> JobId:
-    """Return a new job id."""
-    return new_job_id(now_ms(), _random_bytes.take(10))
+    return new_job_id(now_ms(), _random_part())
 
 
 def fresh_attempt_id() -> AttemptId:
     """Return a new attempt id. Later ones sort later."""
-    return AttemptId(uuid7(now_ms(), _random_bytes.take(10)))
+    return AttemptId(uuid7(now_ms(), _random_part()))
 
 
 def fresh_request_id() -> RequestId:
     """Return a new request id. Later ones sort later, as do ids derived from them."""
-    return RequestId(uuid7(now_ms(), _random_bytes.take(10)))
+    return RequestId(uuid7(now_ms(), _random_part()))

@@ -106,12 +106,16 @@ TEMPLATE = """\
 # log_level = "info"            # debug, info, warning, error
 """
 
+_HTTP_URL = re.compile(r"https?://[^\s/]+(/\S*)?")
+_WINDOWS_PATH = re.compile(r'"((?:[A-Za-z]:|\\\\[^"\\\n]+)\\(?!\\)[^"\'\n]*)"')
+_TYPOGRAPHY = str.maketrans("\u201c\u201d\u201e\u2018\u2019\u00a0", '"""\'\' ')
+
 
 class Config(Struct, frozen=True, kw_only=True):
-    """This machine's settings.
+    """This machine's settings, and two facts about this start.
 
-    Two are none of them. `started_by_hand`: not by the system at login or boot. `returns`: a person
-    has just asked to join, which also counts for a farm that this node has left.
+    `started_by_hand`: not by the system at login or boot. `returns`: a person has just asked to
+    join, which also counts for a farm that this node has left.
     """
 
     name: str = field(default_factory=lambda: socket.gethostname().split(".")[0] or "node")
@@ -144,6 +148,7 @@ class Config(Struct, frozen=True, kw_only=True):
 
 
 SETTING_NAMES = tuple(sorted({*Config.__struct_fields__} - {"started_by_hand", "returns"}))
+_VARIABLES = {key: PREFIX + key.upper() for key in SETTING_NAMES}
 
 
 def os_name() -> str:
@@ -152,8 +157,6 @@ def os_name() -> str:
 
 
 class LoadedConfig(Struct, frozen=True):
-    """The settings, and warnings about them."""
-
     config: Config
     warnings: tuple[str, ...]
 
@@ -165,7 +168,10 @@ def load_config(folder: Path, environ: Mapping[str, str], flags: Mapping[str, An
     safe_values = SAFE_MEMBER_VALUES if (folder / PEERS_FILE).exists() else SAFE_VALUES
     for source, values in (
         (FILE_NAME, _read_file(folder / FILE_NAME, safe_values, warnings)),
-        ("environment", _read_environment(environ)),
+        (
+            "environment",
+            {key: environ[name] for key, name in _VARIABLES.items() if name in environ},
+        ),
         ("flag", {key: value for key, value in flags.items() if value is not None}),
     ):
         config = _merge(config, source, values, safe_values, warnings)
@@ -270,11 +276,6 @@ def _read_file(path: Path, safe_values: Mapping[str, Any], warnings: list[str]) 
     return values
 
 
-_HTTP_URL = re.compile(r"https?://[^\s/]+(/\S*)?")
-_WINDOWS_PATH = re.compile(r'"((?:[A-Za-z]:|\\\\[^"\\\n]+)\\(?!\\)[^"\'\n]*)"')
-_TYPOGRAPHY = str.maketrans("\u201c\u201d\u201e\u2018\u2019\u00a0", '"""\'\' ')
-
-
 def _read_toml(text: str) -> dict[str, Any]:
     """Return the values of a settings file. Raises `TOMLDecodeError` with the line."""
     text = _WINDOWS_PATH.sub(r"'\1'", text)  # "C:\blender" contains no escapes
@@ -298,14 +299,6 @@ def _restriction_text(restrictions: Iterable[str]) -> str:
     return f"Until then {', '.join(words)}{', and ' if words else ''}{last}." if last else ""
 
 
-def _read_environment(environ: Mapping[str, str]) -> dict[str, Any]:
-    return {
-        name: environ[PREFIX + name.upper()]
-        for name in SETTING_NAMES
-        if PREFIX + name.upper() in environ
-    }
-
-
 def _merge(
     config: Config,
     source: str,
@@ -322,25 +315,20 @@ def _merge(
         if key not in SETTING_NAMES:
             from difflib import get_close_matches
 
-            guess = next(iter(get_close_matches(key, SETTING_NAMES, n=1, cutoff=0.8)), "")
-            restrictions = _safe_values_for(guess, safe_values)
-            all_restrictions |= restrictions
-            hint = f"did you mean “{guess}”?" if guess else f"known: {', '.join(SETTING_NAMES)}."
-            warning = (
-                f"The setting “{written}” ({source}) is not known; {hint} "
-                f"{_restriction_text(restrictions)}"
-            )
-            warnings.append(warning.strip())
-            continue
-        try:
-            config = structs.replace(config, **{key: _checked(key, getattr(config, key), value)})
-        except ValueError as error:
-            restrictions = _safe_values_for(key, safe_values)
-            all_restrictions |= restrictions
-            warnings.append(
-                f"The setting “{key}” ({source}) is not used: {error}. "
-                f"{_restriction_text(restrictions)}".strip()
-            )
+            key = next(iter(get_close_matches(key, SETTING_NAMES, n=1, cutoff=0.8)), "")
+            hint = f"did you mean “{key}”?" if key else f"known: {', '.join(SETTING_NAMES)}."
+            problem = f"“{written}” ({source}) is not known; {hint}"
+        else:
+            try:
+                config = structs.replace(
+                    config, **{key: _checked(key, getattr(config, key), value)}
+                )
+                continue
+            except ValueError as error:
+                problem = f"“{key}” ({source}) is not used: {error}."
+        restrictions = {k: v for k, v in safe_values.items() if k == RESTRICTIVE_SETTINGS.get(key)}
+        all_restrictions |= restrictions
+        warnings.append(f"The setting {problem} {_restriction_text(restrictions)}".strip())
     return structs.replace(config, **all_restrictions)
 
 
@@ -361,19 +349,10 @@ def _checked(key: str, old: Any, written: Any) -> Any:
     return (normalize_name(value) or getattr(Config(), key)) if key in NEVER_EMPTY else value
 
 
-def _safe_values_for(key: str, safe_values: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the safe value for what an invalid setting might forbid."""
-    return {
-        name: value for name, value in safe_values.items() if name == RESTRICTIVE_SETTINGS.get(key)
-    }
-
-
 def _convert(default: object, value: object, separator: str) -> Any:
     """Return the value as the type of the default. Raises `ValueError` with a reason."""
     match default:
         case bool():
-            if isinstance(value, bool):
-                return value
             text = str(value).strip().lower()
             if text in ("1", "true", "yes", "on"):
                 return True

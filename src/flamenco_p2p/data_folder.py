@@ -13,7 +13,6 @@ from __future__ import annotations
 import re
 import secrets
 import stat
-import sys
 import uuid
 from collections.abc import Sequence
 from contextlib import suppress
@@ -22,6 +21,7 @@ from typing import Final
 
 import msgspec
 import platformdirs
+import psutil
 from msgspec import Struct
 
 from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
@@ -31,27 +31,8 @@ from flamenco_p2p.rules.files.network_filesystems import (
     has_stable_inodes,
     network_filesystem,
 )
-from flamenco_p2p.system import disk
-from flamenco_p2p.system.disk import (
-    flush,
-    lock,
-    read_json,
-    real_path,
-    replace,
-    unlock,
-    write_atomically,
-    write_quickly,
-)
-from flamenco_p2p.system.node_search import (
-    ADDRESS_FILE,
-    OWN_FOLDER,
-    TOKEN_BYTES,
-    TOKEN_FILE,
-    folders_in,
-    machine_hash,
-    machine_id,
-    read_token,
-)
+from flamenco_p2p.system import disk, node_search
+from flamenco_p2p.system.node_search import ADDRESS_FILE, OWN_FOLDER, TOKEN_FILE, machine_id
 from flamenco_p2p.system.node_search import NODE_FILE as NODE_FILE
 from flamenco_p2p.system.tools import runs_on, user_id
 
@@ -65,6 +46,11 @@ FORMAT = 1
 """The version of all files in the folder except the databases, which have their own. If the format
 of any file changes, increase this number and convert older folders in `_check_format`."""
 _PRIVATE_KEY_BYTES = 32  # of Ed25519
+
+_ETHERNET: Final = "[0-9a-f]{2}(:[0-9a-f]{2}){5}"
+_VIRTUAL: Final = (  # VirtualBox, VMware, Hyper-V, Xen, Parallels: copied machines may share them
+    "08:00:27", "00:05:69", "00:0c:29", "00:1c:14", "00:50:56", "00:15:5d", "00:16:3e", "00:1c:42",
+)  # fmt: skip
 
 
 class NodeFile(msgspec.Struct):
@@ -107,7 +93,9 @@ def default_folder(mounts: Sequence[Mount] | None = None) -> Path:
     mounts = disk.mounts() if mounts is None else mounts
     kinds = platformdirs.user_data_dir, platformdirs.user_state_dir, platformdirs.user_cache_dir
     places = [
-        *folders_in((Path(kind(OWN_FOLDER, appauthor=False)) for kind in kinds), machine_id())
+        *node_search.folders_in(
+            (Path(kind(OWN_FOLDER, appauthor=False)) for kind in kinds), machine_id()
+        )
     ]
     local = (place for place in places if network_filesystem(_real(place), mounts) is None)
     return next(local, places[0])
@@ -127,18 +115,19 @@ class DataFolder:
         Raises `Conflict` if a node is running in it, and `Refused` if it is on a network drive.
         `mounts`: the disks; None: those of this machine.
         """
-        self._mounts = disk.mounts() if mounts is None else mounts
-        if (kind := network_filesystem(_real(path), self._mounts)) is not None:
+        mounts = disk.mounts() if mounts is None else mounts
+        if (kind := network_filesystem(_real(path), mounts)) is not None:
             raise Refused(
                 f"The data folder {path} is on a network drive ({kind}), where databases break.",
                 remedy="Name a folder on a disk of this machine with --data-dir.",
             )
         path.mkdir(parents=True, exist_ok=True)
         _refuse_foreign_owner(path)
-        self.path = path
+        self.path, self._place = path, _real(path)
+        self._has_stable_inodes = has_stable_inodes(self._place, mounts)
         self._lock = (path / LOCK_FILE).open("a+b")
         try:
-            is_ours = lock(self._lock)
+            is_ours = disk.lock(self._lock)
         except OSError as error:
             self._lock.close()
             raise Refused(
@@ -155,7 +144,7 @@ class DataFolder:
         try:
             self._check_format()
         except BaseException:
-            unlock(self._lock)
+            disk.unlock(self._lock)
             raise
 
     def _check_format(self) -> None:
@@ -168,31 +157,30 @@ class DataFolder:
                 remedy="Update this program, or name another folder with --data-dir.",
             )
         if text != str(FORMAT):
-            write_atomically(path, f"{FORMAT}\n".encode())
+            disk.write_atomically(path, f"{FORMAT}\n".encode())
 
     def identity(self) -> Identity:
-        """Return this node's identity, creating it at the first start and in a copied folder.
-
-        Raises `InternalError` if the file exists but cannot be read.
-        """
+        """Return the identity, a new one at first and in a copy. Raises `InternalError`."""
         path = self.path / NODE_FILE
-        machine = machine_hash(machine_id())
+        machine = node_search.machine_hash(machine_id())
         known = _read_node_file(path)
         if known is None:
             known = self._write_node_file(_new_node_file(), machine)
         elif self._is_copy(known, path, machine) and self._is_at_its_place_alone(known, machine):
             # The disk was replaced, or a backup restored: the votes since then are unknown.
             (self.path / WRITE_FAILED_MARK).touch()
-            flush(self.path)
+            disk.flush(self.path)
             known = self._write_node_file(known, machine)
         elif self._is_copy(known, path, machine):
-            write_atomically(path.with_name(NODE_FILE + ".old"), path.read_bytes(), private=True)
+            disk.write_atomically(
+                path.with_name(NODE_FILE + ".old"), path.read_bytes(), private=True
+            )
             for secret in (TOKEN_FILE, WORKER_FILE):  # else both nodes would have one worker
                 (self.path / secret).unlink(missing_ok=True)
             known = self._write_node_file(_new_node_file(copied_from=known.node_id), machine)
         elif (
             (machine and known.machine != machine)
-            or (self._keeps_numbers() and not known.number)
+            or (self._has_stable_inodes and not known.number)
             or known.place != self._place
             or (not known.cards and unique_addresses())
         ):
@@ -212,28 +200,22 @@ class DataFolder:
         It has 64 hexadecimal digits, in a file that only the user can read.
         """
         path = self.path / TOKEN_FILE
-        if (token := read_token(self.path)) is not None and _is_private(path):
+        token = node_search.read_token(self.path)
+        if token is not None and (runs_on("win32") or not path.stat().st_mode & 0o077):
             return token
-        token = secrets.token_hex(TOKEN_BYTES)
-        write_atomically(path, token.encode(), private=True)
+        token = secrets.token_hex(node_search.TOKEN_BYTES)
+        disk.write_atomically(path, token.encode(), private=True)
         return token
 
     def _is_copy(self, file: NodeFile, path: Path, machine: str) -> bool:
         if file.machine and machine and not _is_this_computer(file, machine):
             return True
-        return file.number != 0 and self._keeps_numbers() and file.number != path.stat().st_ino
+        return file.number != 0 and self._has_stable_inodes and file.number != path.stat().st_ino
 
     def _is_at_its_place_alone(self, file: NodeFile, machine: str) -> bool:
         """Return whether a copied folder is the only one: its origin on this machine is gone."""
         is_alone = file.place == self._place or read_node_id(Path(file.place)) != file.node_id
         return file.place != "" and is_alone and _is_this_computer(file, machine)
-
-    @property
-    def _place(self) -> str:
-        return _real(self.path)
-
-    def _keeps_numbers(self) -> bool:
-        return has_stable_inodes(_real(self.path), self._mounts)
 
     def _write_node_file(self, file: NodeFile, machine: str) -> NodeFile:
         """Save the node's identity with the inode number of its new file."""
@@ -243,15 +225,15 @@ class DataFolder:
         file.place = self._place
 
         def content(number: int) -> bytes:
-            file.number = number if self._keeps_numbers() else 0
+            file.number = number if self._has_stable_inodes else 0
             return msgspec.json.encode(file)
 
-        write_atomically(self.path / NODE_FILE, content, private=True)
+        disk.write_atomically(self.path / NODE_FILE, content, private=True)
         return file
 
     def forget_identity(self) -> None:
         """Create a new identity at the next start, because another machine has the same one."""
-        replace(self.path / NODE_FILE, self.path / f"{NODE_FILE}.old")
+        disk.replace(self.path / NODE_FILE, self.path / f"{NODE_FILE}.old")
 
     def renew_key(self) -> None:
         """Use a new key from the next start on. The id stays, since jobs and files name it."""
@@ -261,13 +243,13 @@ class DataFolder:
 
     def write_address(self, url: str) -> None:
         """Save this node's address for commands on this machine."""
-        write_quickly(self.path / ADDRESS_FILE, f"{url}\n".encode())
+        disk.write_quickly(self.path / ADDRESS_FILE, f"{url}\n".encode())
 
     def write_start_command(self, command: Sequence[str]) -> None:
         """Save the command that starts this node, so that Blender's add-on can start it."""
         if read_start_command(self.path) == tuple(command):
             return  # so that the node also starts on a full disk
-        write_quickly(self.path / PROGRAM_FILE, msgspec.json.encode(list(command)))
+        disk.write_quickly(self.path / PROGRAM_FILE, msgspec.json.encode(list(command)))
 
     def write_start_options(self, options: Sequence[str]) -> None:
         """Save the options of the running node, so that `autostart` can keep them."""
@@ -278,16 +260,15 @@ class DataFolder:
                 path.write_bytes(msgspec.json.encode(list(options)))
 
     def release(self) -> None:
-        """Release the folder for other processes."""
         for name in (ADDRESS_FILE, OPTIONS_FILE):
             with suppress(OSError):  # `stop` may be reading it, which Windows minds
                 disk.delete_file(self.path / name)
-        unlock(self._lock)
+        disk.unlock(self._lock)
 
 
 def read_node_id(folder: Path) -> str:
     """Return the id of the node with this data folder; "" if it cannot be read."""
-    return file.node_id if (file := read_json(folder / NODE_FILE, NodeFile)) else ""
+    return file.node_id if (file := disk.read_json(folder / NODE_FILE, NodeFile)) else ""
 
 
 def was_on_this_computer(folder: Path) -> bool:
@@ -297,13 +278,11 @@ def was_on_this_computer(folder: Path) -> bool:
 
 
 def read_start_command(folder: Path) -> tuple[str, ...]:
-    """Return the command that starts the node with this data folder."""
-    return read_json(folder / PROGRAM_FILE, tuple[str, ...]) or ()
+    return disk.read_json(folder / PROGRAM_FILE, tuple[str, ...]) or ()
 
 
 def read_start_options(folder: Path) -> tuple[str, ...]:
-    """Return the options with which the node with this data folder runs."""
-    return read_json(folder / OPTIONS_FILE, tuple[str, ...]) or ()
+    return disk.read_json(folder / OPTIONS_FILE, tuple[str, ...]) or ()
 
 
 def _read_node_file(path: Path) -> NodeFile | None:
@@ -337,13 +316,9 @@ def _public_key(file: NodeFile) -> bytes:
     return SigningKey(bytes.fromhex(file.private_key)).verify_key.encode()
 
 
-def _is_private(path: Path) -> bool:
-    return sys.platform == "win32" or stat.S_IMODE(path.stat().st_mode) & 0o077 == 0
-
-
 def _refuse_foreign_owner(path: Path) -> None:
     """Refuse a folder that another user has created where everyone may write."""
-    if runs_on("win32") or not real_path(path).parent.stat().st_mode & stat.S_IWOTH:
+    if runs_on("win32") or not disk.real_path(path).parent.stat().st_mode & stat.S_IWOTH:
         return
     if path.stat().st_uid != user_id():
         raise Refused(
@@ -353,20 +328,11 @@ def _refuse_foreign_owner(path: Path) -> None:
 
 
 def _real(path: Path) -> str:
-    return str(real_path(path))
-
-
-# --- The addresses of this computer's network cards: it has them under another system, too.
-
-_ETHERNET: Final = "[0-9a-f]{2}(:[0-9a-f]{2}){5}"
-_VIRTUAL: Final = (  # VirtualBox, VMware, Hyper-V, Xen, Parallels: copied machines may share them
-    "08:00:27", "00:05:69", "00:0c:29", "00:1c:14", "00:50:56", "00:15:5d", "00:16:3e", "00:1c:42",
-)  # fmt: skip
+    return str(disk.real_path(path))
 
 
 def unique_addresses() -> tuple[str, ...]:
-    """Return the addresses that no other computer has. Blocks."""
-    import psutil  # slow to import, and commands rarely need it
+    """Return the addresses of network cards that no other computer has. Blocks."""
 
     found = (one for each in psutil.net_if_addrs().values() for one in each)
     cards = {one.address.replace("-", ":").lower() for one in found if one.family == psutil.AF_LINK}

@@ -31,21 +31,16 @@ class EventStream:
         """Whether it ends after the queued events, which may not be all that happened."""
         return self._is_closed or self.overflowed
 
-    def put(self, event: Event) -> None:
+    def put(self, event: Event | None) -> None:
         """Add an event. If the queue is full, the stream ends instead of slowing down the farm."""
-        if self.overflowed:
-            return
-        try:
+        self.overflowed |= self._queue.full()
+        if not self.overflowed:
             self._queue.put_nowait(event)
-        except asyncio.QueueFull:
-            self.overflowed = True
 
     def close(self) -> None:
         """End the stream after the queued events."""
         self._is_closed = True
-        self.overflowed = self.overflowed or self._queue.full()
-        if not self.overflowed:
-            self._queue.put_nowait(None)
+        self.put(None)
 
     async def next(self) -> Event | None:
         """Return the next event; None at the end of the stream."""
@@ -94,7 +89,6 @@ class EventBus:
             self._streams.discard(stream)
 
     def publish(self, events: Iterable[Event]) -> None:
-        """Pass events to all listeners."""
         for event in events:
             for listener in self._listeners[type(event)]:
                 listener(event)

@@ -4,23 +4,15 @@ from __future__ import annotations
 
 import getpass
 import os
+import re
 import shlex
-from collections.abc import Iterable, Sequence
-from enum import Enum, auto
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 import platformdirs
 
-from flamenco_p2p.autostart.entries import (
-    LINGERING_MARK,
-    NAME,
-    OFF,
-    desktop_entry,
-    remove_file,
-    systemd_unit,
-    write_file,
-)
+from flamenco_p2p.distribution.installation import NAME, desktop_command, remove_file, write_file
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.system.tools import output_of, text_of, user_id
 from flamenco_p2p.wire.farm_info import Autostart
@@ -32,22 +24,61 @@ _LOGIN_TARGET: Final = "default.target"
 _BOOT_TARGET: Final = "multi-user.target"
 _DESKTOP_TARGET: Final = "graphical-session.target"
 
+# Their session managers follow the Desktop Application Autostart Specification. Window managers,
+# such as i3, Sway and Hyprland, do not.
+_READ_AUTOSTART: Final = frozenset((
+    "budgie", "cinnamon", "cosmic", "dde", "deepin", "gnome", "kde", "lxde", "lxqt",
+    "mate", "pantheon", "tde", "ukui", "unity", "x-cinnamon", "xfce",
+))  # fmt: skip
+_SWITCHED_OFF: Final = frozenset(("Hidden=true", "X-GNOME-Autostart-enabled=false"))
+
+LINGERING_MARK: Final = "# Lingering was enabled for this unit."
+"""In a unit for which `loginctl enable-linger` was called: switching it off undoes this, too."""
+# Blender may use up the memory, and must not take the node along. When the node stops, it ends its
+# programs itself, so that it can requeue their task. Units of users may not set `IOWeight`.
+_UNIT_TEXT: Final = """\
+{mark}[Unit]
+Description=Render farm for Blender (flamenco-p2p)
+{order}StartLimitIntervalSec=600
+StartLimitBurst=5
+
+[Service]
+{user}ExecStart={command}
+Restart=on-failure
+RestartSec=10
+KillMode=mixed
+OOMPolicy=continue
+CPUWeight=20
+IOSchedulingClass=best-effort
+IOSchedulingPriority=7
+
+[Install]
+WantedBy={target}
+"""
+_DESKTOP_ENTRY: Final = """\
+[Desktop Entry]
+Type=Application
+Name=Render Farm
+Comment=This computer's part of a Blender render farm
+Exec={command}
+NoDisplay=true
+"""
+
 
 def read_state() -> Autostart:
-    """Return whether this user's node starts by itself."""
     if _is_root() and (unit := SYSTEM_UNITS / _UNIT).exists() and _is_enabled("systemctl"):
         return Autostart(is_on=True, started_by=str(unit), at_boot=True)
     if (unit := _user_unit()).exists() and _is_enabled("systemctl", "--user"):
         waits_for_desktop = _DESKTOP_TARGET in text_of(unit)
         at_boot = not waits_for_desktop and _lingers()
         return Autostart(is_on=True, started_by=str(unit), at_boot=at_boot)
-    if (entry := _desktop_entry()).exists() and will_start(text_of(entry), _desktop()):
-        return Autostart(is_on=True, started_by=str(entry))
-    return OFF
+    entry, is_read = text_of(_desktop_entry()), not _desktop() or reads_autostart(_desktop())
+    if is_read and "Exec=" in entry and _SWITCHED_OFF.isdisjoint(entry.splitlines()):
+        return Autostart(is_on=True, started_by=str(_desktop_entry()))
+    return Autostart(is_on=False)
 
 
 def switch_on(command: Sequence[str], *, at_boot: bool) -> None:
-    """Start the node with this command from now on. Raises `Refused` and `OSError`."""
     # None: there is no instance of systemd for this user.
     desktop = output_of(
         "systemctl", "--user", "show", "--property=ActiveState", "--value", _DESKTOP_TARGET
@@ -69,33 +100,34 @@ def switch_on(command: Sequence[str], *, at_boot: bool) -> None:
                 remedy=f"Allow it with `sudo loginctl enable-linger {getpass.getuser()}`, then try "
                 "again.",
             )
-        unit = systemd_unit(command, _LOGIN_TARGET, lingering=not had_lingering)
-        write_file(_user_unit(), unit.encode())
-        _enable("systemctl", "--user")
+        _add_user_unit(systemd_unit(command, _LOGIN_TARGET, lingering=not had_lingering))
     else:
         _start_at_login(command, desktop)
 
 
 def _start_at_login(command: Sequence[str], target_state: str | None) -> None:
-    sessions = (text_of(path) for folder in SESSIONS for path in folder.glob("*.desktop"))
-    starter = choose_starter(target_state, _desktop(), desktop_names(sessions))
-    if starter is None:
+    """Use the best way that will work. `target_state`: of the desktop; None without systemd."""
+    if target_state is not None and "inactive" not in target_state:
+        _add_user_unit(systemd_unit(command, _DESKTOP_TARGET))
+    elif target_state is not None and not reads_autostart(_desktop()):
+        _add_user_unit(systemd_unit(command, _LOGIN_TARGET))  # before the desktop: no display
+    elif reads_autostart(_desktop() or _installed_desktops()):
+        write_file(_desktop_entry(), desktop_entry(command).encode())
+    else:
         raise Refused(
             "Nothing here would start the node: systemd has no instance for you, and no desktop "
             "reads ~/.config/autostart.",
             remedy="Try it in a terminal of your desktop, or let your window manager or service "
             f"manager run this command: {shlex.join(command)}",
         )
-    if starter is Starter.DESKTOP_ENTRY:
-        write_file(_desktop_entry(), desktop_entry(command).encode())
-        return
-    target = _DESKTOP_TARGET if starter is Starter.UNIT_OF_DESKTOP else _LOGIN_TARGET
-    write_file(_user_unit(), systemd_unit(command, target).encode())
+
+
+def _add_user_unit(unit: str) -> None:
+    write_file(_user_unit(), unit.encode())
     _enable("systemctl", "--user")
 
 
 def switch_off() -> None:
-    """Remove what starts the node. Raises `OSError`."""
     if _is_root() and (unit := SYSTEM_UNITS / _UNIT).exists():
         output_of("systemctl", "disable", _UNIT)
         unit.unlink()
@@ -130,6 +162,12 @@ def _desktop() -> str:
     return os.environ.get("XDG_CURRENT_DESKTOP", "")
 
 
+def _installed_desktops() -> str:
+    """Return the names of the desktops that the login screen offers, separated by colons."""
+    sessions = "\n".join(text_of(path) for folder in SESSIONS for path in folder.glob("*.desktop"))
+    return ":".join(re.findall(r"(?m)^DesktopNames=(.*)", sessions)).replace(";", ":")
+
+
 def _lingers() -> bool:
     """Return whether this user's units run without a login."""
     answer = output_of("loginctl", "show-user", getpass.getuser(), "--property=Linger", "--value")
@@ -152,61 +190,36 @@ def _desktop_entry() -> Path:
     return _config() / "autostart" / f"{NAME}.desktop"
 
 
-# --- Decide what starts the node at login on Linux: not every desktop offers every way.
-
-# Their session managers follow the Desktop Application Autostart Specification. Window managers,
-# such as i3, Sway and Hyprland, do not.
-_READ_AUTOSTART: Final = frozenset(
-    (
-        *("budgie", "cinnamon", "cosmic", "dde", "deepin", "gnome", "kde", "lxde", "lxqt"),
-        *("mate", "pantheon", "tde", "ukui", "unity", "x-cinnamon", "xfce"),
-    )
-)
-_SWITCHED_OFF: Final = frozenset(("Hidden=true", "X-GNOME-Autostart-enabled=false"))
-
-
-class Starter(Enum):
-    """What starts the node at login."""
-
-    UNIT_OF_DESKTOP = auto()
-    DESKTOP_ENTRY = auto()
-    UNIT_OF_LOGIN = auto()  # it starts before the desktop, so it has no display
-
-
 def reads_autostart(desktop: str) -> bool:
-    """Return whether a desktop starts the entries in `~/.config/autostart`.
-
-    `desktop`: its names, separated by colons as in XDG_CURRENT_DESKTOP.
-    """
+    """Return whether a desktop, as XDG_CURRENT_DESKTOP names it, reads `~/.config/autostart`."""
     return not _READ_AUTOSTART.isdisjoint(desktop.lower().split(":"))
 
 
-def choose_starter(target_state: str | None, desktop: str, installed: str) -> Starter | None:
-    """Return the best way that will work; None if there is none.
+def systemd_unit(
+    command: Sequence[str], target: str, *, user: str = "", lingering: bool = False
+) -> str:
+    """Return a unit that `target` starts. `user`: for a unit of the system, whom the node serves.
 
-    `target_state`: of `graphical-session.target`; None without systemd for this user. `desktop`:
-    the names of the present desktop, "" outside of one. `installed`: those of all desktops.
+    Programs that people use get five times as much of the processor.
     """
-    if target_state is not None and "inactive" not in target_state:
-        return Starter.UNIT_OF_DESKTOP
-    if reads_autostart(desktop):
-        return Starter.DESKTOP_ENTRY
-    if target_state is not None:
-        return Starter.UNIT_OF_LOGIN
-    return Starter.DESKTOP_ENTRY if not desktop and reads_autostart(installed) else None
-
-
-def will_start(entry: str, desktop: str) -> bool:
-    """Return whether a desktop starts an entry; its settings can switch entries off."""
-    is_read = not desktop or reads_autostart(desktop)
-    return is_read and "Exec=" in entry and _SWITCHED_OFF.isdisjoint(entry.splitlines())
-
-
-def desktop_names(sessions: Iterable[str]) -> str:
-    """Return the names of the desktops that the files of login sessions describe."""
-    return ":".join(
-        line.removeprefix("DesktopNames=").replace(";", ":")
-        for session in sessions
-        for line in session.splitlines()
-        if line.startswith("DesktopNames=")
+    program, *arguments = map(_systemd_word, command)
+    # systemd replaces variables in the arguments, but not in the program's path.
+    line = " ".join((program, *(each.replace("$", "$$") for each in arguments)))
+    of_desktop = f"After={target}\nPartOf={target}\n" if target.startswith("graphical-") else ""
+    return _UNIT_TEXT.format(
+        mark=f"{LINGERING_MARK}\n" if lingering else "",
+        order=of_desktop,
+        user=f"User={user}\n" if user else "",
+        command=line,
+        target=target,
     )
+
+
+def _systemd_word(text: str) -> str:
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
+    return f'"{escaped}"'
+
+
+def desktop_entry(command: Sequence[str]) -> str:
+    """Return an entry for the folder `autostart` of Linux desktops."""
+    return _DESKTOP_ENTRY.format(command=desktop_command(command))

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.autostart.entries import OFF, launchd_entry, remove_file, write_file
+from flamenco_p2p.distribution.installation import remove_file, write_file
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.wire.farm_info import Autostart
 
@@ -18,15 +18,15 @@ _FILE: Final = f"{_LABEL}.plist"
 
 
 def read_state() -> Autostart:
-    """Return whether this machine's node starts by itself."""
     if (daemon := DAEMONS / _FILE).exists():
         return Autostart(is_on=True, started_by=str(daemon), at_boot=True)
     agent = _agent()
-    return Autostart(is_on=True, started_by=str(agent)) if agent.exists() else OFF
+    return (
+        Autostart(is_on=True, started_by=str(agent)) if agent.exists() else Autostart(is_on=False)
+    )
 
 
 def switch_on(command: Sequence[str], *, at_boot: bool) -> None:
-    """Start the node with this command from now on. Raises `Refused` and `OSError`."""
     if not at_boot:
         write_file(_agent(), launchd_entry(_LABEL, command))
         return
@@ -41,10 +41,32 @@ def switch_on(command: Sequence[str], *, at_boot: bool) -> None:
 
 
 def switch_off() -> None:
-    """Remove what starts the node; one that is running continues. Raises `OSError`."""
     (DAEMONS / _FILE).unlink(missing_ok=True)
     remove_file(_agent(), Path.home())
 
 
 def _agent() -> Path:
     return Path.home() / "Library" / "LaunchAgents" / _FILE
+
+
+def launchd_entry(label: str, command: Sequence[str], *, user: str = "") -> bytes:
+    """Return a LaunchAgent; with a `user`, a LaunchDaemon that runs as this user.
+
+    `label` is also the app's identifier. Unless a program counts as interactive, macOS slows it
+    down, even if nothing else runs.
+    """
+    entry: dict[str, object] = {
+        "Label": label,
+        "ProgramArguments": [*command],
+        "RunAtLoad": True,
+        "KeepAlive": {"SuccessfulExit": False},
+        "ProcessType": "Interactive",
+    }
+    if user:
+        entry["UserName"] = user
+    if ".app/Contents/MacOS/" in command[0]:
+        # So the app's permission for the local network counts, and the settings show its name.
+        entry["AssociatedBundleIdentifiers"] = [label]
+    import plistlib  # only macOS needs its parser of XML
+
+    return plistlib.dumps(entry)

@@ -19,7 +19,7 @@ AUTOSTARTED: Final = "--autostarted"
 
 
 class _System(Protocol):
-    """What each system's module offers. All functions block, and may raise `Refused`."""
+    """Each system's module. All functions block, and may raise `Refused` or `OSError`."""
 
     def read_state(self) -> Autostart: ...
 

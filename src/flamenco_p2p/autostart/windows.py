@@ -4,20 +4,15 @@ from __future__ import annotations
 
 import getpass
 import os
+import re
 import subprocess
 import tempfile
 from collections.abc import Sequence
+from html import escape
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.autostart.entries import (
-    NAME,
-    OFF,
-    is_switched_off_in_windows,
-    windows_script,
-    windows_task,
-    write_file,
-)
+from flamenco_p2p.distribution.installation import NAME, write_file
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.system.tools import output_of
 from flamenco_p2p.wire.farm_info import Autostart
@@ -26,9 +21,30 @@ _RUN_KEY: Final = r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run"
 _APPROVALS: Final = r"HKCU\Software\Microsoft\Windows\CurrentVersion\Explorer\StartupApproved"
 _MAX_RUN_VALUE: Final = 259  # characters; Windows cuts longer commands
 
+# Otherwise Windows would end the node after three days, and on laptops without mains power. With
+# the default priority, 7, the node would rank with its Blender.
+_TASK: Final = """\
+<?xml version="1.0" encoding="UTF-16"?>
+<Task version="1.2" xmlns="http://schemas.microsoft.com/windows/2004/02/mit/task">
+  <Triggers><BootTrigger/></Triggers>
+  <Principals>
+    <Principal id="Author"><UserId>{user}</UserId><LogonType>S4U</LogonType></Principal>
+  </Principals>
+  <Settings>
+    <ExecutionTimeLimit>PT0S</ExecutionTimeLimit>
+    <DisallowStartIfOnBatteries>false</DisallowStartIfOnBatteries>
+    <StopIfGoingOnBatteries>false</StopIfGoingOnBatteries>
+    <RestartOnFailure><Interval>PT1M</Interval><Count>5</Count></RestartOnFailure>
+    <Priority>4</Priority>
+  </Settings>
+  <Actions Context="Author">
+    <Exec><Command>{program}</Command><Arguments>{arguments}</Arguments></Exec>
+  </Actions>
+</Task>
+"""
+
 
 def read_state() -> Autostart:
-    """Return whether this machine's node starts by itself."""
     if NAME in (output_of("schtasks", "/Query", "/TN", NAME) or ""):
         return Autostart(is_on=True, started_by=f"the scheduled task {NAME}", at_boot=True)
     if (script := _script()).exists():
@@ -36,13 +52,15 @@ def read_state() -> Autostart:
     elif output_of("reg", "query", _RUN_KEY, "/v", NAME) is not None:
         started_by, approval = rf"{_RUN_KEY}\{NAME}", _approvals()[0]
     else:
-        return OFF
-    is_off = is_switched_off_in_windows(output_of("reg", "query", *approval) or "")
-    return OFF if is_off else Autostart(is_on=True, started_by=started_by)
+        return Autostart(is_on=False)
+    first_byte = re.search(
+        r"REG_BINARY\s+([0-9A-Fa-f]{2})", output_of("reg", "query", *approval) or ""
+    )
+    is_off = first_byte is not None and int(first_byte[1], 16) % 2 == 1  # in "Startup apps"
+    return Autostart(is_on=False) if is_off else Autostart(is_on=True, started_by=started_by)
 
 
 def switch_on(command: Sequence[str], *, at_boot: bool) -> None:
-    """Start the node with this command from now on. Raises `Refused` and `OSError`."""
     without_console = Path(command[0]).with_name("pythonw.exe")
     if without_console.exists():
         command = (str(without_console), *command[1:])
@@ -65,7 +83,6 @@ def switch_on(command: Sequence[str], *, at_boot: bool) -> None:
 
 
 def switch_off() -> None:
-    """Remove what starts the node. Raises `Refused` and `OSError`."""
     if read_state().at_boot and output_of("schtasks", "/Delete", "/TN", NAME, "/F") is None:
         raise Refused(
             "Only an administrator can remove the task that starts the node.",
@@ -84,3 +101,20 @@ def _script() -> Path:
 def _approvals() -> tuple[tuple[str, ...], ...]:
     """Return where Windows remembers that people disabled the value, and the batch file."""
     return (rf"{_APPROVALS}\Run", "/v", NAME), (rf"{_APPROVALS}\StartupFolder", "/v", f"{NAME}.cmd")
+
+
+def windows_script(command: Sequence[str]) -> str:
+    """Return a batch file that starts a command and ends, for the folder Startup."""
+    # In quotes, only "%" means something to cmd.exe; paths cannot contain quotes.
+    words = (re.sub(r"(\\+)$", r"\1\1", word).replace("%", "%%") for word in command)
+    line = " ".join(f'"{word}"' for word in words)
+    return f'@chcp 65001 > nul\r\n@start "" {line}\r\n'
+
+
+def windows_task(command: Sequence[str], user: str) -> str:
+    """Return a task that starts with the machine, without a login of its user."""
+    return _TASK.format(
+        user=escape(user, quote=False),
+        program=escape(command[0], quote=False),
+        arguments=escape(subprocess.list2cmdline(command[1:]), quote=False),
+    )

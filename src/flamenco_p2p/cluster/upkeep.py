@@ -15,7 +15,7 @@ from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import NEVER_VOTES, node_id_of
 from flamenco_p2p.rules.cluster.members import MachineTraits, voter_weight
 from flamenco_p2p.system import networks
-from flamenco_p2p.system.power import machine_facts
+from flamenco_p2p.system.hardware import machine_facts
 
 log = logging.getLogger(__name__)
 

@@ -1,7 +1,8 @@
-"""Blender's add-on as a zip file for every Blender since 3.1.
+"""The archives that a node gives out: Blender's add-on, and the running program as a wheel.
 
-Older versions of Blender accept a zip with one folder that has `bl_info`. Newer ones also accept an
-extension's manifest in this folder. So there is only one file, and nobody can choose the wrong one.
+Blender since 3.1 accepts a zip with one folder that has `bl_info`. Newer versions also accept an
+extension's manifest in this folder. So there is only one add-on, and nobody can choose the wrong
+one.
 """
 
 from __future__ import annotations
@@ -35,6 +36,10 @@ _SOURCE_VERSION_PLACEHOLDER: Final = "0.1.0"
 """The version in the source. The archive gets the program's, so that Blender offers updates."""
 _DATE: Final = (2026, 1, 1, 0, 0, 0)  # for all files, so that the same source makes the same bytes
 
+_PACKAGE: Final = Path(__file__).parents[1]
+_DISTRIBUTION: Final = "flamenco-p2p"
+_METADATA_FILES: Final = ("METADATA", "WHEEL", "entry_points.txt", "licenses/LICENSE")
+
 
 class Archive(Struct, frozen=True):
     """The zip file and its manifest."""
@@ -65,23 +70,12 @@ def addon_archive(data_dir: str = "", url: str = "") -> Archive:
 
     `data_dir`, `url`: of the node from which people get it, so that the add-on finds that one.
     """
-    import zipfile
-
-    source = bundled_folder("blender_addon")
-    manifest = tomllib.loads(_with_version(source / _MANIFEST))
-    buffer = io.BytesIO()
-    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
-        for name, text in sorted(_files(source).items()):
-            entry = zipfile.ZipInfo(f"{FOLDER}/{name}", _DATE)
-            entry.compress_type = zipfile.ZIP_DEFLATED
-            entry.external_attr = 0o644 << 16
-            archive.writestr(entry, text)
-        if data_dir or url:
-            entry = zipfile.ZipInfo(f"{FOLDER}/{ORIGIN_FILE}", _DATE)
-            entry.external_attr = 0o644 << 16
-            archive.writestr(entry, json.dumps({"data_dir": data_dir, "url": url}))
-    name = f"{manifest['id']}-{manifest['version']}.zip"
-    return Archive(name, buffer.getvalue(), manifest)
+    files = _addon_files(bundled_folder("blender_addon"))
+    manifest = tomllib.loads(files[_MANIFEST])
+    if data_dir or url:
+        files[ORIGIN_FILE] = json.dumps({"data_dir": data_dir, "url": url})
+    content = _zipped({f"{FOLDER}/{name}": text for name, text in sorted(files.items())})
+    return Archive(f"{manifest['id']}-{manifest['version']}.zip", content, manifest)
 
 
 def is_installed() -> bool:
@@ -109,7 +103,7 @@ def _with_version(path: Path) -> str:
     return text.replace(old, new)
 
 
-def _files(source: Path) -> dict[str, str]:
+def _addon_files(source: Path) -> dict[str, str]:
     """Return the texts of the add-on's files, by path.
 
     Blender does not have this program, so a module of it is copied beside each file that imports
@@ -126,13 +120,6 @@ def _files(source: Path) -> dict[str, str]:
             text = text.replace(f"from flamenco_p2p.{dotted} ", f"from .{relative} ")
         files[name.as_posix()] = text
     return files
-
-
-# --- Pack the running program as a wheel again, so that other machines can install it with pip.
-
-_PACKAGE: Final = Path(__file__).parents[1]
-_DISTRIBUTION: Final = "flamenco-p2p"
-_METADATA_FILES: Final = ("METADATA", "WHEEL", "entry_points.txt", "licenses/LICENSE")
 
 
 def wheel_name() -> str | None:

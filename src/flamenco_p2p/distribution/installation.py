@@ -51,7 +51,6 @@ class Installation(Struct, frozen=True):
 
     @property
     def menu_entry(self) -> Path:
-        """The entry in the desktop's menu."""
         return self.versions.parents[1] / "applications" / f"{NAME}.desktop"
 
     @property
@@ -80,7 +79,6 @@ class Installation(Struct, frozen=True):
             shutil.rmtree(unused, ignore_errors=True)
 
     def installed_paths(self) -> list[Path]:
-        """Return all installed files and folders."""
         own = [self.command] if self._is_own_command() else []
         return [*own, *(path for path in (self.menu_entry, self.versions) if path.exists())]
 
@@ -95,7 +93,6 @@ class Installation(Struct, frozen=True):
             self.versions.parent.rmdir()
 
     def _is_own_command(self) -> bool:
-        """Return whether the command belongs to this installation."""
         return self.command.is_symlink() and self.versions in self.command.readlink().parents
 
     def _unused_versions(self) -> Iterator[Path]:
@@ -133,14 +130,12 @@ def desktop_command(command: Sequence[str]) -> str:
 
 
 def _desktop_word(text: str) -> str:
-    """Return a word of a command as desktop entries need it, with special characters escaped."""
     for character in '\\"`$':
         text = text.replace(character, f"\\{character}")
     return '"' + text.replace("\\", "\\\\").replace("%", "%%") + '"'
 
 
 def program_command() -> tuple[str, ...]:
-    """Return the command that starts this program."""
     packed = getattr(sys, "frozen", False)
     return (sys.executable,) if packed else (sys.executable, "-P", "-m", "flamenco_p2p.cli")
 
@@ -161,3 +156,25 @@ def lasting_command() -> tuple[str, ...]:
         download.update()  # it may not have run as a node yet
     script = download_command()
     return program_command() if script is None else (str(script),)
+
+
+def write_file(path: Path, content: bytes) -> None:
+    """Write an autostart entry, with its folders. Raises `OSError`."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    try:
+        path.write_bytes(content)
+    except OSError as error:
+        with suppress(OSError):
+            path.unlink()  # a part of an entry would count as "on"
+        error.filename = str(path)
+        raise
+
+
+def remove_file(path: Path, above: Path) -> None:
+    """Remove an entry, and its folders below `above` if nothing else is in them."""
+    path.unlink(missing_ok=True)
+    with suppress(OSError):  # not empty, or missing
+        for folder in path.parents:
+            if above not in folder.parents:
+                break
+            folder.rmdir()

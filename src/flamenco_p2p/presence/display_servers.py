@@ -26,6 +26,13 @@ _SAVER_ON: Final = 1
 _COOKIE: Final = b"MIT-MAGIC-COOKIE-1"
 _LOCAL_FAMILY, _WILD_FAMILY = 256, 65535
 
+IDLE_AFTER_S: Final = 5.0
+"""The desktop reports that it is idle after this time. Films and calls prevent it."""
+
+_DISPLAY, _REGISTRY, _SYNC, _SEAT, _NOTIFIER, _NOTIFICATION = range(1, 7)  # ids of objects
+_GET_SYNC, _GET_REGISTRY, _BIND, _GET_NOTIFICATION = 0, 1, 0, 1  # requests
+_ERROR, _GLOBAL, _DONE, _IDLED = 0, 0, 0, 0  # events
+
 
 class DisplayError(Exception):
     """The display cannot be used."""
@@ -81,10 +88,7 @@ class XServer:
 
     @classmethod
     async def connect(cls, number: str, cookie: bytes, folder: Path) -> Self:
-        """Connect to a display. `folder`: of the servers' sockets.
-
-        Raises `DisplayError`, `OSError` or `EOFError`.
-        """
+        """`folder`: of the servers' sockets. Raises `DisplayError`, `OSError` or `EOFError`."""
         server = cls(*await _open_socket(folder / f"X{number}"))
         try:
             await server._begin(cookie)
@@ -104,7 +108,6 @@ class XServer:
         return Presence(idle_s=idle_ms / 1000, occupied_by=FULL_SCREEN if is_watched else "")
 
     def close(self) -> None:
-        """Close the connection."""
         self._writer.close()
 
     async def _begin(self, cookie: bytes) -> None:
@@ -184,18 +187,8 @@ async def _open_socket(path: Path) -> tuple[asyncio.StreamReader, asyncio.Stream
     raise OSError("Windows has no such sockets")
 
 
-# --- Follow a Wayland desktop's messages about whether somebody uses it (`ext-idle-notify-v1`).
-
-IDLE_AFTER_S: Final = 5.0
-"""The desktop reports that it is idle after this time. Films and calls prevent it."""
-
-_DISPLAY, _REGISTRY, _SYNC, _SEAT, _NOTIFIER, _NOTIFICATION = range(1, 7)  # ids of objects
-_GET_SYNC, _GET_REGISTRY, _BIND, _GET_NOTIFICATION = 0, 1, 0, 1  # requests
-_ERROR, _GLOBAL, _DONE, _IDLED = 0, 0, 0, 0  # events
-
-
 class WaylandIdle(asyncio.Protocol):
-    """A connection to a Wayland desktop. `is_open`: it is there and tells when it is used."""
+    """A connection to a Wayland desktop. `is_open`: it is there and has `ext-idle-notify-v1`."""
 
     def __init__(self) -> None:
         self.is_open = False
@@ -224,7 +217,6 @@ class WaylandIdle(asyncio.Protocol):
         return Presence(idle_s=0.0 if since_s is None else clock.steady_s() - since_s)
 
     def close(self) -> None:
-        """Close the connection."""
         if self._transport is not None:
             self._transport.close()
 
@@ -236,12 +228,10 @@ class WaylandIdle(asyncio.Protocol):
         self._send(_DISPLAY, _GET_SYNC, struct.pack("=I", _SYNC))
 
     def connection_lost(self, _: Exception | None) -> None:
-        """Note that the desktop has gone."""
         self.is_open = False
         self._answered.set()
 
     def data_received(self, data: bytes) -> None:
-        """Handle the complete messages."""
         self._received += data
         while len(self._received) >= 8:
             sender, size_and_event = struct.unpack_from("=II", self._received)
@@ -277,8 +267,7 @@ class WaylandIdle(asyncio.Protocol):
 
     def _bind(self, interface: str, new_id: int) -> None:
         text = interface.encode() + b"\0"
-        padded = text + bytes(-len(text) % 4)
-        content = struct.pack("=II", self._globals[interface], len(text)) + padded
+        content = struct.pack("=II", self._globals[interface], len(text)) + _padded(text)
         self._send(_REGISTRY, _BIND, content + struct.pack("=II", 1, new_id))
 
     def _send(self, target: int, request: int, content: bytes) -> None:

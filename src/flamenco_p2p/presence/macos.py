@@ -39,7 +39,6 @@ class MacPresence:
         self._is_kept_on = False
 
     async def look(self, own_pids: Collection[int]) -> Presence:
-        """Return whether somebody uses this machine."""
         now_s, idle_s = clock.steady_s(), seconds_since_input()
         if idle_s >= _LEFT_ALONE_S and now_s >= self._next_look_s:
             self._next_look_s = now_s + _ASSERTIONS_S

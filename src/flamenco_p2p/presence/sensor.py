@@ -1,4 +1,4 @@
-"""Look at who uses this machine, on any system."""
+"""Find out whether a person uses this machine, or another program needs it, as for a render."""
 
 from __future__ import annotations
 
@@ -28,6 +28,34 @@ _POWER_S: Final = 10.0
 _LEFT_ALONE_S: Final = 20.0
 """Before, the machine is in use anyway, and no other sign matters."""
 
+OTHER_LOAD: Final = "another program's load"
+
+MACHINE_SHARE: Final = 0.25
+BUSY_CORES: Final = 1.5
+"""Somebody who renders or compiles uses all cores, an open Blender none. Less than both limits is
+mostly upkeep: an index, an update or a virus scan keeps one core busy, a film a part of some."""
+
+_MOST_WANTED: Final = 3
+"""A program that shares the processor with the farm gets at least this part of what it wants."""
+
+_SOME: Final = 0.1  # cores that a program uses if it waits for more
+_WAITING_PERIOD_S: Final = 1.0
+
+GRAPHICS_PERCENT: Final = 50.0
+"""A render uses the whole card, a desktop or film rarely a third."""
+
+PERIOD_S: Final = 10.0
+REMEMBERED_S: Final = 60.0
+"""The load pauses between frames, and while files are saved."""
+
+GRAPHICS_PERIOD_S: Final = 30.0
+LEFT_S: Final = 900.0
+"""Nobody has begun to render on the card later than this after the last input."""
+
+_IDLE_PROCESS: Final = 0  # Windows counts unused time as this process's
+_METAL_COMPILER: Final = "MTLCompiler"  # works for the farm's Blender, but as a child of launchd
+_DRIVERS: Final = Path("/sys/bus/pci/drivers")
+
 
 class SystemPresence(Protocol):
     """What one system tells."""
@@ -35,13 +63,10 @@ class SystemPresence(Protocol):
     async def look(self, own_pids: Collection[int], /) -> Presence:
         """Return whether somebody uses this machine."""
 
-    async def close(self) -> None:
-        """Close all connections."""
+    async def close(self) -> None: ...
 
 
 class PresenceSensor:
-    """Looks at who uses this machine."""
-
     def __init__(self, system: SystemPresence | None = None) -> None:
         self._system = system
         self._load = OtherLoad()
@@ -61,7 +86,6 @@ class PresenceSensor:
         return replace(presence, on_battery=self._is_on_battery)
 
     async def close(self) -> None:
-        """Close all connections."""
         if self._system is not None:
             await self._system.close()
 
@@ -95,37 +119,6 @@ def _system_presence() -> SystemPresence:
     from flamenco_p2p.presence.linux import LinuxPresence
 
     return LinuxPresence()
-
-
-# --- Notice programs that need this machine although nobody touches it, such as a person's render.
-
-OTHER_LOAD: Final = "another program's load"
-
-MACHINE_SHARE: Final = 0.25
-BUSY_CORES: Final = 1.5
-"""Somebody who renders or compiles uses all cores, an open Blender none. Less than both limits is
-mostly upkeep: an index, an update or a virus scan keeps one core busy, a film a part of some."""
-
-_MOST_WANTED: Final = 3
-"""A program that shares the processor with the farm gets at least this part of what it wants."""
-
-_SOME: Final = 0.1  # cores that a program uses if it waits for more
-_WAITING_PERIOD_S: Final = 1.0
-
-GRAPHICS_PERCENT: Final = 50.0
-"""A render uses the whole card, a desktop or film rarely a third."""
-
-PERIOD_S: Final = 10.0
-REMEMBERED_S: Final = 60.0
-"""The load pauses between frames, and while files are saved."""
-
-GRAPHICS_PERIOD_S: Final = 30.0
-LEFT_S: Final = 900.0
-"""Nobody has begun to render on the card later than this after the last input."""
-
-_IDLE_PROCESS: Final = 0  # Windows counts unused time as this process's
-_METAL_COMPILER: Final = "MTLCompiler"  # works for the farm's Blender, but as a child of launchd
-_DRIVERS: Final = Path("/sys/bus/pci/drivers")
 
 
 class Program(NamedTuple):
@@ -220,15 +213,21 @@ class OtherLoad:
 
 
 def sample() -> Sample:
-    """Return all processes as they are now."""
-    read = _programs
-    if sys.platform == "linux":
-        read = _linux_programs
-    programs = dict(read())
+    programs = dict(_programs())
     return Sample(clock.steady_s(), programs)
 
 
 def _programs() -> Iterator[tuple[int, Program]]:
+    if sys.platform == "linux":  # `psutil` takes several times as long
+        ticks = os.sysconf("SC_CLK_TCK")
+        for folder in Path("/proc").glob("[0-9]*"):
+            with suppress(OSError):
+                # The name before the last bracket may hold anything.
+                fields = (folder / "stat").read_bytes().rpartition(b")")[2].split()
+                used_s = sum(map(int, fields[11:15])) / ticks
+                yield int(folder.name), Program(int(fields[1]), used_s)
+    if runs_on("linux"):
+        return
     for process in psutil.process_iter():
         with suppress(psutil.Error), process.oneshot():  # it has ended, or is another user's
             is_metal = runs_on("darwin") and process.name().startswith(_METAL_COMPILER)
@@ -237,24 +236,8 @@ def _programs() -> Iterator[tuple[int, Program]]:
                 yield process.pid, Program(process.ppid(), times.user + times.system)
 
 
-if sys.platform == "linux":
-
-    def _linux_programs() -> Iterator[tuple[int, Program]]:
-        """Read the processes, which takes `psutil` several times as long."""
-        ticks = os.sysconf("SC_CLK_TCK")
-        for folder in Path("/proc").glob("[0-9]*"):
-            with suppress(OSError):
-                # The name before the last bracket may hold anything.
-                fields = (folder / "stat").read_bytes().rpartition(b")")[2].split()
-                used_s = sum(map(int, fields[11:15])) / ticks
-                yield int(folder.name), Program(int(fields[1]), used_s)
-
-
 def waiting_cores(pids: Collection[int]) -> float:
-    """Return how many more cores programs would use if the farm left them. Blocks for a second.
-
-    Only Linux tells.
-    """
+    """Return how many more cores programs would use without the farm, on Linux. Takes a second."""
     if not runs_on("linux"):
         return 0.0
     began_s, before_s = clock.steady_s(), _waited_s(pids)

@@ -9,9 +9,7 @@ from typing import Any, Final, NamedTuple
 from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
 
 _FULL_SCREEN: Final = (3, 4)  # a game, a presentation
-_BUSY: Final = (
-    2  # any window of the screen's size, also NVIDIA's overlay, which never has the focus
-)
+_BUSY: Final = 2  # any window of the screen's size, also NVIDIA's overlay (never focused)
 _DESKTOP_WINDOWS: Final = ("Progman", "WorkerW")
 _STYLE: Final = -16
 _TITLE_BAR: Final = 0xC00000
@@ -36,7 +34,6 @@ class WindowsState(NamedTuple):
 
 
 def presence(state: WindowsState) -> Presence:
-    """Return whether somebody uses the machine."""
     if state.session == 0:
         return Presence(idle_s=None, unknown=UnknownUse.SERVICE)
     if state.session != state.console and not state.is_remote:
@@ -52,7 +49,6 @@ class WindowsPresence:
     """Asks Windows. It answers within microseconds."""
 
     async def look(self, _: Collection[int]) -> Presence:
-        """Return whether somebody uses this machine."""
         return presence(ask_windows())
 
     async def close(self) -> None:
@@ -94,10 +90,8 @@ def _fills_screen(user: Any, window: ctypes.c_void_p) -> bool:
         return False
     user.MonitorFromWindow.restype = ctypes.c_void_p
     screen = ctypes.c_void_p(user.MonitorFromWindow(window, 0))
-    edges, info = (
-        (ctypes.c_int32 * 4)(),
-        (ctypes.c_int32 * 10)(40),
-    )  # RECT; MONITORINFO with its size
+    edges = (ctypes.c_int32 * 4)()  # RECT
+    info = (ctypes.c_int32 * 10)(40)  # MONITORINFO, which begins with its size
     if not (user.GetWindowRect(window, edges) and user.GetMonitorInfoW(screen, info)):
         return False
     left, top, right, bottom = info[1:5]

@@ -62,12 +62,8 @@ _LOCKED: Final = _error_numbers("EAGAIN", "EWOULDBLOCK", "EACCES", "EDEADLK", "E
 """Another process has the lock. Wine says 0."""
 
 
-# --- content
-
-
 def clone(source: int, target: int) -> bool:
-    """Make an empty file share the content of another one; return False if this is not possible
-    now.
+    """Make an empty file share the content of another one; return False if it cannot now.
 
     Both are descriptors. ZFS, for example, does not clone data that is a few seconds old.
     """
@@ -131,7 +127,7 @@ def begin_flush(descriptor: int) -> None:
 
 
 def flush_open(descriptor: int) -> None:
-    """Do the same for an open file."""
+    """As `flush`, for an open file."""
     if sys.platform == "darwin":
         import fcntl
 
@@ -145,9 +141,6 @@ def flush_open(descriptor: int) -> None:
         if error.errno in _DATA_LOST:
             raise
         log.debug("a file cannot be flushed: %s", error)
-
-
-# --- names
 
 
 def link(source: str | Path, target: str | Path) -> bool:
@@ -207,8 +200,9 @@ def _rename(
         try:
             os.replace(source, target)
         except OSError as error:
-            if _was_renamed(before, source, target):
-                return  # NFS may have sent the request twice
+            with suppress(OSError):
+                if not os.path.lexists(source) and os.path.samestat(before, os.lstat(target)):
+                    return  # NFS may have sent the request twice
             if error.errno in _DISK_UNUSABLE or not os.path.lexists(source):
                 raise
             if error.errno in _BUSY and pause_s is not None:
@@ -219,14 +213,6 @@ def _rename(
             log.debug("no renaming: %s", error)
             fallback(source, target)
         return
-
-
-def _was_renamed(before: os.stat_result, source: str | Path, target: str | Path) -> bool:
-    if os.path.lexists(source):
-        return False
-    with suppress(OSError):
-        return os.path.samestat(before, os.lstat(target))
-    return False
 
 
 def _replace_by_copy(source: str | Path, target: str | Path) -> None:
@@ -343,9 +329,6 @@ def write_ids(path: Path, ids: Iterable[bytes]) -> None:
     path.write_text("".join(f"{one.hex()}\n" for one in sorted(ids)), encoding="ascii")
 
 
-# --- locks
-
-
 def lock(file: IO[bytes]) -> bool:
     """Lock an open file for this process; return False if another process has locked it.
 
@@ -390,9 +373,6 @@ def _try_lock(take: Callable[[], object]) -> bool:
     return True
 
 
-# --- disks
-
-
 def real_path(path: str | Path) -> Path:
     """Return an absolute path without links. Some of Windows' virtual drives cannot tell it."""
     try:
@@ -402,7 +382,6 @@ def real_path(path: str | Path) -> Path:
 
 
 def is_mounted(point: Path) -> bool:
-    """Return whether a disk is mounted at a path now."""
     try:  # on Windows, drives and shares count as mount points even while they are gone
         return os.path.isdir(point) and os.path.ismount(point)
     except OSError:

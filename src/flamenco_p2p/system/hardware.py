@@ -9,13 +9,16 @@ import platform
 import re
 import shutil
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import psutil
 
+from flamenco_p2p.rules.cluster.members import MachineTraits
+from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system.tools import answer_of, runs_on, text_of
 from flamenco_p2p.wire.machines import Graphics, Hardware, Load
 
@@ -33,10 +36,30 @@ _MAC: Final = ("system_profiler", "SPDisplaysDataType", "-json")
 _SUPPLIES: Final = Path("/sys/class/power_supply")
 _PCI: Final = re.compile(r'"(?:VGA compatible|3D|Display) controller" "[^"]*" "([^"]*)"')
 
+_VENDORS: Final = frozenset({"10de", "1002", "8086"})  # NVIDIA, AMD, Intel
+_DISPLAY_CLASS: Final = "0x03"
+_DEVICE_FILES: Final = ("nvidiactl", "kfd", "dxg")  # a container may see only these
+_MODULES: Final = ("nvidia", "amdgpu", "i915", "xe")
+_LIBRARY_FOLDERS: Final = (
+    "usr/lib", "usr/lib64", "usr/lib/x86_64-linux-gnu", "usr/lib/aarch64-linux-gnu",
+    "usr/lib/wsl/lib", "run/opengl-driver/lib", "opt/rocm/lib",
+)  # fmt: skip
+_LIBRARIES: Final = (
+    "libcuda.so*", "libnvoptix.so*", "libamdhip64.so*", "libze_loader.so*", "libze_intel_gpu.so*",
+    "libEGL_*.so*",
+)  # fmt: skip
+_HIDING_VARIABLES: Final = (
+    "CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES",
+    "ROCR_VISIBLE_DEVICES", "ONEAPI_DEVICE_SELECTOR",
+)  # fmt: skip
+_DISPLAY_DRIVERS: Final = (
+    r"SYSTEM\CurrentControlSet\Control\Class\{4d36e968-e325-11ce-bfc1-08002be10318}"
+)
+_MEMORY_VALUE: Final = "HardwareInformation.qwMemorySize"
+
 
 @lru_cache(maxsize=1)
 def hardware(data_dir: Path) -> Hardware:
-    """Return this machine's hardware. It is determined only once."""
     return Hardware(
         system=_system(),
         processor=_processor(),
@@ -119,10 +142,8 @@ def _system() -> str:
 
 
 def _processor() -> str:
-    if sys.platform == "linux":
-        for line in text_of("/proc/cpuinfo").splitlines():
-            if line.startswith("model name"):
-                return line.partition(":")[2].strip()
+    if model := re.search(r"(?m)^model name.*?:(.*)", text_of("/proc/cpuinfo")):
+        return model[1].strip()
     if runs_on("darwin"):
         return answer_of("sysctl", "-n", "machdep.cpu.brand_string").strip()
     return platform.processor() or platform.machine()
@@ -161,59 +182,27 @@ def _cards_from_json(text: str, key: str) -> tuple[Graphics, ...]:
     return tuple(Graphics(name=str(one[key])) for one in objects if key in one)
 
 
-# --- Tell whether this machine may have a graphics card to render with, and whether it has changed.
-# No program is started and no driver is loaded, so this takes a moment and cannot crash. All
-# functions block.
-
-_VENDORS: Final = frozenset({"10de", "1002", "8086"})  # NVIDIA, AMD, Intel
-_DISPLAY_CLASS: Final = "0x03"
-_DEVICE_FILES: Final = ("nvidiactl", "kfd", "dxg")  # a container may see only these
-_MODULES: Final = ("nvidia", "amdgpu", "i915", "xe")
-_LIBRARY_FOLDERS: Final = (
-    "usr/lib", "usr/lib64", "usr/lib/x86_64-linux-gnu", "usr/lib/aarch64-linux-gnu",
-    "usr/lib/wsl/lib", "run/opengl-driver/lib", "opt/rocm/lib",
-)  # fmt: skip
-_LIBRARIES: Final = (
-    "libcuda.so*", "libnvoptix.so*", "libamdhip64.so*", "libze_loader.so*", "libze_intel_gpu.so*",
-    "libEGL_*.so*",
-)  # fmt: skip
-_HIDING_VARIABLES: Final = (
-    "CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES",
-    "ROCR_VISIBLE_DEVICES", "ONEAPI_DEVICE_SELECTOR",
-)  # fmt: skip
-_DISPLAY_DRIVERS: Final = (
-    r"SYSTEM\CurrentControlSet\Control\Class\{4d36e968-e325-11ce-bfc1-08002be10318}"
-)
-_MEMORY_VALUE: Final = "HardwareInformation.qwMemorySize"
-
-
 class GraphicsDrivers(NamedTuple):
-    """The graphics cards and drivers of this machine, as far as files tell.
+    """What files tell. No program or driver is started, so this is quick and cannot crash."""
 
-    `may_render`: whether there may be a card that Cycles can use. `identity`: a text that changes
-    with cards and drivers.
-    """
-
-    may_render: bool
-    identity: str
+    may_render: bool  # there may be a card that Cycles can use
+    identity: str  # changes with cards and drivers
 
 
 def graphics_drivers(root: Path = Path("/")) -> GraphicsDrivers:
     """Return this machine's graphics cards and drivers. `root`: of the file system, on Linux."""
     hidden = [os.environ.get(name) for name in _HIDING_VARIABLES]
     if runs_on("darwin"):  # its drivers come with the system
-        return GraphicsDrivers(
-            may_render=True, identity=repr((platform.mac_ver()[0], platform.machine(), hidden))
-        )
+        return GraphicsDrivers(True, repr((platform.mac_ver()[0], platform.machine(), hidden)))
     if runs_on("win32"):
         drivers = list(_windows_drivers())
         may_render = any(f"ven_{vendor}" in one[2] for one in drivers for vendor in _VENDORS)
-        return GraphicsDrivers(may_render=may_render, identity=repr((drivers, hidden)))
+        return GraphicsDrivers(may_render, repr((drivers, hidden)))
     cards = sorted(_pci_cards(root))
     devices = [name for name in _DEVICE_FILES if (root / "dev" / name).exists()]
     may_render = bool(devices) or any(card[1] in _VENDORS for card in cards)
     facts = (platform.release(), cards, devices, sorted(_linux_drivers(root)), hidden)
-    return GraphicsDrivers(may_render=may_render, identity=repr(facts))
+    return GraphicsDrivers(may_render, repr(facts))
 
 
 def card_memory_mib(name: str, device_id: str, root: Path = Path("/")) -> int:
@@ -252,12 +241,9 @@ def _linux_drivers(root: Path) -> Iterator[tuple[str, object]]:
             continue
         for pattern in _LIBRARIES:
             for name in fnmatch.filter(names, pattern):
-                path = root / folder / name
-                try:
-                    file = path.stat()
-                except OSError:
-                    continue  # a link to a driver that was removed
-                yield str(path), (file.st_size, file.st_mtime_ns)
+                with suppress(OSError):  # a link to a driver that was removed
+                    file = (path := root / folder / name).stat()
+                    yield str(path), (file.st_size, file.st_mtime_ns)
 
 
 def _windows_drivers() -> Iterator[tuple[str, str, str, int]]:
@@ -293,3 +279,17 @@ def _windows_drivers() -> Iterator[tuple[str, str, str, int]]:
                         str(value(key, "MatchingDeviceId")).lower(),
                         memory if isinstance(memory, int) else 0,
                     )
+
+
+def machine_facts(folder: Path, interfaces: Sequence[Interface]) -> MachineTraits:
+    """Return this machine's traits as a voter, for its data folder and the interfaces in use."""
+    chassis, free_bytes = text_of("/sys/class/dmi/id/chassis_type"), None
+    with suppress(OSError):
+        free_bytes = shutil.disk_usage(folder).free
+    cards = [*filter(Path.exists, (Path("/sys/class/net", each.name) for each in interfaces))]
+    return MachineTraits(
+        chassis=int(chassis) if chassis.isdecimal() else None,
+        on_mains_power=is_plugged_in(),
+        wired=any(not (card / "wireless").exists() for card in cards) if cards else None,
+        free_bytes=free_bytes,
+    )

@@ -56,11 +56,12 @@ class Networks:
         """Return whether an address belongs to this machine or to one of its networks."""
         self._refresh(REFRESH_S if self._answers.get(address) else REFRESH_FOR_STRANGER_S)
         if (is_near := self._answers.get(address)) is None:
-            is_near = self._answers[address] = self._is_near(address)
+            ip = parse_ip(address)
+            is_near = ip.is_loopback or ip.is_link_local or any(ip in n for n in self._networks)
+            self._answers[address] = is_near
         return is_near
 
     def is_own(self, address: str) -> bool:
-        """Return whether an IP address belongs to this machine."""
         self._refresh(REFRESH_S)
         return address in self._own
 
@@ -69,15 +70,8 @@ class Networks:
             self._networks, self._answers, self._looked_s = own_networks(), {}, now_s
             self._own = frozenset(text.partition("%")[0] for _, text, _ in _ip_addresses())
 
-    def _is_near(self, address: str) -> bool:
-        ip = parse_ip(address)
-        if ip.is_loopback or ip.is_link_local:
-            return True
-        return any(ip in network for network in self._networks)
-
 
 def own_networks() -> list[Network]:
-    """Return the networks of all interfaces."""
     return [interface.network for interface in _all_interfaces(up=())]
 
 
@@ -95,7 +89,8 @@ def addresses() -> tuple[tuple[str, str], ...]:
 def _all_interfaces(up: Container[str]) -> Iterator[Interface]:
     for name, text, netmask in _ip_addresses():
         if netmask:
-            yield Interface(name, text.partition("%")[0], _prefix(netmask), name in up)
+            prefix = int(ipaddress.ip_address(netmask)).bit_count()
+            yield Interface(name, text.partition("%")[0], prefix, name in up)
 
 
 def _active_names() -> set[str]:
@@ -222,23 +217,13 @@ def _gateway_mac_addresses(gateways: set[str]) -> dict[tuple[str, str], str]:
     for attempt in range(_ARP_ATTEMPTS):
         if not (missing := gateways - {ip for _, ip in found}):
             break
-        if attempt == 0:
-            for gateway in missing:
-                _trigger_arp(gateway)
+        for gateway in missing if attempt == 0 else ():
+            with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
+                out.setblocking(False)
+                out.sendto(b"\0", (gateway, 9))  # discarded, but the system has to ask by ARP
         time.sleep(_ARP_INTERVAL_S)
         found = parse_arp_table(text_of("/proc/net/arp").splitlines())
     return found
-
-
-def _trigger_arp(address: str) -> None:
-    """Send one byte to be ignored, so that the system asks for the address's hardware address."""
-    with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
-        out.setblocking(False)
-        out.sendto(b"\0", (address, 9))
-
-
-def _prefix(netmask: str) -> int:
-    return int(ipaddress.ip_address(netmask)).bit_count()
 
 
 async def host_names(others: Iterable[str]) -> frozenset[str]:

@@ -1,4 +1,4 @@
-"""Sleep, shutdown and waking of this machine, and its traits as a voter.
+"""Sleep, shutdown and waking of this machine, and Wake on LAN for others.
 
 On Linux with logind, one child process announces sleep and shutdown. `systemd-inhibit` delays them
 for up to five seconds, and `gdbus` under it prints logind's signals. Ending the two lets the
@@ -23,10 +23,8 @@ import psutil
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NetworkCard
-from flamenco_p2p.rules.cluster.members import MachineTraits
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
 from flamenco_p2p.system import networks
-from flamenco_p2p.system.hardware import is_plugged_in
 from flamenco_p2p.system.tools import runs_on
 
 log = logging.getLogger(__name__)
@@ -39,6 +37,10 @@ _TERMINATE_S: Final = 2.0
 
 PowerCallback = Callable[[], Awaitable[None]]
 WakeCallback = Callable[[float], Awaitable[None]]
+
+WAKE_PORT: Final = 9
+# Since version 27, macOS shows 02:00:00:00:00:00 in place of each address.
+_ETHERNET: Final = re.compile(r"(?!0[02](?::00){5})(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
 
 
 async def watch_power(
@@ -142,48 +144,6 @@ def _warning_command() -> Sequence[str]:
     )  # fmt: skip
 
 
-def machine_facts(folder: Path, interfaces: Sequence[Interface]) -> MachineTraits:
-    """Return this machine's traits. Blocks briefly; raises nothing.
-
-    `folder`: the node's data folder. `interfaces`: those in use.
-    """
-    return MachineTraits(
-        chassis=_chassis(),
-        on_mains_power=is_plugged_in(),
-        wired=_wired(interfaces),
-        free_bytes=_free_bytes(folder),
-    )
-
-
-def _chassis() -> int | None:
-    try:
-        return int(Path("/sys/class/dmi/id/chassis_type").read_text(encoding="ascii"))
-    except (OSError, ValueError):
-        return None
-
-
-def _wired(interfaces: Sequence[Interface]) -> bool | None:
-    known = [each.name for each in interfaces if Path("/sys/class/net", each.name).exists()]
-    if not known:
-        return None
-    return any(not Path("/sys/class/net", name, "wireless").exists() for name in known)
-
-
-def _free_bytes(folder: Path) -> int | None:
-    try:
-        return shutil.disk_usage(folder).free
-    except OSError:
-        return None
-
-
-# --- Wake on LAN: this machine's network cards, and the packets that wake other machines.
-# A node that serves only its own machine has no cards for others, and sends nothing.
-
-PORT: Final = 9
-# Since version 27, macOS shows 02:00:00:00:00:00 in place of each address.
-_ETHERNET: Final = re.compile(r"(?!0[02](?::00){5})(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
-
-
 def own_cards(host: str) -> tuple[NetworkCard, ...]:
     """Return the cards of a node that serves on `host`. Blocks."""
     try:
@@ -200,10 +160,7 @@ def own_cards(host: str) -> tuple[NetworkCard, ...]:
 
 
 def send_magic_packets(cards: Iterable[NetworkCard], host: str) -> None:
-    """Wake the machines with these cards that are on a network of this node. Blocks briefly.
-
-    `host`: the address that the node serves on.
-    """
+    """Wake the machines with these cards on the networks of `host`. Blocks briefly."""
     macs: dict[str, set[str]] = {}
     for card in cards:
         if _ETHERNET.fullmatch(card.mac):
@@ -215,16 +172,15 @@ def send_magic_packets(cards: Iterable[NetworkCard], host: str) -> None:
             out.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
             out.bind((interface.address, 0))
             for mac in here:
-                out.sendto(magic_packet(mac), (interface.broadcast, PORT))
+                out.sendto(magic_packet(mac), (interface.broadcast, WAKE_PORT))
 
 
 def magic_packet(mac: str) -> bytes:
-    """Return the packet that wakes the machine with this card."""
     return b"\xff" * 6 + bytes.fromhex(mac.replace(":", "")) * 16
 
 
 def _interfaces(host: str) -> list[Interface]:
-    """Return the interfaces that lead to other machines."""
+    """Return those that lead to other machines; none if a node serves only its own."""
     try:
         return [one for one in select_interfaces(networks.interfaces(), host) if not one.loopback]
     except OSError:

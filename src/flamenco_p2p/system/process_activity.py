@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager, suppress
 from typing import Final
 
@@ -62,10 +62,10 @@ def _look(
     pids: tuple[int, ...], before: ResourceUsage, passed_s: float
 ) -> tuple[bool, ResourceUsage]:
     """Return whether programs or their descendants are busy, and what they have used so far."""
-    now = _resource_usage(_processes(pids))
+    now = _resource_usage(pids, lambda program: [program])
     if _is_busy(before, now, passed_s):
         return True, now  # searching all processes of the machine for descendants takes time
-    now |= _resource_usage(_descendants(pids))
+    now |= _resource_usage(pids, lambda program: program.children(recursive=True))
     return _is_busy(before, now, passed_s), now
 
 
@@ -77,26 +77,17 @@ def _is_busy(before: ResourceUsage, now: ResourceUsage, passed_s: float) -> bool
     return False
 
 
-def _resource_usage(processes: Iterable[psutil.Process]) -> ResourceUsage:
-    """Return what these processes have used so far."""
+def _resource_usage(
+    pids: Iterable[int], select: Callable[[psutil.Process], list[psutil.Process]]
+) -> ResourceUsage:
     use: ResourceUsage = {}
-    for process in processes:
-        with suppress(psutil.Error):
-            times = process.cpu_times()
-            use[process.pid] = (times.user + times.system, _io_bytes(process))
-    return use
-
-
-def _processes(pids: Iterable[int]) -> Iterator[psutil.Process]:
     for pid in pids:
         with suppress(psutil.Error):
-            yield psutil.Process(pid)
-
-
-def _descendants(pids: Iterable[int]) -> Iterator[psutil.Process]:
-    for program in _processes(pids):
-        with suppress(psutil.Error):
-            yield from program.children(recursive=True)
+            for process in select(psutil.Process(pid)):
+                with suppress(psutil.Error):
+                    times = process.cpu_times()
+                    use[process.pid] = (times.user + times.system, _io_bytes(process))
+    return use
 
 
 def _io_bytes(process: psutil.Process) -> int:

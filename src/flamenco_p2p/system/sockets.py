@@ -16,6 +16,8 @@ _OPEN_FILES: Final = 10_240  # the most that every macOS allows
 _PEER_IS_GONE: Final = (64, 1234)  # Windows' errors for a reset connection and a refused datagram
 _RETRY_S: Final = 0.1
 
+Address = tuple[str, int]
+
 
 def allow_many_connections() -> None:
     """Raise this process's limit of open files; launchd sets it to 256."""
@@ -108,11 +110,6 @@ async def between_connections() -> AsyncIterator[None]:
     await asyncio.sleep(0.001)
     yield
     await asyncio.sleep(0)
-
-
-# --- UDP sockets for discovery, on ports that all programs of a machine share.
-
-Address = tuple[str, int]
 
 
 def udp_socket(port: int, *options: tuple[int, int, int]) -> socket.socket:

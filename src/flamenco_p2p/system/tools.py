@@ -1,4 +1,4 @@
-"""Run the system's own programs, and read its small files. All functions block; none raises."""
+"""This process's system and user, the system's programs and small files. All functions block."""
 
 from __future__ import annotations
 
@@ -82,11 +82,7 @@ def has_no_login() -> bool:
     return False
 
 
-# --- Who uses this machine, as jobs and the journal name people.
-
-
 def user_name() -> str:
-    """Return the name of this user. Blocks briefly."""
     try:
         return getpass.getuser()
     except (OSError, KeyError):  # a user id without a name, as in some containers

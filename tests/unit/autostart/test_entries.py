@@ -10,7 +10,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from flamenco_p2p.autostart.entries import desktop_entry, launchd_entry, systemd_unit, windows_task
+from flamenco_p2p.autostart.linux import desktop_entry, systemd_unit
+from flamenco_p2p.autostart.macos import launchd_entry
+from flamenco_p2p.autostart.windows import windows_task
 
 WORDS = ("--data-dir", 'D:\\a "b" & <c>', "$HOME %h")
 

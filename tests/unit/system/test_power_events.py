@@ -15,7 +15,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system import power as power_events
 from flamenco_p2p.system.background import background
-from flamenco_p2p.system.power import machine_facts, parse_warning, watch_power
+from flamenco_p2p.system.hardware import machine_facts
+from flamenco_p2p.system.power import parse_warning, watch_power
 
 TIMEOUT_S = 60.0
 SLEEP = "/org/freedesktop/login1: org.freedesktop.login1.Manager.PrepareForSleep (true,)"
